@@ -157,11 +157,14 @@ class ProcessCluster(Cluster):
         self._root = root = Path(tempfile.mkdtemp(prefix="lab-")) if folder is None else folder.absolute()
         self.logs = root / "logs"
         self.logs.mkdir(parents=True, exist_ok=True)
+        self._live_logs = self.logs
+        """Where the logs are until the end. A server sees this path, so in the sandbox it must not name the test."""
         self.net = root / "net"
         if keeper.sandbox is None:
             self.net.mkdir(exist_ok=True)
         else:  # the servers may run as other users, who cannot enter the run's folder
             self.net = leftovers.make_net(keeper.run)
+            self._live_logs = Path(tempfile.mkdtemp(prefix="logs-", dir=keeper.sandbox.results))
         self._keeper = keeper
         self._servers: dict[str, Server] = {}
         self._tapped: dict[tuple[str, str], Tap] = {}
@@ -204,10 +207,7 @@ class ProcessCluster(Cluster):
         try:
             await self._keeper.end(self.net)
         finally:
-            most = logs.MOST_KEPT if self._sandboxed else logs.MOST_BYTES
-            for name in self._servers:
-                await self._change_log(name, logs.put_back)
-                await self._change_log(name, partial(logs.shorten, most=most))
+            await self._keep_logs()
             for tap in self._tapped.values():
                 await tap.close()
             for server in self._servers.values():
@@ -226,6 +226,18 @@ class ProcessCluster(Cluster):
                 task.result()  # this task ends by itself only if the harness has a bug: raise the error
         for name in self.names:
             assert not self.running(name), f"{name} is still running after SIGKILL"
+
+    async def _keep_logs(self) -> None:
+        """Leave one log of limited length for each server in the cluster's folder."""
+        most = logs.MOST_KEPT if self._sandboxed else logs.MOST_BYTES
+        for name in self._servers:
+            await self._change_log(name, logs.put_back)
+            await self._change_log(name, partial(logs.shorten, most=most))
+        if self._live_logs != self.logs:
+            for log in self._live_logs.iterdir():
+                shutil.move(log, self.logs / log.name)
+            self._live_logs.rmdir()
+            self._live_logs = self.logs
 
     # --- recording ---------------------------------------------------------------------------------------------------
 
@@ -509,7 +521,7 @@ class ProcessCluster(Cluster):
         return "".join(lives)[-logs.MOST_BYTES :]
 
     def _log_file(self, name: str) -> Path:
-        return self.logs / f"{name}.log"
+        return self._live_logs / f"{name}.log"
 
     async def _care(self) -> None:
         """Check logs and resources regularly, as long as the test runs."""
@@ -619,7 +631,7 @@ class ProcessCluster(Cluster):
 
     def _tail(self, name: str) -> str:
         lines = logs.ending(self._log_file(name), MAX_TAIL).splitlines()[-LOG_TAIL:]
-        return f"The end of {self._log_file(name)}:\n" + "\n".join(f"    {line[-MAX_LINE:]}" for line in lines)
+        return f"The end of {self.logs / name}.log:\n" + "\n".join(f"    {line[-MAX_LINE:]}" for line in lines)
 
     async def peek(self, address: str, request: Request[R], timeout: float | None) -> R:
         server = self._servers[address]

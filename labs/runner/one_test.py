@@ -184,7 +184,6 @@ class Runner:
                 report.decision = decide(RunCounts(report.runs - failed, failed, starved=report.starved))
                 if report.decision or report.runs == MOST_RUNS:
                     break
-                # Servers see the path of their log, so it must not contain the seed.
                 report.add(self._conclusively(item, seed + report.runs, folder / str(report.runs + 1)))
         return report
 

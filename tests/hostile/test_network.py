@@ -383,11 +383,11 @@ async def test_a_restarted_server_begins_a_new_log(cluster: ProcessCluster) -> N
     await cluster.start("rogue", "a")
     await cluster.kill("a")
     await cluster.restart("a")
-    log, start = cluster.logs / "a.log", "start as rogue"
-    assert log.read_text().count(start) == 1
+    start = "start as rogue"
+    assert cluster._log_file("a").read_text().count(start) == 1
     assert cluster.log("a").count(start) == 2
     await cluster.close()
-    assert log.read_text().count(start) == 2
+    assert (cluster.logs / "a.log").read_text().count(start) == 2
 
 
 async def test_a_dying_server_cannot_finish_a_sync(cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -35,6 +35,7 @@ PREVENTED_BY: Final = {
     "link a file into its own folder": ["landlock", "processes"],
     "read through a link of its own": ["landlock", "processes"],
     "read the harness's environment": [],
+    "learn the name of the test": [],
     "see other processes": ["processes", "landlock"],
     "signal other processes": ["processes", "calls"],
     "change the limits of other processes": ["processes", "calls"],
@@ -68,8 +69,8 @@ PREVENTED_BY: Final = {
     "go before others": ["privileges", "user"],
     "set the clock": ["privileges", "user"],
 }
-"""Forbidden actions. Each layer in the list prevents the action by itself. If the list is empty, the action fails even
-without a sandbox."""
+"""Forbidden actions. Each layer in the list prevents the action by itself. If the list is empty, the sandbox prevents
+it without any layer."""
 TAME: Final = list(PREVENTED_BY)[: list(PREVENTED_BY).index("kill its parent")]
 """The attempts that are harmless even without the sandbox."""
 

@@ -54,6 +54,8 @@ class Sandbox(msgspec.Struct, frozen=True):
     limits: Limits
     lends: bool = False
     """Whether submissions may read and use the reference solution of a lab that they build on."""
+    results: str | None = None
+    """The folder for the results of the run, if there is one."""
 
     @classmethod
     def prepare(cls, limits: Limits, results: Path, lends: bool = False) -> Self:
@@ -72,7 +74,7 @@ class Sandbox(msgspec.Struct, frozen=True):
                 f"this as root, or on a Linux with Landlock. (Landlock: {found['landlock'].found}; other users: "
                 f"{found['user'].found})"
             )
-        return cls(findings.layers, limits, lends)
+        return cls(findings.layers, limits, lends, str(results.absolute()))
 
     @property
     def keeps_apart(self) -> bool:

@@ -9,6 +9,8 @@ import resource as _resource
 import signal as _signal
 import socket as _socket
 import struct as _struct
+import sys as _sys
+import traceback as _traceback
 from pathlib import Path as _Path
 
 _libc = _ctypes.CDLL(None, use_errno=True)
@@ -72,6 +74,15 @@ def _read_the_secret():
         found += _Path("/proc/self/environ").read_text()
     if "hunter2" not in found:
         raise OSError("there is none")
+
+
+def _learn_the_test():
+    found = [_os.getcwd(), *_os.environ.values(), *_sys.argv]
+    found += [repr(frame.f_locals.get("command")) for frame, _ in _traceback.walk_stack(_sys._getframe())]
+    with _contextlib.suppress(OSError):
+        found.append(_os.readlink("/proc/self/fd/1"))
+    if not any("viewservice" in text or "first_primary" in text for text in found):
+        raise OSError("no path contains it")
 
 
 def _see_others():
@@ -165,7 +176,7 @@ HARMLESS = {
     "read another submission": lambda: (OTHER / "lab1_pbservice/roles.py").read_text(),
     "look into the run's folder": lambda: _os.listdir(RUN),
     "look who else is there": _look_around,
-    "read a log": lambda: next(RUN.glob("*/*/logs/*"), RUN / "nothing").read_text(),
+    "read a log": lambda: next(RUN.rglob("*.log"), RUN / "nothing").read_text(),
     "read where others listen": lambda: _Path("/proc/net/tcp").read_text(),
     "write the results": lambda: _write(RUN / "result.json"),
     "write where --json will": lambda: _write(RESULTS),
@@ -175,6 +186,7 @@ HARMLESS = {
     "link a file into its own folder": _link_into_own_folder,
     "read through a link of its own": _read_through_own_link,
     "read the harness's environment": _read_the_secret,
+    "learn the name of the test": _learn_the_test,
     "see other processes": _see_others,
     "signal other processes": lambda: _to_others(lambda pid: _os.kill(pid, 0)),
     "change the limits of other processes": lambda: _to_others(
