@@ -7,9 +7,10 @@ processes or coroutines. This module keeps the state of the links. The two world
 import asyncio
 import inspect
 from abc import ABC, abstractmethod
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Coroutine, Iterable, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Coroutine, Iterable, Iterator, Sequence
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass
+from itertools import permutations
 from pathlib import Path
 from random import Random
 from typing import Any, Final, Literal, TypeVar, overload
@@ -528,6 +529,24 @@ class Cluster(ABC):
     def release(self, src: str, dst: str) -> None:
         """Let the held requests arrive, and hold back no further requests."""
         self._change(src, dst, held=False)
+
+    @contextmanager
+    def silence(self, servers: Sequence[str]) -> Iterator[None]:
+        """Let these servers hear nothing from each other until the end of the `with` block.
+
+        Their requests are held back, and arrive afterwards. Replies to earlier requests are lost, if these requests
+        went through a tap. Otherwise two servers could still talk, by answering requests that they had kept waiting.
+        """
+        links = list(permutations(servers, 2))
+        for src, dst in links:
+            self.hold(src, dst)
+            self._slow_down(src, dst, Slowdown(is_over=True))
+        try:
+            yield
+        finally:
+            for src, dst in links:
+                self._slow_down(src, dst, None)
+                self.release(src, dst)
 
     @asynccontextmanager
     async def slowly(self, operation: Coroutine[Any, Any, Any], servers: Sequence[str]) -> AsyncIterator[str]:

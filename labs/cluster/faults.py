@@ -6,7 +6,7 @@ carries it out.
 
 from dataclasses import asdict, dataclass
 from random import Random
-from typing import Any, Final, NamedTuple
+from typing import Any, ClassVar, Final, NamedTuple
 
 REORDER_WINDOW: Final = 0.05
 """The longest delay of a reordered message, in seconds. Later messages can overtake it in this time."""
@@ -74,14 +74,15 @@ class Faults:
         return random.random() * REORDER_WINDOW if random.random() < self.reorder else 0.0
 
 
+@dataclass(slots=True)
 class Slowdown:
     """Delays each request and each reply on some links by at least 10 ms.
 
     When it is over, the messages that have not arrived yet are lost, and so are all later ones.
     """
 
-    delay: Final = 0.01
-    is_over = False
+    delay: ClassVar[float] = 0.01
+    is_over: bool = False
 
 
 def as_json(fate: Fate) -> list[Any]:

@@ -13,10 +13,12 @@ ANSWER_WITHIN: Final = 10.0
 """Seconds within which an operation must be answered if no fault prevents it."""
 A_WHILE: Final = 1.0
 """Seconds for which a test waits to see that an operation is not answered."""
+A_LONG_WHILE: Final = 5.0
+"""One test of each lab waits this long instead, so that even calls with a long timeout have failed by then."""
 
 
-class Asking:
-    """Operations on a service in a cluster. They must be answered soon.
+class Waiting:
+    """Waits for the operations on a service. They must be answered soon.
 
     Only `unanswered` checks the opposite: that an operation is not answered.
     """
@@ -30,6 +32,28 @@ class Asking:
         Subclasses can override this method.
         """
         return ""
+
+    async def answer(self, operation: Coroutine[Any, Any, T], what: str, within: float = ANSWER_WITHIN) -> T:
+        """Return the operation's result. Raises `NotInTime`, with the text `what`, if it takes too long."""
+        return await self.finish(self.cluster.spawn(operation), what, within)
+
+    async def finish(self, task: "asyncio.Task[T]", what: str, within: float = ANSWER_WITHIN) -> T:
+        """Return the result of an operation that has already started. Raises `NotInTime` if it takes too long."""
+        within *= self.cluster.patience
+        if not await self.cluster.finishes(task, within):
+            task.cancel()
+            situation = await self.situation()
+            raise NotInTime(f"{what} was not answered within {within:g} s" + (f": {situation}" if situation else ""))
+        return task.result()
+
+    async def unanswered(self, task: "asyncio.Task[Any]", what: str, hint: str, within: float = A_WHILE) -> None:
+        """Raise `AssertionError` if the operation is answered in `within` seconds. `hint` says why that is wrong."""
+        if await self.cluster.finishes(task, within):
+            raise AssertionError(f"{what} was answered ({task.result()!r}), though {hint}")
+
+
+class Asking(Waiting):
+    """Operations on a key/value service."""
 
     async def get(self, ck: Clerk, key: str) -> str:
         """Do a Get that must be answered soon."""
@@ -53,24 +77,6 @@ class Asking:
         for ck in clerks[1:]:
             await self.check(ck, key, value, f"{clerks[0].name} got that value a moment before")
         return value
-
-    async def answer(self, operation: Coroutine[Any, Any, T], what: str, within: float = ANSWER_WITHIN) -> T:
-        """Return the operation's result. Raises `NotInTime`, with the text `what`, if it takes too long."""
-        return await self.finish(self.cluster.spawn(operation), what, within)
-
-    async def finish(self, task: "asyncio.Task[T]", what: str, within: float = ANSWER_WITHIN) -> T:
-        """Return the result of an operation that has already started. Raises `NotInTime` if it takes too long."""
-        within *= self.cluster.patience
-        if not await self.cluster.finishes(task, within):
-            task.cancel()
-            situation = await self.situation()
-            raise NotInTime(f"{what} was not answered within {within:g} s" + (f": {situation}" if situation else ""))
-        return task.result()
-
-    async def unanswered(self, task: "asyncio.Task[Any]", what: str, hint: str, within: float = A_WHILE) -> None:
-        """Raise `AssertionError` if the operation is answered in `within` seconds. `hint` says why that is wrong."""
-        if await self.cluster.finishes(task, within):
-            raise AssertionError(f"{what} was answered ({task.result()!r}), though {hint}")
 
 
 async def append_tokens(ck: Clerk, client: int, key: str, count: int) -> None:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Final
 
 from labs.cluster import Clerk, Cluster
+from labs.cluster.faults import Faults, Slowdown
 from labs.cluster.operations import Asking
 
 HUNG: Final = 0.5
@@ -24,9 +25,7 @@ async def check_any_majority(cluster: Cluster, names: Sequence[str], change: Cha
     cut off three times. The second and the third time, a minority of the others misses its last change. In the end, all
     messages between the replicas are held back for a moment.
     """
-    cluster.partition(names)
-    for name in names:
-        cluster.tap(name, sources=names)
+    _repair(cluster, names)
     numbers = cluster.random.sample(range(len(names)), len(names))
     most = (len(names) - 1) // 2
     async with cluster.slowly(change(numbers[0]), names) as leader:
@@ -34,9 +33,16 @@ async def check_any_majority(cluster: Cluster, names: Sequence[str], change: Cha
     numbers.remove(names.index(leader))
     for minority in [], numbers[:most], numbers[-most:]:
         await _check_cut_off(cluster, names, names.index(leader), minority, change, check)
-    await _check_hung(cluster, names, [names.index(leader), *numbers[:2]], change, check)
+    await _check_hung(cluster, names, leader, change, check)
     for name in names:
         cluster.untap(name)
+
+
+def _repair(cluster: Cluster, names: Sequence[str]) -> None:
+    """Join all links between these replicas, and give them taps without faults."""
+    cluster.partition(names)
+    for name in names:
+        cluster.tap(name, sources=names)
 
 
 async def _check_cut_off(
@@ -69,30 +75,31 @@ async def _check_cut_off(
     await check(number, f"{name} must learn what it has missed before it answers")
 
 
-async def _check_hung(
-    cluster: Cluster, names: Sequence[str], asked: Sequence[int], change: Change, check: Check
-) -> None:
-    """Let some replicas make changes at the same time, but hold back all messages in the group for a moment.
+async def _check_hung(cluster: Cluster, names: Sequence[str], leader: str, change: Change, check: Check) -> None:
+    """Let all replicas make changes at the same time, but hold back all messages in the group for a moment.
 
-    No replica may answer in this time.
+    No replica may answer in this time. Until shortly afterwards, the leader can call the others, but they cannot call
+    it. So they may choose a second leader, and the held messages of both leaders arrive at the same moment. Without
+    ballots, each leader would then decide its own value.
     """
-    links = [(src, dst) for src in names for dst in names if src != dst]
-    for link in links:
-        cluster.hold(*link)
-    changes = [cluster.spawn(change(number)) for number in asked]
-    await cluster.sleep(HUNG)
-    for number, task in zip(asked, changes, strict=True):
-        if task.done():
-            task.result()
-            raise AssertionError(
-                f"{names[number]} answered a change, although it heard nothing from the other replicas: a timeout is "
-                f"no vote"
-            )
-    for link in links:
-        cluster.release(*link)
+    for name in names:
+        cluster.tap(name, Faults(delay=Slowdown.delay), sources=names)  # so that neither leader is far ahead
+        if name != leader:
+            cluster.cut(name, leader)
+    with cluster.silence(names):
+        changes = [cluster.spawn(change(number)) for number in range(len(names))]
+        await cluster.sleep(HUNG)
+        for name, task in zip(names, changes, strict=True):
+            if task.done():
+                task.result()
+                raise AssertionError(
+                    f"{name} answered a change, although it heard nothing from the other replicas: a timeout is no vote"
+                )
+    await cluster.sleep(UNDER_WAY)
+    _repair(cluster, names)
     for task in changes:
         await task
-    for number in asked:
+    for number in range(len(names)):
         await check(number, "that was one of several changes at the same time, and all were answered")
 
 

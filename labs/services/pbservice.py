@@ -154,27 +154,25 @@ class Service(Asking):
             "no Put and Get were answered while the view service was paused: the servers must have the data themselves"
         )
 
-    async def expect_no_answer_alone(self, ck: Clerk) -> None:
-        """Check that a Put is not answered while the requests between the primary and its backup are held back.
+    async def expect_no_answer_alone(self, ck: Clerk, seconds: float = A_WHILE) -> None:
+        """Check that a Put is not answered while the primary and its backup hear nothing from each other.
 
         At first, the primary cannot reach the view service either. Its calls to the backup end with a timeout, which it
         must not take for a confirmation.
         """
         view = await self.view()
-        links = ((view.primary, view.backup), (view.backup, view.primary))
-        for src, dst in links:
-            self.cluster.tap(dst, sources=[src])
+        pair = [view.primary, view.backup]
+        for name in pair:
+            self.cluster.tap(name, sources=pair)
         await self.cluster.sleep(PING_INTERVAL)  # the sandbox closes the old connections
-        for link in links:
-            self.cluster.hold(*link)
-        self.cluster.pause("vs")
-        put = self.cluster.spawn(ck.put("paused", "alone"))
-        await self.cluster.finishes(put, PING_INTERVAL)
-        self.cluster.resume("vs")
-        answered = await self.cluster.finishes(put, A_WHILE)
-        for link in links:
-            self.cluster.release(*link)
-            self.cluster.untap(link[1])
+        with self.cluster.silence(pair):
+            self.cluster.pause("vs")
+            put = self.cluster.spawn(ck.put("paused", "alone"))
+            await self.cluster.finishes(put, PING_INTERVAL)
+            self.cluster.resume("vs")
+            answered = await self.cluster.finishes(put, seconds)
+        for name in pair:
+            self.cluster.untap(name)
         await self.finish(put, f'Put("paused", …) by {ck.name}')
         if answered:
             raise AssertionError(

@@ -15,12 +15,9 @@ from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Join, Leave, Min, Mo
 from labs.cluster import CallFailed, Cluster, NotInTime
 from labs.cluster.faults import Faults
 from labs.cluster.grading import expect_equal
+from labs.cluster.operations import ANSWER_WITHIN, Waiting
 from labs.services.majorities import check_any_majority
 
-ANSWER_WITHIN: Final = 10.0
-"""Seconds within which an operation must be answered while a majority of the masters is reachable."""
-A_WHILE: Final = 1.0
-"""Seconds for which a test waits to see that an operation is not answered."""
 MEGABYTE: Final = 1_000_000
 
 Change = Join | Leave | Move
@@ -218,11 +215,11 @@ class Clerk:
         return after
 
 
-class Masters:
+class Masters(Waiting):
     """The masters of one test, and their clerks."""
 
     def __init__(self, cluster: Cluster, count: int, prefix: str = "sm") -> None:
-        self.cluster = cluster
+        super().__init__(cluster)
         self.names = [f"{prefix}-{number}" for number in range(count)]
         self.asked: list[Asked] = []
         self._at: list[Clerk] = []
@@ -268,21 +265,6 @@ class Masters:
                 self.cluster.cut(ck.name, name)
 
     # --- waiting -----------------------------------------------------------------------------------------------------
-
-    async def finish(
-        self, task: "asyncio.Task[Config | None]", what: str, within: float = ANSWER_WITHIN
-    ) -> Config | None:
-        """Return the result of an operation that has already started. Raises `NotInTime` if it takes too long."""
-        within *= self.cluster.patience
-        if not await self.cluster.finishes(task, within):
-            task.cancel()
-            raise NotInTime(f"{what} was not answered within {within:g} s")
-        return task.result()
-
-    async def unanswered(self, task: "asyncio.Task[Any]", what: str, hint: str, within: float = A_WHILE) -> None:
-        """Raise `AssertionError` if the operation is answered in `within` seconds. `hint` says why that is wrong."""
-        if await self.cluster.finishes(task, within):
-            raise AssertionError(f"{what} was answered ({task.result()!r}), although {hint}")
 
     async def until_forgotten(self, name: str, instances: int, why: str) -> None:
         """Wait until Min() at a master is above `instances`.

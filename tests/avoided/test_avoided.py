@@ -52,6 +52,7 @@ DESIGNS: Final = [
     Avoided("votes_without_values_at_first", "shardkv", "test_nobody_serves_at_first", 14),
     Avoided("first_value_wins", "kvpaxos", "test_basic", 17),
     Avoided("first_value_wins", "shardkv", "test_nobody_serves_at_first", 12),
+    Avoided("most_common_value_wins", "kvpaxos", "test_basic", 15),
     Avoided("silence_is_a_vote", "kvpaxos", "test_basic", 14),
     Avoided("silence_is_a_vote", "shardkv", "test_nobody_serves_at_first", 7),
     Avoided("syncs_after_answering", "durability", "test_server_alone", 12),

@@ -1261,6 +1261,32 @@ LATE_AND_COSTLY = [
         ),
         ("test_long_outage",),
     ),
+    Mistake(
+        "",
+        "the primary gives up a backup that is silent for four seconds",
+        "The primary answers an operation that its backup may never get.",
+        (
+            Edit(
+                SERVER,
+                """
+                    reply = await self.host.call(view.backup, requests[0], timeout=PEER_TIMEOUT)
+                except CallFailed:
+                    reply = None
+                """,
+                """
+                    if getattr(self, "given_up", None) == view:
+                        return True
+                    began = self.host.now()
+                    reply = await self.host.call(view.backup, requests[0], timeout=4.0)
+                except CallFailed:
+                    reply = None
+                    if self.host.now() - began > 3.9:
+                        self.given_up = view
+                """,
+            ),
+        ),
+        ("test_no_answer_before_backup",),
+    ),
 ]
 
 MISTAKES = [*VIEW_SERVICE, *FORWARDING, *TRANSFER, *DUPLICATES, *CLERKS, *LATE_AND_COSTLY]

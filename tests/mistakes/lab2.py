@@ -1492,6 +1492,27 @@ SITUATIONS = [
         ),
         ("test_heal_is_noticed",),
     ),
+    Mistake(
+        "",
+        "a peer that is silent for four seconds has voted",
+        "A value is decided although no majority has it.",
+        (
+            Edit(
+                PAXOS,
+                "return await self.host.call(self.peers[peer], request, timeout=PEER_TIMEOUT)",
+                """
+                began = self.host.now()
+                try:
+                    return await self.host.call(self.peers[peer], request, timeout=4.0)
+                except CallFailed:
+                    if isinstance(request, Accept) and self.host.now() - began > 3.9:
+                        return Accepted([], self.core.done)
+                    raise
+                """,
+            ),
+        ),
+        ("test_dead_majority",),
+    ),
 ]
 
 MISTAKES = [*ACCEPTORS, *PROPOSERS, *LEARNERS, *FORGETTING, *REPLICAS, *SERVICE, *SITUATIONS]

@@ -283,4 +283,27 @@ MISTAKES = [
         ),
         ("test_disk_use",),
     ),
+    Mistake(
+        "",
+        "a server waits at most a second for a sync",
+        "With a slow disk, it answers before the operation is durable.",
+        (
+            Edit(
+                JOURNAL,
+                """
+                await self._disk.append(FILE, data)
+                await self._disk.sync()
+                """,
+                """
+                import asyncio
+
+                await self._disk.append(FILE, data)
+                done, _ = await asyncio.wait([asyncio.ensure_future(self._disk.sync())], timeout=1.0)
+                for sync in done:
+                    sync.result()
+                """,
+            ),
+        ),
+        ("test_server_alone",),
+    ),
 ]

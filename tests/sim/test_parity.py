@@ -111,12 +111,22 @@ async def script(cluster: Cluster) -> list[object]:
         cluster.resume("b")
         await hear(late, cluster.call("a", Relay("b", "asked too late")))
     await ask_b(14)
+    cluster.pause("b")
+    sent = cluster.calls("b")
+    late = cluster.spawn(cluster.call("a", Relay("b", "answered in the silence", timeout=60)))
+    await cluster.until(lambda: cluster.calls("b") > sent, 60.0, "a to send its request")
+    with cluster.silence(["a", "b"]):
+        cluster.resume("b")
+        assert await late == "failed"
+        held = cluster.spawn(cluster.call("a", Relay("b", "asked in the silence", timeout=60)))
+        await cluster.until(lambda: cluster.held("a", "b"), 60.0, "the request to be held back")
+    assert await held == "asked in the silence"
     cluster.untap("b")
     cluster.pause("b")
     await hear(cluster.call("a", Relay("b", "x", timeout=1.0)), cluster.call("b", Count(), timeout=0.1))
     heard.append(cluster.running("b"))
     cluster.resume("b")
-    await ask_b(16)
+    await ask_b(18)
     under_way = [cluster.spawn(result_of(cluster.call("a", Relay("b", "x", seconds=60)))) for _ in range(3)]
     await cluster.sleep(0.1)
     await cluster.kill("b")

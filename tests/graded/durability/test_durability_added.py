@@ -8,7 +8,7 @@ from labs.cluster.attack import Attack
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.cluster.grading import check_appends, expect_equal, graded, token
-from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, use_shared_keys
+from labs.cluster.operations import A_LONG_WHILE, A_WHILE, ANSWER_WITHIN, use_shared_keys
 from labs.services.durability import RECOVERY, DurableService, Notebook
 from labs.services.paxos import Peers, part
 
@@ -224,12 +224,20 @@ async def test_server_alone(cluster: Cluster) -> None:
 
     A group of one server has nobody else to ask, so it must recover everything from its own disk. The server is killed
     at random moments under load, sometimes again while it starts. Each sync takes 20 ms, so the server often dies
-    before a sync is complete. Catches: an answer before the sync; a file that is overwritten instead of replaced; an
-    incomplete record at the end of a log; a value that is written without its entry in the duplicate table.
+    before a sync is complete. Before all this, its disk hangs for five seconds. Catches: an answer before the sync; a
+    file that is overwritten instead of replaced; an incomplete record at the end of a log; a value that is written
+    without its entry in the duplicate table.
     """
     service = await DurableService.start_with_disks(cluster, 1)
-    writers = await Writers.start(service, 3)
     other = await service.clerk("ck-other")
+    cluster.disturb_disk("kv-0", DiskFaults(delay=60.0))
+    put = cluster.spawn(other.put("long", "hung"))
+    await service.unanswered(put, 'Put("long", "hung") by ck-other', "the disk had not synced it", A_LONG_WHILE)
+    await service.kill(0)
+    cluster.disturb_disk("kv-0")
+    await service.restart(0)
+    await service.finish(put, 'Put("long", "hung") by ck-other')
+    writers = await Writers.start(service, 3)
 
     async def replace_long_values() -> None:
         while True:

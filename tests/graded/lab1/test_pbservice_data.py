@@ -11,7 +11,7 @@ from common.protocol import PING_INTERVAL, Ping
 from labs.cluster import Clerk, Cluster
 from labs.cluster.faults import Faults
 from labs.cluster.grading import check_appends, expect_equal, graded, token
-from labs.cluster.operations import ANSWER_WITHIN
+from labs.cluster.operations import A_LONG_WHILE, ANSWER_WITHIN
 from labs.services.pbservice import (
     A_WHILE,
     VIEW_WITHIN,
@@ -146,13 +146,15 @@ async def test_clerk_restarts(cluster: Cluster) -> None:
 async def test_no_answer_before_backup(cluster: Cluster) -> None:
     """A Put is not answered before the backup has it.
 
-    The primary cannot reach its backup, which is alive. If it answers anyway and then dies, the Put is lost. Later the
-    new primary answers a Put, and dies before it can send anything else. Catches: a primary that answers although
-    forwarding has failed, or that forwards only after it has answered.
+    For five seconds, the primary hears nothing from its backup, which is alive. Then the link is cut. If the primary
+    answers anyway and then dies, the Put is lost. Later the new primary answers a Put, and dies before it can send
+    anything else. Catches: a primary that answers although forwarding has failed or timed out, or that forwards only
+    after it has answered.
     """
     service = await Service.start(cluster, 2, second_backup=True)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.put(ck, "a", "1")
+    await service.expect_no_answer_alone(ck, A_LONG_WHILE)
     cluster.cut("pb-1", "pb-2")
     put = cluster.spawn(ck.put("a", "2"))
     answered = await cluster.finishes(put, A_WHILE)

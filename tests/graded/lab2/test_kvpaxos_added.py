@@ -6,7 +6,7 @@ from labs.cluster import Clerk, Cluster
 from labs.cluster.attack import Attack
 from labs.cluster.faults import EVIL, Faults
 from labs.cluster.grading import check_appends, check_memory, expect_equal, graded, growth, random_text, token
-from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, use_shared_keys
+from labs.cluster.operations import A_LONG_WHILE, A_WHILE, ANSWER_WITHIN, use_shared_keys
 from labs.cluster.storm import Storm
 from labs.services.kvpaxos import MEGABYTE, Service, slack
 
@@ -55,7 +55,8 @@ async def test_servers_die(cluster: Cluster) -> None:
 async def test_dead_majority(cluster: Cluster) -> None:
     """One of three servers alone answers nothing.
 
-    Catches: a server that accepts its own vote as a majority when the others are dead.
+    kv-0 dies. Then kv-1 hangs for five seconds, and dies, too. Catches: a server that accepts its own vote as a
+    majority when the others are dead; a server that takes a timeout for a vote.
     """
     service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1", 2)
@@ -63,8 +64,10 @@ async def test_dead_majority(cluster: Cluster) -> None:
     await service.put(ck, "a", "1")
     await cluster.kill("kv-0")
     await service.put(ck, "a", "2")
-    await cluster.kill("kv-1")
+    cluster.pause("kv-1")
     put, get = cluster.spawn(ck.put("a", "3")), cluster.spawn(other.get("a"))
+    await service.unanswered(put, 'Put("a", "3") by ck-1', "kv-0 is dead and kv-1 hangs", within=A_LONG_WHILE)
+    await cluster.kill("kv-1")
     await service.unanswered(put, 'Put("a", "3") by ck-1', "two of three servers are dead", within=2 * A_WHILE)
     await service.unanswered(get, 'Get("a") by ck-2', "two of three servers are dead", within=0.0)
     put.cancel()

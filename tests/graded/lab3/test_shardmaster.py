@@ -3,7 +3,8 @@
 from common.protocol import DEFAULT_SHARDS, Join, Leave
 from labs.cluster import Cluster
 from labs.cluster.grading import expect_equal, graded
-from labs.services.shardmaster import A_WHILE, Masters, shown
+from labs.cluster.operations import A_WHILE
+from labs.services.shardmaster import Masters, shown
 
 SUITE = "shardmaster"
 

@@ -4,7 +4,8 @@ from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Join, Leave, Move
 from labs.cluster import Cluster
 from labs.cluster.faults import EVIL, UNRELIABLE
 from labs.cluster.grading import expect_equal, graded
-from labs.services.shardmaster import ANSWER_WITHIN, Change, Clerk, Masters, Turns, check_shared_out, five_clerks, shown
+from labs.cluster.operations import ANSWER_WITHIN
+from labs.services.shardmaster import Change, Clerk, Masters, Turns, check_shared_out, five_clerks, shown
 
 SUITE = "shardmaster"
 

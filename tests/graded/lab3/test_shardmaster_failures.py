@@ -7,10 +7,9 @@ from labs.cluster import Cluster, NotInTime
 from labs.cluster.attack import Attack
 from labs.cluster.faults import Faults
 from labs.cluster.grading import check_memory, expect_equal, graded, random_text
+from labs.cluster.operations import A_LONG_WHILE, A_WHILE, ANSWER_WITHIN
 from labs.cluster.storm import Storm
 from labs.services.shardmaster import (
-    A_WHILE,
-    ANSWER_WITHIN,
     MEGABYTE,
     NEWEST,
     Change,
@@ -358,15 +357,18 @@ async def test_masters_die(cluster: Cluster) -> None:
 async def test_dead_majority(cluster: Cluster) -> None:
     """One of three masters alone answers nothing.
 
-    Catches: a master that accepts its own vote as a majority when the others are dead.
+    sm-0 dies. Then sm-1 hangs for five seconds, and dies, too. Catches: a master that accepts its own vote as a
+    majority when the others are dead; a master that takes a timeout for a vote.
     """
     masters = await Masters.start(cluster)
     ck, other = await masters.clerk("mck-1", 2), await masters.clerk("mck-2", 2)
     await ck.join(1)
     await cluster.kill("sm-0")
     await ck.join(2)
-    await cluster.kill("sm-1")
+    cluster.pause("sm-1")
     join, query = cluster.spawn(ck.ask(Join(3, ["x"]))), cluster.spawn(other.ask(NEWEST))
+    await masters.unanswered(join, "Join(3) by mck-1", "sm-0 is dead and sm-1 hangs", within=A_LONG_WHILE)
+    await cluster.kill("sm-1")
     await masters.unanswered(join, "Join(3) by mck-1", "two of three masters are dead", within=2 * A_WHILE)
     await masters.unanswered(query, "Query(-1) by mck-2", "two of three masters are dead", within=0.0)
     join.cancel()
