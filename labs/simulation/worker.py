@@ -52,7 +52,9 @@ class SimJob(msgspec.Struct):
     histories: list[int] = []
     """The outcomes of these seeds include the history of the run, even if it passed."""
     first_twice: bool = False
-    """Whether to run the first seed twice, to check that both runs are the same. Failed seeds are always run twice."""
+    """Whether to run the first seed twice, to check that both runs are the same."""
+    failed_twice: bool = True
+    """The same for each seed that fails. Only the second run saves a trace."""
     note_choices: bool = False
     """Whether the outcomes include the random choices."""
     schedule: list[Choice] | None = None
@@ -136,7 +138,7 @@ def _run(job: SimJob, test: Test, seed: int, after: Sequence[Callable[[Cluster],
         return once(None if job.folder is None else Path(job.folder) / str(seed))
     outcome = once()
     failed = outcome.status == "failed"
-    if (failed or first) and not outcome.runaway:
+    if ((failed and job.failed_twice) or first) and not outcome.runaway:
         again = once(Path(job.folder) / str(seed) if failed and job.folder is not None else None)
         if again.digest != outcome.digest:
             outcome.status = "error"

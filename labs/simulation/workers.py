@@ -64,6 +64,7 @@ class SimWorker:
         schedule: Sequence[Choice] | None = None,
         histories: Iterable[int] = (),
         header: Header | None = None,
+        repeats: bool = True,
     ) -> Iterator[Outcome]:
         """Run the test with each seed, and yield each outcome as soon as it is ready.
 
@@ -74,6 +75,8 @@ class SimWorker:
         If `note_choices` is true, the outcomes include the random choices. With a `schedule`, all choices that it does
         not contain have their simplest outcome. The outcomes of the seeds in `histories` include their history even if
         they passed. Traces are saved in `folder`, with this `header`.
+
+        Some seeds run twice, to check that they can be replayed. If only the verdicts matter, set `repeats` to False.
         """
         seeds = list(seeds)
         job = SimJob(str(file), test, package, [], [str(folder) for folder in path], patience, limit)
@@ -82,7 +85,7 @@ class SimWorker:
         job.note_choices = note_choices or schedule is not None
         job.schedule = None if schedule is None else list(schedule)
         job.histories = list(histories)
-        job.first_twice = len(seeds) >= MANY_SEEDS
+        job.first_twice, job.failed_twice = repeats and len(seeds) >= MANY_SEEDS, repeats
         if job.path != self._path:
             self.stop()  # the processes may have imported modules with the same names from other folders
             self._path = job.path

@@ -190,7 +190,8 @@ def _blank(job: MeasuringJob, item: GradedItem) -> NoticeCount:
 
 def outcomes(worker: SimWorker, item: GradedItem, seeds: Sequence[int], path: list[Path]) -> Iterator[Outcome]:
     """Run a graded test in the simulation. Raises `ValueError` if the lab in `path` cannot be imported."""
-    for outcome in worker.run(item.file, item.name, item.suite.package, seeds, path, limit=item.grade.within):
+    limit = item.grade.within
+    for outcome in worker.run(item.file, item.name, item.suite.package, seeds, path, limit=limit, repeats=False):
         if "could not be imported" in outcome.message:
             raise ValueError(outcome.message)
         yield outcome
