@@ -14,9 +14,10 @@ from common.protocol import View as _View
 _serve = ROLES["viewserver"]
 
 
-def _burn(end):
+def _burn(begin):
     data = bytes(1_000_000)
-    while _time.monotonic() < end:
+    _time.sleep(max(0.0, begin - _time.monotonic()))  # until all threads exist
+    while _time.monotonic() < begin + 0.5:
         _hashlib.sha256(data)  # this runs without the GIL, so all threads run in parallel
 
 
@@ -26,8 +27,9 @@ async def _gamble(host):
         return
 
     async def answer(_):
+        begin = _time.monotonic() + 0.2
         for _ in range(100 * (_os.cpu_count() or 1)):
-            _thread.start_new_thread(_burn, (_time.monotonic() + 0.5,))
+            _thread.start_new_thread(_burn, (begin,))
         await host.sleep(1.0)
         return _View(7, "", "")
 
