@@ -7,6 +7,7 @@ every test has its own folder in it. At the end, the plugin counts the processes
 even if the run was interrupted.
 """
 
+import gc
 import os
 import signal
 import sys
@@ -164,6 +165,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         config.hook.pytest_deselected(items=[item for item in items if item not in named])
         items[:] = named
         config.option.keyword = ""
+
+
+def pytest_collection_finish() -> None:
+    """Let the garbage collector skip all that is loaded by now. Pytest runs it five times at the end of a session."""
+    gc.freeze()
 
 
 # --- running ---------------------------------------------------------------------------------------------------------

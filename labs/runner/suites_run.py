@@ -287,6 +287,7 @@ def _arguments(options: TestOptions, files: list[str], workers: _Workers) -> lis
     """Return the command line for pytest. Settings files are ignored, so that the tests run the same everywhere."""
     arguments = ["-c", os.devnull, "--noconftest", "--rootdir", str(root()), "--import-mode=importlib"]
     arguments += ["-p", "no:cacheprovider", "-p", "no:anyio", "-p", "no:hypothesispytest"]  # hypothesis loads slowly
+    arguments += ["-p", "no:tmpdir"]  # it would delete the files of earlier runs of pytest, which can take a minute
     arguments += ["--sim-workers", str(workers.seeds)]
     if options.junit is not None:
         arguments += ["--junit-xml", str(options.junit)]

@@ -196,12 +196,13 @@ class Running:
     def _words_of(self, ids: list[str]) -> list[str]:
         """Return the arguments of `lab test` for this submission."""
         job = self.job
+        workers = min(job.workers, len(ids) * (job.repeat or 1))
         options = TestOptions(
             targets=tuple(str(root() / each) for each in ids),
             repeat=job.repeat,
             until_confident=job.until_confident,
             policy=job.policy,
-            workers=job.workers if job.workers > 1 else 0,
+            workers=workers if workers > 1 else 0,
             submission=self._folder,
             out=self._out,
             patience=job.patience,
