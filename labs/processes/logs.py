@@ -45,10 +45,7 @@ class Follower:
 
     def lines(self) -> list[LogLine]:
         """Return the complete lines that the server has written since the last call."""
-        try:
-            size = self._log.stat().st_size
-        except FileNotFoundError:
-            return []
+        size = size_of(self._log)
         if size < self._place:  # the server has shortened its log, or begun a new one after a restart
             self._place = 0
         if size == self._place:
@@ -77,6 +74,14 @@ class Follower:
     def skip(self) -> None:
         """Ignore everything that is in the log now."""
         self._place, self._rest = self._log.stat().st_size, ""
+
+
+def size_of(log: Path) -> int:
+    """Return the length of a log in bytes, or 0 if it does not exist yet."""
+    try:
+        return log.stat().st_size
+    except FileNotFoundError:
+        return 0
 
 
 def append(log: Path, text: str) -> None:
@@ -126,10 +131,7 @@ def shorten(log: Path, most: int) -> int:
     The server keeps writing to the same file. It appends, so its new lines come after the note. But lines that the
     server writes while this function runs may be lost, or come before the note.
     """
-    try:
-        size = log.stat().st_size
-    except FileNotFoundError:
-        return 0
+    size = size_of(log)
     if size <= most:
         return 0
     with log.open("rb+") as file:

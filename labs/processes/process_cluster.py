@@ -530,8 +530,8 @@ class ProcessCluster(Cluster):
             began = self.now()
             for name, server in list(self._servers.items()):
                 self._follow(name)
-                left_out = await self._change_log(name, partial(logs.shorten, most=logs.MOST_BYTES))
-                if left_out:
+                if logs.size_of(self._log_file(name)) > logs.MOST_BYTES:
+                    left_out = await self._change_log(name, partial(logs.shorten, most=logs.MOST_BYTES))
                     self._followers[name].skip()
                     server.left_out += left_out
             if self.recorder is not None:

@@ -57,7 +57,8 @@ def children(pid: int) -> list[int]:
     try:
         # The kernel keeps this list, so reading it is much faster than looking at all processes.
         for thread in os.listdir(f"/proc/{pid}/task"):
-            found += map(int, Path(f"/proc/{pid}/task/{thread}/children").read_text().split())
+            with open(f"/proc/{pid}/task/{thread}/children", "rb", buffering=0) as file:
+                found += map(int, file.read().split())
     except OSError:  # not Linux, a kernel without this list, or a thread that has just ended
         return [process.pid for process in psutil.process_iter() if _parent(process) == pid]
     return found

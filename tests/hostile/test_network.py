@@ -14,6 +14,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from common.disk import DiskFailed
+from common.links import Endpoint
 from labs.cluster import NotInTime, ServerStopped
 from labs.processes.leftovers import Leftovers, sweep
 from labs.processes.process_cluster import ProcessCluster
@@ -376,6 +377,20 @@ def test_a_connection_is_pending_until_it_has_two_ends() -> None:
             assert is_pending(connection)
             connection.send(b"x")
             assert not is_pending(connection)
+
+
+@pytest.mark.parametrize("asks_kernel", [True, False])
+def test_the_gate_knows_which_connections_are_open(asks_kernel: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    if not asks_kernel:
+        monkeypatch.setattr(gate, "_ask", lambda *_: b"")
+    with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()) as ours:
+        inode = os.fstat(ours.fileno()).st_ino
+        made = {inode: gate.Connection(Endpoint(*ours.getsockname()), Endpoint(*ours.getpeername()))}
+        assert gate._still_open(made) == {inode}
+        ours.shutdown(socket.SHUT_WR)  # it can still receive
+        assert gate._still_open(made) == {inode}
+        foreign.disconnect(ours.fileno())
+        assert not gate._still_open(made)
 
 
 async def test_a_restarted_server_begins_a_new_log(cluster: ProcessCluster) -> None:

@@ -89,6 +89,7 @@ async def test_the_event_loop_never_waits_for_a_log(cluster: ProcessCluster, mon
 
     monkeypatch.setattr(logs, "append", change)
     monkeypatch.setattr(logs, "shorten", change)
+    monkeypatch.setattr(logs, "MOST_BYTES", -1)  # every log is too long
     await cluster.start("adder", "a")
     cluster.pause("a")
     cluster.resume("a")

@@ -11,7 +11,7 @@ import re
 import stat
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -138,63 +138,63 @@ def size_of_files(processes: Iterable[int], folder: Path, enough: int = sys.maxs
     return size_of(folder, enough) + sum(nameless.values())
 
 
-def _living_thread(process: int) -> Path:
+def _living_thread(process: int) -> str:
     """Return the folder in /proc of a thread that has not ended.
 
     The folder of the process itself shows nothing after its first thread has ended, even if other threads still run.
     """
-    for thread in Path(f"/proc/{process}/task").iterdir():
-        if b"\nRssAnon:" in (thread / "status").read_bytes():
-            return thread
-    return Path(f"/proc/{process}")
+    threads = [f"/proc/{process}/task/{thread}" for thread in os.listdir(f"/proc/{process}/task")]
+    if len(threads) == 1:
+        return threads[0]
+    return next((thread for thread in threads if "RssAnon" in _status(thread)), f"/proc/{process}")
 
 
-def _status(thread: Path) -> dict[str, int]:
+def _status(thread: str) -> dict[str, int]:
     """Return `FIELDS` of a process. Memory is in KiB."""
-    return {name.decode(): int(number) for name, number in FIELDS.findall((thread / "status").read_bytes())}
+    with open(f"{thread}/status", "rb", buffering=0) as file:
+        return {name.decode(): int(number) for name, number in FIELDS.findall(file.read())}
 
 
-def _nameless_files(thread: Path) -> dict[tuple[int, int], int]:
+def _open_files(thread: str) -> Iterator[os.stat_result]:
+    """Yield everything for which a process has a descriptor."""
+    for descriptor in os.listdir(f"{thread}/fd"):
+        with contextlib.suppress(OSError):  # it has just been closed
+            yield os.stat(f"{thread}/fd/{descriptor}")
+
+
+def _nameless_files(thread: str) -> dict[tuple[int, int], int]:
     """Return the sizes of open files and folders that are deleted, by device and inode."""
-    found = {}
-    for descriptor in (thread / "fd").iterdir():
-        with contextlib.suppress(OSError):
-            file = descriptor.stat()
-            if file.st_nlink == 0:
-                found[file.st_dev, file.st_ino] = file.st_blocks * BLOCK
-    return found
+    return {(file.st_dev, file.st_ino): file.st_blocks * BLOCK for file in _open_files(thread) if file.st_nlink == 0}
 
 
-def _hidden_files(thread: Path) -> str:
+def _hidden_files(thread: str) -> str:
     mapped = _deleted_maps(thread)
-    opened = set()
-    watchers = 0
-    for descriptor in (thread / "fd").iterdir():
-        with contextlib.suppress(OSError):
-            file = descriptor.stat()
-            watchers += stat.S_IFMT(file.st_mode) == 0
-            if file.st_nlink == 0:  # a file on another device can have the same number, but it is not deleted
-                opened.add(str(file.st_ino))
+    files = list(_open_files(thread))
+    # A file on another device can have the same number, but it is not deleted.
+    opened = {str(file.st_ino) for file in files if file.st_nlink == 0}
+    watchers = sum(stat.S_IFMT(file.st_mode) == 0 for file in files)
     if watchers > MOST_WATCHERS:
         return f"it watched files with more than {MOST_WATCHERS} epoll descriptors"
     if TOO_MANY in mapped:
         return "it mapped more files than the harness can check"
     mapped -= opened
     # Ignore the libraries that this process has mapped, too: an update of the machine may have deleted them.
-    if mapped and (mapped & _deleted_maps(thread)) - _deleted_maps(Path("/proc/self")):
+    if mapped and (mapped & _deleted_maps(thread)) - _deleted_maps("/proc/self"):
         return "it hid a deleted file from the harness: it mapped the file and closed it"
     return ""
 
 
-def _deleted_maps(thread: Path) -> set[str]:
+def _deleted_maps(thread: str) -> set[str]:
     """Return the inodes of the deleted files that a process has mapped.
 
     The result also contains `ZERO` if it has mapped shared memory, and `TOO_MANY` if the list of its files is too long.
     """
-    with (thread / "maps").open("rb") as file:
+    with open(f"{thread}/maps", "rb") as file:
         text = file.read(MOST_MAPS)
     if len(text) == MOST_MAPS:
         return {TOO_MANY}
+    if b"(deleted)" not in text:
+        return set()
     lines = [line.decode("latin-1") for line in text.split(b"\n") if b"(deleted)" in line]
     return {ZERO if ZERO in line else line.split()[4] for line in lines}
 

@@ -17,6 +17,7 @@ import struct
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -54,8 +55,8 @@ GET, DESTROY = 20, 21
 """Two types of requests: get information about sockets, and end a connection."""
 ANSWER_ME: Final = 5
 """With these flags, the kernel answers each request."""
-STATE_AT, ERROR_AT = 17, 16
-"""The positions of the socket's state and of an error in the answer."""
+STATE_AT, INODE_AT, ERROR_AT = 17, 84, 16
+"""The positions of the socket's state, of its inode, and of an error in the answer."""
 END_WITH_ERROR, END = 2, 3
 """The last message of each answer has one of these types."""
 MAX_ANSWER: Final = 65_536
@@ -186,11 +187,11 @@ class Gate:
         gone = {inode: made for inode, made in list(self._made.items()) if made.peer not in links}
         if not gone:
             return
-        still_open = {socket.inode for socket in _table()}
+        still_open = _still_open(gone)
         for inode in gone.keys() - still_open:
             self._made.pop(inode, None)
         now = time.monotonic()
-        self._outlived = outlived = {inode: self._outlived.get(inode, now) for inode in gone.keys() & still_open}
+        self._outlived = outlived = {inode: self._outlived.get(inode, now) for inode in still_open}
         late = {inode for inode, since in outlived.items() if now - since >= GRACE}
         self._tries = tries = {inode: self._tries.get(inode, 0) + 1 for inode in late}
         self.keeps_connection |= any(times > MOST_TRIES for times in tries.values())
@@ -219,6 +220,28 @@ def is_pending(connection: socket.socket) -> bool:
 def _has_one_end(connection: socket.socket) -> bool:
     answer = _ask(GET, Connection(Endpoint(*connection.getpeername()), Endpoint(*connection.getsockname())))
     return len(answer) > STATE_AT and answer[4] != END_WITH_ERROR and answer[STATE_AT] in UNFINISHED
+
+
+def _still_open(connections: Mapping[int, Connection]) -> set[int]:
+    """Return the inodes of those connections whose own end is still open.
+
+    The kernel's table takes milliseconds to read, so it is only used if the kernel does not answer our requests.
+    """
+    answers = [_ask(GET, connection) for connection in connections.values()]
+    if all(answers) and _kernel_answers():
+        found = {struct.unpack_from("=I", answer, INODE_AT)[0] for answer in answers if answer[4] == GET}
+    else:
+        found = {each.inode for each in _table()}
+    return found & connections.keys()
+
+
+@cache
+def _kernel_answers() -> bool:
+    """Whether the kernel finds a socket that we ask for. Without its module tcp_diag, it never finds any."""
+    with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", 0)) as listener:
+        answer = _ask(GET, Connection(Endpoint(*listener.getsockname()), Endpoint("0.0.0.0", 0)))
+        return bool(answer) and answer[4] == GET
+    return False
 
 
 def _destroy(connection: Connection) -> bool:
@@ -316,7 +339,7 @@ def _answers(kernel: socket.socket) -> Iterator[tuple[bytes, int]]:
             length, kind = struct.unpack_from("=IH", data)
             if kind in (END_WITH_ERROR, END):
                 return
-            yield data[24:28], struct.unpack_from("=I", data, 84)[0]
+            yield data[24:28], struct.unpack_from("=I", data, INODE_AT)[0]
             data = data[(length + 3) & ~3 :]
 
 
