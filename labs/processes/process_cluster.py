@@ -77,6 +77,10 @@ END_WITHIN: Final = 1.0
 """When a connection has closed, the harness waits this many seconds to see whether the server has died."""
 
 
+class ServerSuspected(ServerStopped):
+    """The sandbox stopped a server because a check of it took too long. A very busy machine can cause that, too."""
+
+
 class HarnessClient(Client):
     """The harness's own connection to a server. It limits how many bytes the server may send."""
 
@@ -181,8 +185,8 @@ class ProcessCluster(Cluster):
         """The maximum length of all replies to the harness, in bytes. `lab up` has no maximum."""
         self._received = 0
         """The length of all replies so far."""
-        self._stopped = ""
-        """The error message, if a server was stopped because it used too many resources."""
+        self._stopped: Callable[[], ServerStopped] | None = None
+        """Makes the error for the test, if a server was stopped because it broke a rule."""
         self._caring: list[asyncio.Task[None]] = []
         self._log_writer = ThreadPoolExecutor(1)
         """The thread that changes logs. It may have to wait for a server, which can keep its own log locked."""
@@ -449,7 +453,7 @@ class ProcessCluster(Cluster):
 
     def check(self) -> None:
         if self._stopped:
-            raise ServerStopped(self._stopped)
+            raise self._stopped()
         for name, server in self._servers.items():
             process = server.process
             if process is not None and process.how is not None and not process.killed:
@@ -560,8 +564,7 @@ class ProcessCluster(Cluster):
             if server.gate is not None:
                 server.gate.end_outlived(processes)
                 if server.gate.keeps_connection:
-                    why = "it kept a connection after the link was cut"
-                    await self._stop(name, why)
+                    await self._stop(name, "it kept a connection after the link was cut", ServerSuspected)
             if server.endpoint is not None and {*sockets_at(server.endpoint.port)} - {server.socket}:
                 await self._stop(name, "it let another server listen at its port")
 
@@ -576,9 +579,10 @@ class ProcessCluster(Cluster):
             if server.process is not None and server.process.how is None
         ]
 
-    async def _stop(self, name: str, why: str) -> None:
+    async def _stop(self, name: str, why: str, error: type[ServerStopped] = ServerStopped) -> None:
         """Stop a server that has broken a rule of the sandbox. The test then fails with this reason."""
-        self._stopped = self._stopped or f"{name} ({self._servers[name].role}) was stopped by the sandbox: {why}."
+        message = f"{name} ({self._servers[name].role}) was stopped by the sandbox: {why}."
+        self._stopped = self._stopped or partial(error, message)
         self._mark(name, f"stopped by the sandbox: {why}")
         await self.kill(name)
 
@@ -604,8 +608,9 @@ class ProcessCluster(Cluster):
         }
         if searches:
             await asyncio.wait(searches.values(), timeout=SEARCH_LIMIT)
+        late = [name for name, search in searches.items() if not search.done()]
         for name, usage in used.items():
-            hidden = searches[name].result() if searches[name].done() else "it prevented a search for hidden files"
+            hidden = "" if name in late else searches[name].result()
             used[name] = usage._replace(memory=usage.memory + self._buffered(name), hidden=usage.hidden or hidden)
         self.traffic.measure(everybody)
         self.processors.add(everybody)
@@ -614,6 +619,8 @@ class ProcessCluster(Cluster):
         offence = consumption.excess(used, limits)
         if offence is not None:
             await self._stop(*offence)
+        elif late:
+            await self._stop(late[0], "it prevented a search for hidden files", ServerSuspected)
 
     def _buffered(self, name: str) -> int:
         """Return how much of the harness's own memory is filled with messages to and from a server, in bytes."""
@@ -653,7 +660,7 @@ class ProcessCluster(Cluster):
                     await asyncio.wait_for(process.ended.wait(), END_WITHIN * self.patience)
                 self.check()
             if self._stopped:
-                raise ServerStopped(self._stopped) from None
+                raise self._stopped() from None
             raise
 
     def _is_right(self, name: str) -> bool:
@@ -665,9 +672,10 @@ class ProcessCluster(Cluster):
         """Count the bytes that a server has sent to the harness. If there are too many, end the test."""
         self._received += received
         if self._received > self.max_replies and not self._stopped:
-            self._stopped = (
+            self._stopped = partial(
+                ServerStopped,
                 f"{name} ({self._servers[name].role}) sent too much: the replies to this test have more than "
-                f"{show_size(int(self.max_replies))}."
+                f"{show_size(int(self.max_replies))}.",
             )
         return bool(self._stopped)
 

@@ -19,7 +19,7 @@ from labs.cluster import Cluster, NotInTime, ServerStopped, Situation, stuck
 from labs.cluster.grading import GradedTest, GradingInfo, Inconclusive
 from labs.processes.busyness import Watch
 from labs.processes.interruption import run
-from labs.processes.process_cluster import ProcessCluster
+from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.processes.sandbox.plan import Sandbox, original_paths
 from labs.processes.servers import Keepers, NotConfined, PackageNotImported
 from labs.runner.options import TestOptions
@@ -108,8 +108,11 @@ class NotLinearizable(AssertionError):
     """The clients got wrong answers. A slow machine cannot be the cause."""
 
 
-CONCLUSIVE: Final = (NotLinearizable, ServerStopped, PackageNotImported)
-"""Failures that always count, because a correct submission never fails like this, even on a busy machine."""
+def _always_counts(error: AssertionError) -> bool:
+    """Whether a correct submission never fails like this, even on a busy machine."""
+    if isinstance(error, ServerSuspected):
+        return False
+    return isinstance(error, NotLinearizable | ServerStopped | PackageNotImported)
 
 
 class SeedsLeft(KeyboardInterrupt):
@@ -286,7 +289,7 @@ class Runner:
             return "inconclusive"
         except AssertionError as error:
             failure.message = str(error) or "an assertion of the test does not hold"
-            complaint = "" if isinstance(error, CONCLUSIVE) else watch.complaint()
+            complaint = "" if _always_counts(error) else watch.complaint()
         except (CallFailed, CallRefused) as error:
             failure.message = f"{type(error).__name__}: {error}"
             complaint = watch.complaint()

@@ -4,6 +4,7 @@ import asyncio
 import os
 import socket
 import sys
+import threading
 import time
 import uuid
 from collections.abc import AsyncIterator, Iterable, Iterator
@@ -17,7 +18,7 @@ from common.disk import DiskFailed
 from common.links import Endpoint
 from labs.cluster import NotInTime, ServerStopped
 from labs.processes.leftovers import Leftovers, sweep
-from labs.processes.process_cluster import ProcessCluster
+from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.processes.sandbox import consumption, foreign, gate, layers
 from labs.processes.sandbox.files import TamperedFile
 from labs.processes.sandbox.gate import GRACE, is_pending, sockets_at
@@ -181,7 +182,7 @@ async def test_a_server_that_keeps_a_connection_without_descriptor_is_stopped(
     assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
     await cluster.call("a", Hide("thread"))
     cluster.cut("a", "b")
-    with pytest.raises(ServerStopped, match="it kept a connection after the link was cut"):
+    with pytest.raises(ServerSuspected, match="it kept a connection after the link was cut"):
         await talk_to(cluster, "a")
 
 
@@ -220,6 +221,18 @@ async def test_a_server_that_delays_its_measurement_does_not_block_the_harness(
 
     monkeypatch.setattr(consumption, "of_processes", slowly)
     assert await longest_pause(asyncio.create_task(cluster.check_resources())) < 2.0
+
+
+async def test_a_server_that_delays_the_search_for_hidden_files_is_stopped(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start("rogue", "a")
+    over = threading.Event()
+    monkeypatch.setattr("labs.processes.process_cluster.SEARCH_LIMIT", 0.0)
+    monkeypatch.setattr(consumption, "hidden_files", lambda _: over.wait(SOON))
+    with pytest.raises(ServerSuspected, match="it prevented a search for hidden files"):
+        await cluster.check_resources()
+    over.set()
 
 
 async def longest_pause(task: "asyncio.Task[Any]") -> float:

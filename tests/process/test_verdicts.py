@@ -127,6 +127,18 @@ def test_delays_after_a_failure_do_not_make_the_machine_busy(bench: Bench, monke
     assert done[:2] == ["stopped", "described"]
 
 
+@pytest.mark.parametrize(("busy", "status"), [(True, "passed"), (False, "failed")])
+def test_a_slow_check_of_the_sandbox_counts_only_on_a_calm_machine(bench: Bench, busy: bool, status: str) -> None:
+    errors = [process_cluster.ServerSuspected("it prevented a search for hidden files")]
+
+    async def is_suspected_once(cluster: Cluster) -> None:
+        if errors:
+            raise errors.pop()
+
+    bench.busy = [busy]
+    assert bench.run(is_suspected_once).status == status
+
+
 def test_a_failure_on_a_calm_machine_counts(bench: Bench) -> None:
     report = bench.run(fails)
     assert (report.status, report.runs, report.failed_seeds, report.starved) == ("failed", 1, [1], 0)
