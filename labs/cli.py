@@ -196,7 +196,10 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
 @click.argument("sources", nargs=-1, type=FOLDER, metavar="[SUBMISSION]...")
 @click.option("--out", type=FOLDER, required=True, metavar="DIR", help="Folder for all results.")
 @click.option(
-    "--lab", multiple=True, metavar="LAB or SUITE", help="Grade with these tests.  [default: the labs of a submission]"
+    "--lab",
+    multiple=True,
+    metavar="LAB or SUITE",
+    help="Grade with these tests.  [default: the labs of most submissions]",
 )
 @click.option(
     "--tests",

@@ -307,3 +307,12 @@ def test_a_student_with_the_id_of_another_as_name_keeps_the_own_row(tmp_path: Pa
         submission(tmp_path / "class" / name)
     found = intake.find([tmp_path / "class"], file)
     assert [(entry.id, entry.name, entry.refused) for entry in found] == [("101", "Ann", ""), ("102", "101", "")]
+
+
+def test_a_submission_that_is_not_in_the_roster_takes_no_id_away(tmp_path: Path) -> None:
+    """With another id, the points of s1 would be missing in the export."""
+    file = roster(tmp_path, "id", "s1")
+    submission(tmp_path / "class" / "s1")
+    (tmp_path / "class" / "S1.zip").touch()
+    found = intake.find([tmp_path / "class"], file)
+    assert [(entry.id, bool(entry.refused)) for entry in found] == [("S1.zip", True), ("s1", False)]

@@ -56,6 +56,17 @@ def test_finished_tests_count_after_a_timeout(tmp_path: Path) -> None:
     assert not runs_of(tmp_path)
 
 
+def test_a_repeated_test_gives_no_points_until_all_its_runs_are_over(tmp_path: Path) -> None:
+    running = Running(job(FIRST, repeat=1000), right(tmp_path / "alice"), tmp_path / "runs" / "1")
+    try:
+        until(lambda: running.attempts, "the first run to be over")
+        running.stop()
+        came = running.wait()
+    finally:
+        running.kill()
+    assert (came.outcome, came.points) == ("timed out", 0)
+
+
 def test_results_of_an_earlier_run_are_kept(tmp_path: Path) -> None:
     told = msgspec.structs.replace(FIRST, status="failed", runs=1, failed_seeds=[1])
     came = Running(job(FIRST, done=[told]), right(tmp_path / "alice"), tmp_path / "1").wait()

@@ -129,3 +129,10 @@ def test_two_submissions_for_one_student_do_not_stop_the_others(tmp_path: Path) 
     assert lab(*words).returncode == 0
     assert results(tmp_path / "out")["101"]["points"] == 2
     assert set(events(tmp_path / "out", "began")[1:]) == {"101"}
+
+
+def test_a_further_lab_of_one_student_does_not_count_for_the_class(tmp_path: Path) -> None:
+    right(tmp_path / "class" / "101")
+    (right(tmp_path / "class" / "102") / "lab.toml").write_text('[lab2_kvpaxos]\ncommand = ["true"]\n')
+    done = lab("grade", tmp_path / "class", "--out", tmp_path / "out", "-k", "first_backup or single_proposer")
+    assert {test["suite"] for test in results(tmp_path / "out")["101"]["tests"]} == {"viewservice"}, done.stdout

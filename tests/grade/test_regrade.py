@@ -258,10 +258,12 @@ def test_the_new_result_counts_or_with_best_the_better_one() -> None:
     assert (merged(old, new).before, merged(old, new).points, merged(old, new).max_points) == (4, 4, 6)
 
 
-def test_tests_that_did_not_run_again_keep_their_result() -> None:
+def test_wasting_time_does_not_keep_the_old_points() -> None:
     out_of_time = grade(entry("a", 0), entry("b", 0, ran=False), outcome="timed out", note="timed out after 1 s")
-    came = merged(grade(entry("a", 2), entry("b", 2)), out_of_time)
-    assert points(came) == [(0, 2), (2, None)]
+    old = grade(entry("a", 2), entry("b", 2), entry("not chosen", 2))
+    assert merged(old, out_of_time, best=True).points == 6
+    came = merged(old, out_of_time)
+    assert points(came) == [(0, 2), (0, 2), (2, None)]
     assert (came.outcome, came.note) == ("timed out", "timed out after 1 s")
 
 

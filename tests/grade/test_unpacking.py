@@ -79,7 +79,8 @@ def test_packed_files_are_unpacked(tmp_path: Path, pack: Callable[..., Path]) ->
     ("name", "place"),
     [
         ("../evil", "evil"),
-        ("a/../../evil", "evil"),
+        ("a/../../evil", "a/evil"),
+        ("mine/x\\..\\..\\theirs\\evil", "mine/x/theirs/evil"),
         ("/tmp/evil", "tmp/evil"),
         ("./a//./evil", "a/evil"),
         ("..\\evil", "evil"),

@@ -225,8 +225,12 @@ def merged(old: Grade, new: Grade, best: bool = False, note_before: bool = True)
     If `best` is true, each test keeps the better result. If `note_before` is true, the new run replaces the old one.
     The old points are kept as `before`, and the time is that of the new run. If `note_before` is false, the new run
     only continues the old one, so the times of both are added.
+
+    If a run that replaces the old one times out, its unfinished tests give no points, as in the first grading.
+    Otherwise a submission that fails a corrected test could keep its old points by wasting time.
     """
-    fresh = {test.id: test for test in new.tests if test.ran}
+    all_count = note_before and new.outcome == "timed out"
+    fresh = {test.id: test for test in new.tests if test.ran or (all_count and not best)}
     tests = []
     for test in old.tests:
         other = fresh.get(test.id)

@@ -2,6 +2,7 @@
 
 import re
 from collections import Counter
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -150,15 +151,18 @@ def _differences(old: Settings, new: Settings) -> str:
 
 
 def _labs_found(out: Path, there: list[Submission]) -> tuple[str, ...]:
-    """Return the labs that at least one submission has. Raises `BadUsage` if there are none."""
-    found: set[str] = set()
+    """Return the labs that most submissions have. Raises `BadUsage` if there are none.
+
+    One submission is not enough, because a student who adds a lab would then lower the percentages of all others.
+    """
+    found = []
     for each in there:
         if each.digest:
-            try:
-                found.update(packages(files_of(each.entry, out)))
-            except BadUsage:  # its grade will show this error
-                continue
-    labs = tuple(dict.fromkeys(suite.lab for suite in SUITES if suite.package in found))
+            with suppress(BadUsage):  # its grade will show this error
+                found.append(packages(files_of(each.entry, out)))
+    common = [suite for suite in SUITES if 2 * sum(suite.package in each for each in found) > len(found)]
+    labs = tuple(dict.fromkeys(suite.lab for suite in common))
     if not labs:
-        raise BadUsage("none of the submissions has a lab: name what they are graded by with --lab")
+        why = "the submissions have different labs" if found else "none of the submissions has a lab"
+        raise BadUsage(f"{why}: name what they are graded by with --lab")
     return labs

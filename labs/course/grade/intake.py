@@ -213,13 +213,19 @@ def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
     """Give submissions with the same id the names of their files instead, and a number if these are equal, too.
 
     None of them keeps the id. Otherwise, a student who hands in `alice.tar.gz` could replace the work in `alice.zip`.
-    Upper and lower case count as equal, because some file systems do not distinguish them.
+    Upper and lower case count as equal, because some file systems do not distinguish them. A submission that is
+    not in the roster takes no id away from anybody.
     """
     entries = list(entries)
     owners = Counter(entry.id.casefold() for entry in entries)
-    seen = {name for name, count in owners.items() if count == 1}
+    accepted = Counter(entry.id.casefold() for entry in entries if not entry.refused)
+
+    def keeps_id(entry: StudentEntry) -> bool:
+        return (owners if entry.refused else accepted)[entry.id.casefold()] == 1
+
+    seen = {entry.id.casefold() for entry in entries if entry.source is None or keeps_id(entry)}
     for entry in entries:
-        if owners[entry.id.casefold()] == 1 or entry.source is None:
+        if entry.source is None or keeps_id(entry):
             yield entry
             continue
         name = first = readable(entry.source.name)

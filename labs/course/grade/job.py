@@ -219,7 +219,7 @@ class Running:
     # --- the result --------------------------------------------------------------------------------------------------
 
     def _came(self) -> GradingResult:
-        attempts = self.attempts
+        attempts = self._whole(self.attempts)  # a server could pass once, and then use up the time for the other runs
         outcome, note = self._ending(attempts)
         otherwise = note if outcome in ("refused", "timed out") else "it did not run"
         tests = test_grades(self.job.tests, attempts, self._absent, otherwise)
@@ -237,7 +237,7 @@ class Running:
             return "refused", self._refused
         if self._failed:
             return "broken", self._failed
-        ran = len({attempt.test for attempt in self._whole(attempts)})
+        ran = len({attempt.test for attempt in attempts})
         wanted = sum(test.suite not in self._absent for test in self.job.tests)
         if ran == wanted:
             return "graded", ""

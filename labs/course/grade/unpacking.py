@@ -13,7 +13,6 @@ import tarfile
 import zipfile
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from os.path import normpath
 from pathlib import Path
 from shutil import rmtree
 from typing import IO, Final, NamedTuple
@@ -133,8 +132,12 @@ def _is_wanted(name: str, only: tuple[str, ...]) -> bool:
 
 
 def safe_name(name: str) -> str:
-    """Make a path from an archive safe to print, and keep it inside the target folder."""
-    return readable(normpath("/" + name.replace("\\", "/")).strip("/"))  # archives made on Windows may have backslashes
+    """Make a path from an archive safe to print, and keep it inside the folder with which it begins.
+
+    In the download of a class, `..` could lead into the folder of another student.
+    """
+    parts = name.replace("\\", "/").split("/")  # archives made on Windows may have backslashes
+    return readable("/".join(part for part in parts if part not in ("", ".", "..")))
 
 
 def _in_folder(folder: Path, only: tuple[str, ...], above: str = "") -> Iterator[Item]:
