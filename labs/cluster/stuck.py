@@ -20,7 +20,7 @@ from common.protocol import Applied, Config, GetApplied, GetShards, GetView, Max
 from common.snapshot import Place, Snapshot
 from common.wire import Request
 from labs.cluster import Cluster
-from labs.support.text import shown
+from labs.support.text import shortened, shown
 from labs.support.tracebacks import is_own_code
 
 FILE: Final = "stuck.txt"
@@ -30,6 +30,8 @@ ASK_WITHIN: Final = 0.5
 """Seconds to wait for a server's answer to a question of this module."""
 MOST_CALLS: Final = 1000
 """At most this many calls of each server are read."""
+LONGEST_REPORT: Final = 50_000
+"""The maximum length of the report. Most of its text comes from the servers."""
 MOST_WAITS: Final = 4
 MOST_UNANSWERED: Final = 3
 HANDLES: Final = "_wait"
@@ -136,7 +138,7 @@ def report(
         lines += _last_words(cluster.log(name))
         lines += _tasks(snapshot)
         paragraphs.append("\n".join([f"{name}: {snapshot.state}", *lines]))
-    return "\n\n".join(paragraphs) + "\n"
+    return shortened("\n\n".join(map(shortened, paragraphs)), LONGEST_REPORT) + "\n"
 
 
 def summary(text: str) -> str:

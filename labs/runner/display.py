@@ -289,7 +289,7 @@ class Reporter:
             self.console.print(Text("The report has the details of the other failures:", "bold"))
         for kind, names in list(alike.items())[:OTHERS]:
             more = f" and {len(names) - 1} more" if len(names) > 1 else ""
-            message = "fails in the same way" if kind == kinds[_name(first)] else kind.strip().splitlines()[-1]
+            message = "fails in the same way" if kind == kinds[_name(first)] else kind.strip().rpartition("\n")[2]
             self.console.print(Text(f"  {names[0]}{more}: {message}"), no_wrap=True, overflow="ellipsis")
         if len(alike) > OTHERS:
             self.console.print(f"  … and {len(alike) - OTHERS} more")

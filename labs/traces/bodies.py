@@ -26,7 +26,7 @@ def body_of(encoded: bytes | msgspec.Raw) -> Any:
         parts = _parts.decode(raw)
     except (msgspec.DecodeError, RecursionError):
         return _left_out(raw)
-    return plain([_left_out(part) if len(memoryview(part)) > LARGE else _decoded(part) for part in parts])
+    return plain(parts)
 
 
 def plain(value: Any) -> Any:
@@ -57,6 +57,8 @@ class _Cutter:
         self._room = MOST
 
     def cut(self, value: Any) -> Any:
+        if isinstance(value, msgspec.Raw):  # decoded only now, because all parts together could fill our memory
+            value = _left_out(value) if len(memoryview(value)) > LARGE else _decoded(value)
         self._room -= 2
         match value:
             case None | bool() | int():

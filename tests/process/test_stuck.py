@@ -224,3 +224,10 @@ async def test_completed_calls_are_not_reported(cluster: ProcessCluster) -> None
     assert "in time" in failed
     assert (await cluster.snapshot("a")).calls == []
     assert await cluster.call("a", Echo("x")) == "x"
+
+
+async def test_a_server_cannot_make_the_report_long(cluster: ProcessCluster) -> None:
+    await cluster.start("adder", "a")
+    with (cluster.logs / "a.log").open("a") as log:
+        log.write("x" * 1_000_000)
+    assert len(await stuck.describe(cluster)) <= stuck.LONGEST_REPORT

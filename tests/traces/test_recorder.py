@@ -1,6 +1,7 @@
 """Test the recorder of traces: the order of events, the limits for long traces, and how messages are shortened."""
 
 import math
+import tracemalloc
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -8,6 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from common.wire import encode
 from labs.traces.bodies import LARGE, MOST, body_of, plain
 from labs.traces.events import Event, Header, Unreadable, append, read
 from labs.traces.recorder import Limit, Recorder
@@ -152,3 +154,13 @@ def test_the_small_parts_of_a_large_body_are_kept() -> None:
 
 def test_invalid_messagepack_is_shown_as_bytes() -> None:
     assert body_of(b"\xa3a\xff\xff") == {"hex": "a361ffff"}
+
+
+def test_a_body_with_many_parts_needs_little_memory() -> None:
+    """An empty dictionary is one byte in a message, but 64 bytes in Python."""
+    encoded = encode([[{}] * 10_000] * 500)
+    tracemalloc.start()
+    body_of(encoded)
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert peak < len(encoded)
