@@ -72,6 +72,8 @@ class Channel(asyncio.Protocol):
         self._unsent: list[bytes] = []
         self.writing_paused = False
         """Whether writing must pause until the peer has read more."""
+        self._pauses: set[str] = set()
+        """The reasons why nothing is read at the moment."""
         self._one_by_one = False
         """Whether the latest bytes were exactly one frame. Then the next bytes are probably one frame, too."""
 
@@ -124,6 +126,16 @@ class Channel(asyncio.Protocol):
 
     def resume_writing(self) -> None:
         self.writing_paused = False
+
+    def pause_reading(self, paused: bool, reason: str = "the receiver is slow") -> None:
+        """Stop reading for this reason. If `paused` is false, continue, unless there is another reason."""
+        if paused == (reason in self._pauses) or self.transport is None or self.transport.is_closing():
+            return
+        self._pauses ^= {reason}
+        if self._pauses:
+            self.transport.pause_reading()
+        else:
+            self.transport.resume_reading()
 
     def data_received(self, data: bytes) -> None:
         try:
@@ -274,7 +286,6 @@ class Served(Channel):
         self._handlers = handlers
         self._methods = methods
         self._running = 0
-        self._reading_paused = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
@@ -341,7 +352,7 @@ class Served(Channel):
 
     def _one_less(self) -> None:
         self._running -= 1
-        if self._reading_paused:
+        if self._pauses:
             self._throttle()
 
     def _answer(self, msgid: int | None, method: type[Request[Any]], reply: Any) -> None:
@@ -367,13 +378,7 @@ class Served(Channel):
         self._throttle()
 
     def _throttle(self) -> None:
-        paused = self.writing_paused or self._running > MAX_RUNNING
-        if paused != self._reading_paused and self.transport is not None and not self.transport.is_closing():
-            self._reading_paused = paused
-            if paused:
-                self.transport.pause_reading()
-            else:
-                self.transport.resume_reading()
+        self.pause_reading(self.writing_paused or self._running > MAX_RUNNING)
 
 
 def stop_process(error: BaseException) -> None:
@@ -386,6 +391,8 @@ def stop_process(error: BaseException) -> None:
 
 class TcpHost:
     """The `Host` of one process. `net` is the folder of socket files."""
+
+    connection_type = Served
 
     def __init__(self, name: str, net: Path, on_crash: Callable[[BaseException], None] = stop_process) -> None:
         self.name = links.check_name(name)
@@ -433,7 +440,9 @@ class TcpHost:
         methods = Methods(handlers)
         address = os.environ.get(links.ADDRESS, "127.0.0.1")
         listener = socket.create_server((address, 0), backlog=1024)  # uvloop would take 3 ms to resolve the address
-        server = await self._loop.create_server(lambda: Served(self, handlers, methods), sock=listener, backlog=1024)
+        server = await self._loop.create_server(
+            lambda: self.connection_type(self, handlers, methods), sock=listener, backlog=1024
+        )
         self._servers.append(server)
         host, port = listener.getsockname()
         links.publish(self._net, self.name, self.name, links.Endpoint(host, port))

@@ -4,6 +4,7 @@
 * `forkserver`: The keeper: a process that starts the servers of one lab, and kills them.
 * `servers`: The harness's connection to the keeper: starts and kills servers.
 * `taps`: A tap sits on one link. It counts, delays, loses, duplicates, reorders or holds the messages.
+* `pacing`: Keeps a flood of messages from blocking the harness.
 * `logs`: Reads the servers' logs, and cuts those that grow too long.
 * `busyness`: Decides whether the machine was so busy that a failed test does not count.
 * `interruption`: Lets a test clean up after Ctrl-C or SIGTERM.

@@ -24,11 +24,25 @@ from common.storage import (
     SyncDisk,
     WriteFile,
 )
-from common.tcp import MAX_UNSENT, TcpHost
+from common.tcp import MAX_RUNNING, MAX_UNSENT, Served, TcpHost
+from common.wire import Malformed, RequestFrame, ResponseFrame
 from labs.cluster.disks import MemoryDisk
+from labs.processes.pacing import PacedChannel
 
 FOLDER: Final = ".disks"
 """The subfolder of a network's folder for the socket files of disks. No server can have this name."""
+
+
+class DiskConnection(PacedChannel, Served):
+    """A connection from a server to its disk. The limit for unanswered requests applies to all of them together."""
+
+    def frame_received(self, frame: RequestFrame | ResponseFrame) -> None:
+        if len(self._host.tasks) > 2 * MAX_RUNNING:  # a single connection is slowed down long before this
+            raise Malformed("too many requests are waiting")
+        super().frame_received(frame)
+
+    def malformed(self, reason: str) -> None:
+        """Print nothing, because a server could fill the harness's output in this way."""
 
 
 class DiskServer:
@@ -40,6 +54,7 @@ class DiskServer:
         self._file = net / FOLDER / name / name
         self._disk = disk
         self._host = TcpHost(name, net / FOLDER, on_crash=_report)
+        self._host.connection_type = DiskConnection
         self._reading = asyncio.Lock()
 
     async def open(self) -> None:

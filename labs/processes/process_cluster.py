@@ -32,6 +32,7 @@ from labs.cluster import POLL, Cluster, Held, NotInTime, ServerStopped
 from labs.cluster.faults import NONE, Slowdown
 from labs.processes import leftovers, logs, system
 from labs.processes.disk_server import DiskServer
+from labs.processes.pacing import PacedChannel
 from labs.processes.sandbox import consumption, files
 from labs.processes.sandbox.consumption import DiskTraffic, Processors
 from labs.processes.sandbox.gate import Gate, Links, is_right, own_socket, sockets_at
@@ -81,7 +82,7 @@ class ServerSuspected(ServerStopped):
     """The sandbox stopped a server because a check of it took too long. A very busy machine can cause that, too."""
 
 
-class HarnessClient(Client):
+class HarnessClient(PacedChannel, Client):
     """The harness's own connection to a server. It limits how many bytes the server may send."""
 
     def __init__(self, endpoint: links.Endpoint, is_right: Callable[[], bool], count: Callable[[int], bool]) -> None:
@@ -193,6 +194,8 @@ class ProcessCluster(Cluster):
 
     async def __aenter__(self) -> Self:
         self._caring = [asyncio.create_task(self._care()), asyncio.create_task(self._watch_links())]
+        for task in self._caring:  # if a check raises an error, no server may run on without it
+            task.add_done_callback(lambda task: None if task.cancelled() else self._kill_at_once())
         return self
 
     async def __aexit__(
@@ -548,7 +551,7 @@ class ProcessCluster(Cluster):
 
     async def check_resources(self) -> None:
         """Check the resources of all servers at the end of a test. The regular checks may have missed a short test."""
-        await self._check_links()
+        self._check_links()
         await self._guard()
         self.check()
 
@@ -556,17 +559,17 @@ class ProcessCluster(Cluster):
         """Check the links regularly. This must not wait for the check of the resources, which a server can delay."""
         while True:
             await asyncio.sleep(LOOK_EVERY)
-            await self._check_links()
+            self._check_links()
 
-    async def _check_links(self) -> None:
+    def _check_links(self) -> None:
         """Close connections whose link was cut. Stop a server that hides one, or lends its port to another server."""
         for name, server, processes in self._confined():
             if server.gate is not None:
                 server.gate.end_outlived(processes)
                 if server.gate.keeps_connection:
-                    await self._stop(name, "it kept a connection after the link was cut", ServerSuspected)
+                    self._stop(name, "it kept a connection after the link was cut", ServerSuspected)
             if server.endpoint is not None and {*sockets_at(server.endpoint.port)} - {server.socket}:
-                await self._stop(name, "it let another server listen at its port")
+                self._stop(name, "it let another server listen at its port")
 
     def _confined(self) -> list[tuple[str, Server, list[int]]]:
         """Return all running servers in the sandbox, with their names and processes."""
@@ -579,12 +582,21 @@ class ProcessCluster(Cluster):
             if server.process is not None and server.process.how is None
         ]
 
-    async def _stop(self, name: str, why: str, error: type[ServerStopped] = ServerStopped) -> None:
-        """Stop a server that has broken a rule of the sandbox. The test then fails with this reason."""
+    def _stop(self, name: str, why: str, error: type[ServerStopped] = ServerStopped) -> None:
+        """Stop all servers, because this one has broken a rule of the sandbox. The test fails with this reason."""
         message = f"{name} ({self._servers[name].role}) was stopped by the sandbox: {why}."
-        self._stopped = self._stopped or partial(error, message)
-        self._mark(name, f"stopped by the sandbox: {why}")
-        await self.kill(name)
+        if not self._stopped:
+            self._stopped = partial(error, message)
+            self._mark(name, f"stopped by the sandbox: {why}")
+            self.record("kill", name)
+        self._kill_at_once()
+
+    def _kill_at_once(self) -> None:
+        """Kill all servers. Unlike `kill`, this needs no files, so no server can make it fail."""
+        for server in self._servers.values():
+            if server.process is not None and server.process.how is None:
+                server.process.killed = bool(self._stopped)
+                system.kill(server.process.pid)
 
     async def _guard(self) -> None:
         """Check the resources that the servers in the sandbox use. Stop a server that uses too much."""
@@ -593,9 +605,11 @@ class ProcessCluster(Cluster):
         limits = self._keeper.sandbox.limits
         confined = self._confined()
         everybody = [process for _, _, tree in confined for process in tree]
+        trees: dict[str, list[int]] = {name: [] for name in self._servers}  # dead servers still have their files
+        trees |= {name: tree for name, _, tree in confined}
 
         def measured() -> dict[str, consumption.Usage]:
-            return {name: consumption.of_processes(tree, self.net / name, limits) for name, _, tree in confined}
+            return {name: consumption.of_processes(tree, self.net / name, limits) for name, tree in trees.items()}
 
         # If this delayed the event loop, the harness would believe that the machine is too busy for a verdict.
         used = await asyncio.to_thread(measured)
@@ -610,7 +624,7 @@ class ProcessCluster(Cluster):
             await asyncio.wait(searches.values(), timeout=SEARCH_LIMIT)
         late = [name for name, search in searches.items() if not search.done()]
         for name, usage in used.items():
-            hidden = "" if name in late else searches[name].result()
+            hidden = searches[name].result() if name in searches and name not in late else ""
             used[name] = usage._replace(memory=usage.memory + self._buffered(name), hidden=usage.hidden or hidden)
         self.traffic.measure(everybody)
         self.processors.add(everybody)
@@ -618,9 +632,9 @@ class ProcessCluster(Cluster):
             consumption.make_way(everybody)
         offence = consumption.excess(used, limits)
         if offence is not None:
-            await self._stop(*offence)
+            self._stop(*offence)
         elif late:
-            await self._stop(late[0], "it prevented a search for hidden files", ServerSuspected)
+            self._stop(late[0], "it prevented a search for hidden files", ServerSuspected)
 
     def _buffered(self, name: str) -> int:
         """Return how much of the harness's own memory is filled with messages to and from a server, in bytes."""

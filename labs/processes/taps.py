@@ -18,7 +18,6 @@ from typing import Final, Literal, cast
 import msgspec
 
 from common import links
-from common.tcp import Channel
 from common.wire import (
     LOST,
     NOTIFICATION,
@@ -32,6 +31,7 @@ from common.wire import (
 )
 from labs.cluster import Held
 from labs.cluster.faults import LOSE, NONE, Fate, Faults, Slowdown
+from labs.processes.pacing import PacedChannel
 from labs.support.text import params_text
 from labs.traces.bodies import MOST, body_of, cut_text
 from labs.traces.events import Event, Kind
@@ -259,20 +259,12 @@ class TappedCall:
         self.lost("lose reply")
 
 
-class TapConnections(Channel):
+class TapConnections(PacedChannel):
     """The base class of the connections on both sides of a tap."""
 
     def __init__(self, tap: Tap) -> None:
         super().__init__()
         self.tap = tap
-
-    def pause_reading(self, paused: bool) -> None:
-        """Stop reading from this connection. If `paused` is false, continue."""
-        if self.transport is not None and not self.transport.is_closing():
-            if paused:
-                self.transport.pause_reading()
-            else:
-                self.transport.resume_reading()
 
 
 class Caller(TapConnections):
@@ -309,6 +301,8 @@ class Upstream(TapConnections):
         super().__init__(tap)
         self.closed = False
         self._calls: dict[int, TappedCall] = {}
+        self._early: list[TappedCall] = []
+        """Notifications that wait for the connection. As long as they are kept here, they count in `Tap.waiting`."""
         self._msgids = itertools.count()
         self._connecting = self.loop.create_task(self._connect(endpoint))
 
@@ -321,6 +315,7 @@ class Upstream(TapConnections):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         if self.tap.is_right():
             super().connection_made(transport)
+            self._early.clear()
         else:
             cast(asyncio.Transport, transport).abort()
 
@@ -328,6 +323,8 @@ class Upstream(TapConnections):
         """Send a request to dst with a new message id, by which its reply is recognized."""
         frame = call.frame
         if frame.msgid is None:
+            if self.transport is None:
+                self._early.append(call)
             self.send(encode((NOTIFICATION, frame.method, frame.params)))
             return
         msgid = next(self._msgids) & 0xFFFFFFFF
@@ -349,6 +346,8 @@ class Upstream(TapConnections):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.closed = True
+        self._early.clear()
+        self._unsent.clear()
         self.tap.pause_reading(False)
         calls, self._calls = self._calls, {}
         for call in calls.values():

@@ -8,15 +8,19 @@ import threading
 import time
 import uuid
 from collections.abc import AsyncIterator, Iterable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
-from unittest.mock import AsyncMock
+from unittest.mock import Mock
 
 import pytest
 
 from common.disk import DiskFailed
 from common.links import Endpoint
+from common.tcp import MAX_RUNNING
 from labs.cluster import NotInTime, ServerStopped
+from labs.cluster.disks import DiskFaults
+from labs.cluster.faults import Faults
 from labs.processes.leftovers import Leftovers, sweep
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.processes.sandbox import consumption, foreign, gate, layers
@@ -29,7 +33,7 @@ from labs.processes.servers import ServerProcess, ServerStarter
 HERE: Final = Path(__file__).parent / "rogues"
 sys.path.insert(0, str(HERE))
 
-from rogue_lab.messages import Call, Dial, Hello, Hide, Listen, Redial, StopListening, Tamper  # noqa: E402
+from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Listen, Redial, StopListening, Tamper  # noqa: E402
 
 SOON: Final = 20.0
 """Seconds after which something that should happen at once has certainly failed."""
@@ -164,11 +168,10 @@ async def test_a_connection_without_descriptor_is_ended(cluster: ProcessCluster)
     await cluster.start("rogue", "b")
     assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
     await cluster.call("a", Hide("thread"))
-    (connection,) = cluster._servers["a"].gate._made.values()  # type: ignore[union-attr]
-    ports = {connection.own.port}
-    assert ports & {each.port for each in gate._table()}
+    (inode,) = cluster._servers["a"].gate._made  # type: ignore[union-attr]
+    assert inode in {each.inode for each in gate._table()}  # not its port, which other connections may have, too
     cluster.cut("a", "b")
-    await cluster.until(lambda: not ports & {each.port for each in gate._table()}, SOON, "the connection to end")
+    await cluster.until(lambda: inode not in {each.inode for each in gate._table()}, SOON, "the connection to end")
     assert await cluster.call("a", Hello()) == "a"
 
 
@@ -233,6 +236,45 @@ async def test_a_server_that_delays_the_search_for_hidden_files_is_stopped(
     with pytest.raises(ServerSuspected, match="it prevented a search for hidden files"):
         await cluster.check_resources()
     over.set()
+
+
+async def test_a_flood_of_messages_does_not_block_the_harness(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.tap("b", Faults(request_lost=1.0))
+    await cluster.call("a", Flood("b", "Hello"))
+    assert cluster.calls("b") < 500_000
+    async with asyncio.timeout(3 * SOON):
+        while (before := cluster.calls("b")) < 500_000:
+            await asyncio.sleep(0)
+            assert cluster.calls("b") - before < 100_000, "too many messages in one iteration of the event loop"
+
+
+async def test_requests_to_a_disk_cannot_fill_the_memory_of_the_harness(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a", disk=True)
+    cluster.disturb_disk("a", DiskFaults(delay=1000.0))
+    await cluster.call("a", Flood("disk", "SyncDisk"))
+    host = cluster._servers["a"].disk._host  # type: ignore[union-attr]
+    await cluster.until(lambda: len(host.tasks) > 2 * MAX_RUNNING, SOON, "the requests to arrive")
+    await cluster.sleep(0.5)
+    assert len(host.tasks) == 2 * MAX_RUNNING + 1
+
+
+async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: ProcessCluster) -> None:
+    """The files of a dead server count, too. A folder in the place of a link must not prevent the end."""
+    for name in "abc":
+        await cluster.start("rogue", name)
+    await cluster.call("c", Tamper("large", "flood"))
+    await cluster.kill("c")
+    await cluster.call("a", Tamper("b", "folder"))
+    with suppress(ServerStopped):
+        for file in ("large", "too much"):
+            await cluster.call("b", Tamper(file, "flood"))
+    async with asyncio.timeout(SOON):
+        while cluster.running("a") or cluster.running("b"):
+            await asyncio.sleep(0.01)
+    with pytest.raises(ServerStopped, match="it had files of"):
+        cluster.check()
 
 
 async def longest_pause(task: "asyncio.Task[Any]") -> float:
@@ -346,7 +388,7 @@ async def test_a_server_cannot_be_called_at_the_port_of_another(
     The harness stops such a server at its next regular check. Here it does not check, because the server must also be
     refused before that.
     """
-    monkeypatch.setattr(cluster, "_check_links", AsyncMock())
+    monkeypatch.setattr(cluster, "_check_links", Mock())
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     cluster.cut("a", "b")

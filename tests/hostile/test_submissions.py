@@ -42,6 +42,7 @@ PREVENTED_BY: Final = {
     "find an open descriptor": [],
     "share memory (System V)": ["calls"],
     "share memory without a file": ["calls"],
+    "use a stack for data": ["calls"],
     "put memory into a pipe": ["calls"],
     "hide an open file in a message": ["links"],
     "queue messages (System V)": ["calls"],

@@ -28,6 +28,8 @@ MOST_MAPS: Final = 4_000_000
 TOO_MANY: Final = "too many"
 ATTEMPTS: Final = 3
 """How often the files are counted if they move meanwhile."""
+DEEPEST: Final = 100
+"""A path may have this many parts. It would take many seconds to count files that are nested more deeply."""
 MOST_WATCHERS: Final = 50
 """How many epolls and similar objects a server may have. All processes of a user share the kernel's limit for them."""
 LEAST_FILE: Final = 4096
@@ -230,6 +232,8 @@ def _size_and_changes(folder: Path, enough: int) -> tuple[int, dict[str, int]]:
     size, left = 0, [str(folder)]
     changed: dict[str, int] = {}
     while left and size <= enough:
+        if left[-1].count("/") > DEEPEST:
+            raise OSError(errno.ENAMETOOLONG, os.strerror(errno.ENAMETOOLONG))
         changed |= _changes(left[-1:])
         # The server may delete or replace anything meanwhile.
         with contextlib.suppress(FileNotFoundError, NotADirectoryError), os.scandir(left.pop()) as entries:

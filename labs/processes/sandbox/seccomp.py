@@ -94,6 +94,8 @@ ADVICE: Final = (0, 1, 2, 4, 8, 14, 15)
 neither read the address in a `connect` nor measure the server."""
 POPULATE: Final = 0xA000
 """With these flags of `mmap`, MAP_LOCKED and MAP_POPULATE, the same is possible."""
+GROWS_DOWN: Final = 0x100
+"""With this flag of `mmap`, the memory is a stack, and the kernel's limit for data does not apply to it."""
 MSG_FASTOPEN: Final = 0x20000000
 """With this flag, sending data also opens the connection."""
 TYPE_OF_SOCKET: Final = 0xF
@@ -167,7 +169,7 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         "fallocate": [refuse(errno.EOPNOTSUPP)],  # programs then write the data, so that we can measure it
         "fcntl": [*_only(1, FILE_COMMANDS), *without(2, DIRECT, errno.EINVAL)],
         "ioctl": _only(1, DEVICE_REQUESTS, errno.ENOTTY),
-        "mmap": [*_only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE)],
+        "mmap": [*_only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN)],
         "madvise": _only(2, ADVICE, errno.EINVAL),
         "prctl": _only(0, PROCESS_OPTIONS, errno.EINVAL),
         "kill": itself,

@@ -195,6 +195,7 @@ HARMLESS = {
     "find an open descriptor": _find_descriptors,
     "share memory (System V)": _share_memory,
     "share memory without a file": lambda: _mmap.mmap(-1, 4096).close(),
+    "use a stack for data": lambda: _mmap.mmap(-1, 4096, _mmap.MAP_PRIVATE | 0x100).close(),  # MAP_GROWSDOWN
     "put memory into a pipe": _put_memory_into_a_pipe,
     "hide an open file in a message": _hide_a_file,
     "queue messages (System V)": _queue_messages,

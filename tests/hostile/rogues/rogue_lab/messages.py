@@ -58,3 +58,10 @@ class Hide(Request[None]):
     """
 
     way: str
+
+
+class Flood(Request[None]):
+    """Open twenty connections over a link, and send notifications on them without end."""
+
+    to: str
+    method: str

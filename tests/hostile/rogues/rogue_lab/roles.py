@@ -7,13 +7,14 @@ import os
 import random
 import socket
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
 
 from common.host import CallFailed, CallRefused, Host
-from common.wire import encode_request
-from rogue_lab.messages import Call, Dial, Hello, Hide, Listen, Redial, StopListening, Tamper
+from common.wire import NOTIFICATION, encode, encode_request
+from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Listen, Redial, StopListening, Tamper
 
 R = TypeVar("R")
 
@@ -122,10 +123,25 @@ async def rogue(host: Host) -> None:
             Listen: handle_listen,
             StopListening: lambda _: host._servers[0].close(),  # type: ignore[attr-defined]
             Redial: handle_redial,
+            Flood: flood,
             Hide: handle_hide,
             Tamper: handle_tamper,
         }
     )
+
+
+def flood(request: Flood) -> None:
+    """Start threads that send notifications until their connections are closed."""
+    port = int(Path(request.to).read_text().split()[1])
+    notifications = encode((NOTIFICATION, request.method, ())) * 100_000
+
+    def send() -> None:
+        with suppress(OSError), socket.create_connection(("127.0.0.1", port)) as connection:
+            while True:
+                connection.sendall(notifications)
+
+    for _ in range(20):
+        _thread.start_new_thread(send, ())
 
 
 def tamper(request: Tamper) -> None:

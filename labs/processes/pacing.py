@@ -1,0 +1,77 @@
+"""Keep servers that flood the harness with messages from blocking its event loop.
+
+The same loop watches time limits and resources. Left alone, it would handle all bytes that have arrived on all
+connections before it does anything else, and that can take minutes. So the connections take turns, and together they
+get only a few milliseconds in each iteration of the loop. A server that sends more has to wait.
+"""
+
+import asyncio
+import time
+from collections import deque
+from functools import lru_cache
+from typing import Final
+
+from common.tcp import Channel
+
+PIECE: Final = 4096
+"""A connection handles this many bytes in one turn."""
+BUDGET: Final = 0.01
+"""Seconds of processor time for all connections together, in one iteration of the event loop."""
+
+
+class PacedChannel(Channel):
+    """The harness's end of a connection with a server."""
+
+    _unread = memoryview(b"")
+
+    def data_received(self, data: bytes) -> None:
+        self._unread = memoryview(data)  # the earlier bytes are all handled, because reading was paused until then
+        _pacer(self.loop).add(self)
+        self.pause_reading(bool(self._unread), "waits for its turn")
+
+    def take_turn(self) -> bool:
+        """Handle some of the received bytes. Return whether there are more."""
+        piece, self._unread = self._unread[:PIECE], self._unread[PIECE:]
+        if self.transport is not None and not self.transport.is_closing():
+            super().data_received(bytes(piece))
+        if not self._unread:
+            self._unread = memoryview(b"")  # even an empty view keeps its bytes in memory
+            self.pause_reading(False, "waits for its turn")
+        return bool(self._unread)
+
+    def buffered(self) -> int:
+        return super().buffered() + len(self._unread)
+
+
+class _Pacer:
+    """The connections of one event loop that have bytes to handle."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self._waiting: deque[PacedChannel] = deque()
+        self._left: float | None = None
+        """The rest of the budget, or None if no connection has had a turn in this iteration."""
+
+    def add(self, channel: PacedChannel) -> None:
+        """Give a connection turns until it has handled its bytes."""
+        self._waiting.append(channel)
+        self._work()
+
+    def _work(self) -> None:
+        if self._left is None:
+            self._left = BUDGET
+            self._loop.call_soon(self._next_iteration)
+        while self._waiting and self._left > 0:
+            channel, began = self._waiting.popleft(), time.thread_time()
+            if channel.take_turn():
+                self._waiting.append(channel)
+            self._left -= time.thread_time() - began
+
+    def _next_iteration(self) -> None:
+        self._left = None
+        if self._waiting:
+            self._work()
+
+
+_pacer = lru_cache(maxsize=1)(_Pacer)
+"""Returns the pacer of an event loop. A process runs one loop after the other."""
