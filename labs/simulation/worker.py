@@ -138,7 +138,7 @@ def _run(job: SimJob, test: Test, seed: int, after: Sequence[Callable[[Cluster],
         return once(None if job.folder is None else Path(job.folder) / str(seed))
     outcome = once()
     failed = outcome.status == "failed"
-    if ((failed and job.failed_twice) or first) and not outcome.runaway:
+    if (job.failed_twice if failed else first) and not outcome.runaway:
         again = once(Path(job.folder) / str(seed) if failed and job.folder is not None else None)
         if again.digest != outcome.digest:
             outcome.status = "error"

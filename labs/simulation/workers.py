@@ -64,7 +64,7 @@ class SimWorker:
         schedule: Sequence[Choice] | None = None,
         histories: Iterable[int] = (),
         header: Header | None = None,
-        repeats: bool = True,
+        failed_twice: bool = True,
     ) -> Iterator[Outcome]:
         """Run the test with each seed, and yield each outcome as soon as it is ready.
 
@@ -76,7 +76,7 @@ class SimWorker:
         not contain have their simplest outcome. The outcomes of the seeds in `histories` include their history even if
         they passed. Traces are saved in `folder`, with this `header`.
 
-        Some seeds run twice, to check that they can be replayed. If only the verdicts matter, set `repeats` to False.
+        Unless `failed_twice` is false, a seed that fails runs again, to check that the failure can be replayed.
         """
         seeds = list(seeds)
         job = SimJob(str(file), test, package, [], [str(folder) for folder in path], patience, limit)
@@ -85,7 +85,7 @@ class SimWorker:
         job.note_choices = note_choices or schedule is not None
         job.schedule = None if schedule is None else list(schedule)
         job.histories = list(histories)
-        job.first_twice, job.failed_twice = repeats and len(seeds) >= MANY_SEEDS, repeats
+        job.first_twice, job.failed_twice = len(seeds) >= MANY_SEEDS, failed_twice
         if job.path != self._path:
             self.stop()  # the processes may have imported modules with the same names from other folders
             self._path = job.path

@@ -78,7 +78,7 @@ def test_avoided_work_gives_few_points(avoided: Avoided, tmp_path: Path) -> None
     with SimWorker() as worker:
 
         def passes(item: GradedItem) -> bool:
-            (outcome,) = worker.run(item.file, item.name, suite.package, [1], [tmp_path], PATIENCE, repeats=False)
+            (outcome,) = worker.run(item.file, item.name, suite.package, [1], [tmp_path], PATIENCE, failed_twice=False)
             return outcome.status == "passed"
 
         assert passes(tests[avoided.passes])

@@ -191,7 +191,7 @@ def _blank(job: MeasuringJob, item: GradedItem) -> NoticeCount:
 def outcomes(worker: SimWorker, item: GradedItem, seeds: Sequence[int], path: list[Path]) -> Iterator[Outcome]:
     """Run a graded test in the simulation. Raises `ValueError` if the lab in `path` cannot be imported."""
     limit = item.grade.within
-    for outcome in worker.run(item.file, item.name, item.suite.package, seeds, path, limit=limit, repeats=False):
+    for outcome in worker.run(item.file, item.name, item.suite.package, seeds, path, limit=limit, failed_twice=False):
         if "could not be imported" in outcome.message:
             raise ValueError(outcome.message)
         yield outcome
