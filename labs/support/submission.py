@@ -97,7 +97,7 @@ def _command(folder: Path, package: str, section: object) -> SubmissionCommand:
         raise BadUsage(f"{where}: there is a command, but also a {package}/roles.py. Remove one of them.")
     # Search for the program in the same way as when a server starts: a path is relative to the submission, and a name
     # is searched in PATH.
-    if "/" in words[0] and not (folder / words[0]).resolve().is_relative_to(folder.resolve()):
+    if "/" in words[0] and not _is_inside(Path(words[0]), folder):
         raise BadUsage(
             f"{where}: the program {words[0]!r} is outside of the submission: put it inside, or name it without a path"
         )
@@ -105,6 +105,13 @@ def _command(folder: Path, package: str, section: object) -> SubmissionCommand:
         place = f"in {folder}" if "/" in words[0] else "on this machine"
         raise BadUsage(f"{where}: there is no program {words[0]!r} {place} that can be run")
     return SubmissionCommand(tuple(words), folder.absolute())
+
+
+def _is_inside(path: Path, folder: Path) -> bool:
+    """Whether a path stays in the folder all the way. Otherwise, the result would depend on the files of others."""
+    if path.is_absolute() or ".." in path.parts:
+        return False
+    return (folder / path).resolve().is_relative_to(folder.resolve())
 
 
 def check_offered(folder: Path, package: str, world: str) -> None:

@@ -316,3 +316,11 @@ def test_a_submission_that_is_not_in_the_roster_takes_no_id_away(tmp_path: Path)
     (tmp_path / "class" / "S1.zip").touch()
     found = intake.find([tmp_path / "class"], file)
     assert [(entry.id, bool(entry.refused)) for entry in found] == [("S1.zip", True), ("s1", False)]
+
+
+def test_a_backslash_in_a_name_from_canvas_does_not_change_the_owner(tmp_path: Path) -> None:
+    with zipfile.ZipFile(tmp_path / "class.zip", "w") as archive:
+        for name in ("a_7_44444_lab1.zip", r"b_9_55555_\a_7_11111_x\lab.toml"):
+            archive.writestr(name, "")
+    found = intake.find([tmp_path / "class.zip"], None)
+    assert {entry.id: entry.only for entry in found} == {"7": ("a_7_44444_lab1.zip/",), "9": ("b_9_55555_/",)}

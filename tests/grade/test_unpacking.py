@@ -316,3 +316,10 @@ def test_packing_and_unpacking_a_folder_keeps_its_digest(tmp_path: Path) -> None
         archive.add(tmp_path / "in", "")
     unpacking.take(tmp_path / "a.tgz", tmp_path / "out")
     assert unpacking.digest(tmp_path / "in") == unpacking.digest(tmp_path / "out")
+
+
+def test_a_submission_that_is_a_link_is_refused(tmp_path: Path) -> None:
+    (tmp_path / "theirs").mkdir()
+    (tmp_path / "mine").symlink_to("theirs")
+    with pytest.raises(SubmissionRefused, match="is a symbolic link"):
+        unpacking.take(tmp_path / "mine", tmp_path / "out")

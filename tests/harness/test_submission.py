@@ -123,7 +123,7 @@ def test_a_lab_toml_written_on_windows_is_read(write: Callable[[str, str], None]
 def test_a_program_outside_of_the_submission_is_refused(write: Callable[[str, str], None], tmp_path: Path) -> None:
     """Such a program could belong to another student's submission."""
     write("other/run", "")
-    for program in ("../other/run", str(tmp_path / "other" / "run")):
+    for program in ("../other/run", "../other/../mine/run", "/proc/2/exe", str(tmp_path / "other" / "run")):
         write("mine/lab.toml", f'[lab1_pbservice]\ncommand = ["{program}"]')
         with pytest.raises(BadUsage, match="is outside of the submission: put it inside"):
             packages(tmp_path / "mine")

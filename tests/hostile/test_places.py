@@ -195,3 +195,16 @@ def test_results_need_a_folder_that_others_cannot_write_to(new_folder: Callable[
         path.chmod(mode)
     came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", QUICK)
     assert (came.exit_status, "Every user can write to" in came.said) == (2, True), came.said
+
+
+def test_a_late_submission_cannot_read_those_that_are_graded_already(new_folder: Callable[[], Path]) -> None:
+    folder = new_folder()
+    first = make_submission(folder / "submissions")
+    for path in (folder, first):
+        path.chmod(0o755)
+    words = ("--lab", "viewservice", "-k", "test_first_primary")
+    grade_in(BAREST, folder, *words)
+    late = make_submission(folder).rename(folder / "submissions" / "late")
+    (late / "lab1_pbservice/roles.py").write_text(f"exec(open('{first}/lab1_pbservice/roles.py').read())")
+    came = grade_in(BAREST, folder, *words)
+    assert "PermissionError" in came.grade("late")["tests"][0]["message"], came.said

@@ -195,7 +195,8 @@ class Grader:
         if self._plan.limits is None or self._plan.cluster:  # trusted, or checked in dask_cluster.py
             return True
         sources = (each.entry.source for each in self._submissions.values())
-        secret = [self._out, *self._hidden, *filter(None, sources)]
+        earlier = [*self._opened.sources, *(grade.source for grade in self._journal.grades.values() if grade.source)]
+        secret = [self._out, *self._hidden, *filter(None, sources), *map(Path, earlier)]
         sandbox = Sandbox.prepare(self._plan.limits, self._out)
         sandbox.check_secret(*secret)
         sandbox.close_files(*secret)

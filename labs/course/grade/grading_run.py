@@ -15,6 +15,7 @@ from labs.runner.suites_run import catalogue
 from labs.scoring.confidence import Policy
 from labs.support.submission import packages
 from labs.support.suites import SUITES
+from labs.support.text import readable
 from labs.support.usage import BadUsage
 
 
@@ -27,7 +28,7 @@ class GradeOptions:
     plan: GradingResources
     roster: Path | None = None
     lab: tuple[str, ...] = ()
-    """The labs or suites to test. If there are none, all labs in the submissions are tested."""
+    """The labs or suites to test. If there are none, the labs that most submissions have are tested."""
     tests: Path | None = None
     """A folder with more tests, which students do not have."""
     keyword: str | None = None
@@ -119,7 +120,7 @@ def open_folder(journal: Journal, request: GradeOptions, there: list[Submission]
         request.reference,
     )
     if opened is None:
-        opened = JournalHeader(settings, asked, now())
+        opened = JournalHeader(settings, asked, now(), [readable(str(each.absolute())) for each in request.sources])
         journal.add(opened)
     elif opened.settings != settings:
         raise BadUsage(

@@ -29,7 +29,7 @@ PARTS: Final = {*HARNESS, *PACKAGES, "examples", "mine", "runs"}
 DOWNLOADED: Final = re.compile(
     r"(?P<path>([^/]+/)??(?P<name>[^/]*?)_(?P<late>LATE_)?(?P<id>\d+)_"
     r"((?P<moodle>assignsubmission_)[^/]*"  # Moodle: Ann Lee_123_assignsubmission_file_
-    r"|\d{5,}_[^/]+|text\.html|link\.html))(/|$)"  # Canvas: leeann_LATE_123_45678_lab1.zip
+    r"|\d{5,}_[^/]*|text\.html|link\.html))(/|$)"  # Canvas: leeann_LATE_123_45678_lab1.zip
 )
 """The names that Moodle and Canvas give to students' files when all submissions are downloaded together."""
 _REST: Final = r"_(\d{5,}_|assignsubmission_|text\.html|link\.html)"

@@ -42,6 +42,8 @@ class JournalHeader(msgspec.Struct, tag="opened", tag_field="event"):
     catalogue: list[Attempt]
     """The tests, each with an empty result."""
     time: float
+    sources: list[str] = []
+    """The folders and archives with the submissions. Servers must not read them during a regrade either."""
 
 
 class GradingStarted(msgspec.Struct, tag="began", tag_field="event"):

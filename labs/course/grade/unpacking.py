@@ -70,6 +70,8 @@ def take(source: Path, target: Path, only: tuple[str, ...] = ()) -> str:
 
     Return a text about files that were left out. It is empty if there were none. Raises `SubmissionRefused`.
     """
+    if source.is_symlink() and not only:  # in a student's repository, it could lead to the work of another student
+        raise SubmissionRefused("the submission is a symbolic link: hand in the folder or the archive itself")
     tree = _Tree(target.with_name(f"{target.name}.tree"))
     tree.add(items(source, only))
     for _ in range(MOST_NESTED):
