@@ -28,8 +28,8 @@ LONG: Final = 0.1
 """Only calls that have waited for at least this many seconds are reported. Most are answered 100 times faster."""
 ASK_WITHIN: Final = 0.5
 """Seconds to wait for a server's answer to a question of this module."""
-MOST_CALLS: Final = 1000
-"""At most this many calls of each server are read."""
+MOST_READ: Final = 1000
+"""At most this many calls and tasks of each server are read."""
 LONGEST_REPORT: Final = 50_000
 """The maximum length of the report. Most of its text comes from the servers."""
 MOST_WAITS: Final = 4
@@ -119,7 +119,7 @@ def report(
         (
             Wait(name, call.to, call.request, call.seconds)
             for name in found
-            for call in found[name].calls[:MOST_CALLS]
+            for call in found[name].calls[:MOST_READ]
             if call.to in found  # a dishonest server can name anybody
         ),
         key=lambda wait: -wait.seconds,
@@ -183,7 +183,7 @@ def _unanswered(found: Mapping[str, Snapshot]) -> Iterator[str]:
     waiting = Counter(
         (name, task.name, own[-1], LOCKS in task.places[-1].file)
         for name, snapshot in found.items()
-        for task in snapshot.tasks
+        for task in snapshot.tasks[:MOST_READ]
         if task.places and task.places[0].function == HANDLES and (own := _own(task.places))
         if not any(place.file.endswith(CLERK) for place in task.places)  # the failure already names the operation
     )
@@ -252,7 +252,7 @@ def _tasks(snapshot: Snapshot) -> list[str]:
 
     Tasks that wait at the same line are counted together.
     """
-    alike = Counter((task.name, _telling(task.places)) for task in snapshot.tasks if task.places)
+    alike = Counter((task.name, _telling(task.places)) for task in snapshot.tasks[:MOST_READ] if task.places)
     lines = []
     ordered = sorted(alike.items(), key=lambda item: (not _own(item[0][1]), -len(item[0][1])))
     for (name, places), count in ordered[:MOST_TASKS]:

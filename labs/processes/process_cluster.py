@@ -9,8 +9,9 @@ import shutil
 import signal
 import sys
 import tempfile
+import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from functools import partial
@@ -56,6 +57,8 @@ MAX_LINE: Final = 1000
 """The maximum length of each line. Only the end of a longer line is shown."""
 LOOK_EVERY: Final = 0.2
 """Seconds between two checks of the logs' sizes, and of the resources used in the sandbox."""
+BLOCKED_AFTER: Final = 1.5
+"""If no check has run for this many seconds, the harness's event loop is blocked."""
 MAX_SOCKET_FILE: Final = 300
 """The harness reads at most this many bytes of a socket file."""
 MAX_REPLY: Final = 16 * 1024 * 1024
@@ -558,8 +561,38 @@ class ProcessCluster(Cluster):
     async def _watch_links(self) -> None:
         """Check the links regularly. This must not wait for the check of the resources, which a server can delay."""
         while True:
-            await asyncio.sleep(LOOK_EVERY)
-            self._check_links()
+            with self._watchdog():
+                await asyncio.sleep(LOOK_EVERY)
+                self._check_links()
+
+    @contextlib.contextmanager
+    def _watchdog(self) -> Iterator[None]:
+        """Pause the servers in the sandbox if the event loop is blocked, until it runs again.
+
+        A server may find a reply that takes the harness very long. Meanwhile, nobody would check its resources.
+        """
+        first = threading.Lock()  # taken by the timer or by the end of the block, whichever comes first
+
+        def send(number: signal.Signals) -> None:
+            for server in list(self._servers.values()):
+                if server.process is not None and server.process.how is None and not server.paused:
+                    with contextlib.suppress(ProcessLookupError):
+                        os.killpg(server.process.pid, number)
+
+        def pause() -> None:
+            if first.acquire(blocking=False):
+                send(signal.SIGSTOP)
+
+        timer = threading.Timer(BLOCKED_AFTER, pause)
+        if self._sandboxed:
+            timer.start()
+        try:
+            yield
+        finally:
+            timer.cancel()
+            if not first.acquire(blocking=False):
+                timer.join()
+                send(signal.SIGCONT)
 
     def _check_links(self) -> None:
         """Close connections whose link was cut. Stop a server that hides one, or lends its port to another server."""

@@ -242,7 +242,7 @@ class TappedCall:
         """Handle a reply from dst. Only the first reply to a request is forwarded."""
         if self._over:
             return
-        self.tell("reply", frame.result, frame.error or "")
+        self.tell("reply", frame.result, cut_text(frame.error or "", MOST))
         if self.fate.reply_lost:
             self.lost("lose reply")
             return

@@ -370,7 +370,8 @@ def test_memory_and_disk_use_is_measured(tmp_path: Path) -> None:
     if sys.platform != "linux":
         pytest.skip("/proc is Linux only")
     before = consumption.of_processes([os.getpid()], tmp_path, Limits())
-    eaten = b"x" * 50_000_000
+    eaten = mmap.mmap(-1, 50_000_000, mmap.MAP_PRIVATE)  # new pages: `bytes` may reuse those of an earlier test
+    eaten.write(b"x" * len(eaten))
     (tmp_path / "file").write_bytes(eaten[:1_000_000])
     with (tmp_path / "nameless").open("wb") as nameless:
         (tmp_path / "nameless").unlink()

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 from unittest.mock import Mock
 
+import psutil
 import pytest
 
 from common.disk import DiskFailed
@@ -275,6 +276,20 @@ async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: ProcessC
             await asyncio.sleep(0.01)
     with pytest.raises(ServerStopped, match="it had files of"):
         cluster.check()
+
+
+async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: ProcessCluster) -> None:
+    def is_paused(name: str) -> bool:
+        return psutil.Process(cluster.pid(name)).status() == psutil.STATUS_STOPPED
+
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.pause("b")
+    deadline = time.monotonic() + SOON
+    while not is_paused("a"):  # this blocks the event loop
+        assert time.monotonic() < deadline
+    assert await cluster.call("a", Hello()) == "a"
+    assert is_paused("b")
 
 
 async def longest_pause(task: "asyncio.Task[Any]") -> float:
