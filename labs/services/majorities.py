@@ -22,8 +22,8 @@ async def check_any_majority(cluster: Cluster, names: Sequence[str], change: Cha
     """Check that any majority of these replicas can go on, that no minority can, and that no answered change is lost.
 
     At first, all links between the replicas are repaired, and their faults end. Then the leader, if there is one, is
-    cut off three times. The second and the third time, a minority of the others misses its last change. In the end, all
-    messages between the replicas are held back for a moment.
+    cut off three times. The second and the third time, a minority of the others misses its last change. Next, all
+    messages between the replicas are held back for a moment. In the end, two leaders may compete.
     """
     _repair(cluster, names)
     numbers = cluster.random.sample(range(len(names)), len(names))
@@ -33,7 +33,8 @@ async def check_any_majority(cluster: Cluster, names: Sequence[str], change: Cha
     numbers.remove(names.index(leader))
     for minority in [], numbers[:most], numbers[-most:]:
         await _check_cut_off(cluster, names, names.index(leader), minority, change, check)
-    await _check_hung(cluster, names, leader, change, check)
+    await _check_hung(cluster, names, [names.index(leader), *numbers[:2]], change, check)
+    await _check_two_leaders(cluster, names, leader, change, check)
     for name in names:
         cluster.untap(name)
 
@@ -75,32 +76,47 @@ async def _check_cut_off(
     await check(number, f"{name} must learn what it has missed before it answers")
 
 
-async def _check_hung(cluster: Cluster, names: Sequence[str], leader: str, change: Change, check: Check) -> None:
-    """Let all replicas make changes at the same time, but hold back all messages in the group for a moment.
+async def _check_hung(
+    cluster: Cluster, names: Sequence[str], asked: Sequence[int], change: Change, check: Check
+) -> None:
+    """Let some replicas make changes at the same time, but hold back all messages in the group for a moment.
 
-    No replica may answer in this time. Until shortly afterwards, the leader can call the others, but they cannot call
-    it. So they may choose a second leader, and the held messages of both leaders arrive at the same moment. Without
-    ballots, each leader would then decide its own value.
+    No replica may answer in this time.
     """
+    with cluster.silence(names):
+        changes = [cluster.spawn(change(number)) for number in asked]
+        await cluster.sleep(HUNG)
+        for number, task in zip(asked, changes, strict=True):
+            if task.done():
+                task.result()
+                raise AssertionError(
+                    f"{names[number]} answered a change, although it heard nothing from the other replicas: a timeout "
+                    f"is no vote"
+                )
+    for task in changes:
+        await task
+    for number in asked:
+        await check(number, "that was one of several changes at the same time, and all were answered")
+
+
+async def _check_two_leaders(cluster: Cluster, names: Sequence[str], leader: str, change: Change, check: Check) -> None:
+    """Let all replicas make a change while calls to the leader fail, so that they may choose a second leader.
+
+    The first messages of both leaders arrive at the same moment. Without ballots, each would decide its own value.
+    """
+    await cluster.sleep(UNDER_WAY)  # all learn the last decision, so that they compete for the same instance
     for name in names:
         cluster.tap(name, Faults(delay=Slowdown.delay), sources=names)  # so that neither leader is far ahead
         if name != leader:
             cluster.cut(name, leader)
     with cluster.silence(names):
         changes = [cluster.spawn(change(number)) for number in range(len(names))]
-        await cluster.sleep(HUNG)
-        for name, task in zip(names, changes, strict=True):
-            if task.done():
-                task.result()
-                raise AssertionError(
-                    f"{name} answered a change, although it heard nothing from the other replicas: a timeout is no vote"
-                )
+        await cluster.sleep(UNDER_WAY)
     await cluster.sleep(UNDER_WAY)
     _repair(cluster, names)
     for task in changes:
         await task
-    for number in range(len(names)):
-        await check(number, "that was one of several changes at the same time, and all were answered")
+    await check(names.index(leader), f"it was answered after {leader} could not be called for a moment")
 
 
 async def check_store(service: Asking, names: Sequence[str], at: Sequence[Clerk], key: str) -> None:
