@@ -102,3 +102,10 @@ def test_a_hidden_test_that_cannot_be_imported_is_reported(tmp_path: Path) -> No
     done = lab("grade", tmp_path / "alice", "--out", tmp_path / "out", "--tests", tmp_path / "hidden", "--lab", "lab1")
     assert done.returncode == 2
     assert "No module named 'nothing_that_exists'" in done.stderr
+
+
+def test_hidden_tests_inside_the_project_are_refused(tmp_path: Path) -> None:
+    """They would count as public ones."""
+    done = lab("grade", right(tmp_path / "101"), "--out", tmp_path / "out", "--tests", "examples/counter")
+    assert done.returncode == 2
+    assert "tests in there are public" in done.stderr

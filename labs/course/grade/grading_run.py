@@ -13,6 +13,7 @@ from labs.course.grade.intake import StudentEntry
 from labs.course.grade.journal import FILE, Journal, JournalHeader, Settings, locked, now
 from labs.runner.suites_run import catalogue
 from labs.scoring.confidence import Policy
+from labs.support.paths import root
 from labs.support.submission import packages
 from labs.support.suites import SUITES
 from labs.support.text import readable
@@ -131,10 +132,14 @@ def open_folder(journal: Journal, request: GradeOptions, there: list[Submission]
 
 
 def _hidden(folder: Path | None) -> list[str]:
-    """Return the files of tests in this folder. Raises `BadUsage` if there are none, or if two have the same name."""
+    """Return the files of tests in this folder. Raises `BadUsage` if they cannot be used as hidden tests."""
     files = sorted(folder.resolve().glob("test_*.py")) if folder else []
     if folder and not files:
         raise BadUsage(f"there are no tests in {folder}: their files are called test_*.py")
+    if any(file.resolve().is_relative_to(root().resolve()) for file in files):  # see `grades.is_hidden`
+        raise BadUsage(
+            f"move {folder} out of {root()}: tests in there are public, and students would see their messages"
+        )
     names = Counter(name for file in files for name in re.findall(r"def (test_\w+)", file.read_text()))
     if names and max(names.values()) > 1:
         raise BadUsage(f"two tests in {folder} are called {names.most_common(1)[0][0]}: rename one of them")

@@ -1,4 +1,4 @@
-# Grades each push, and reports the points to GitHub Classroom. In Classroom, protect .github, common, labs and tests,
+# Grades each push, and reports the points to GitHub Classroom. In Classroom, protect everything except mine,
 # so that students cannot change how they are graded.
 name: Grade
 on:
