@@ -119,7 +119,7 @@ class Channel(asyncio.Protocol):
 
     def buffered(self) -> int:
         """Return the number of bytes in memory for messages that the peer has not read, or not finished."""
-        return self.backlog() + 2 * self._reader.unfinished  # the reader keeps two copies of them
+        return self.backlog() + self._reader.unfinished + self._reader.longest
 
     def pause_writing(self) -> None:
         self.writing_paused = True

@@ -202,7 +202,7 @@ def decode_frame(frame: bytes) -> RequestFrame | ResponseFrame:
             return ResponseFrame(_msgid(parts[0]), _error(parts[1]), parts[2])
         if kind == NOTIFICATION and len(parts) == 2:
             return RequestFrame(None, _method(parts[0]), parts[1])
-    except (msgspec.DecodeError, RecursionError, UnicodeDecodeError) as error:
+    except (msgspec.DecodeError, RecursionError, ValueError, TypeError) as error:
         raise Malformed(f"expected a MessagePack-RPC message, got {frame[:24]!r}: {error}") from None
     raise Malformed(
         f"expected [0, msgid, method, params], [1, msgid, error, result] or [2, method, params], got {frame[:24]!r}"
@@ -245,7 +245,7 @@ def decode_single(data: bytes) -> RequestFrame | ResponseFrame | None:
     """Return the frame if these bytes are exactly one request or response, otherwise None."""
     try:
         frame = _usual_frame.decode(data)
-    except (msgspec.DecodeError, RecursionError):
+    except (msgspec.DecodeError, RecursionError, ValueError):
         return None
     return frame if frame.msgid is not None else None
 
@@ -258,6 +258,8 @@ class FrameReader:
         self._unpacker = msgpack.Unpacker(max_buffer_size=2 * max_frame)
         self._kept = bytearray()  # the bytes of a frame whose end has not arrived
         self._start = 0  # the number of bytes that arrived on this connection before those in `_kept`
+        self.longest = 0
+        """The most bytes that an incomplete frame has had. The unpacker never frees its buffer for them."""
 
     @property
     def is_between_frames(self) -> bool:
@@ -285,6 +287,7 @@ class FrameReader:
         if self._kept:
             self._kept += data
             kept = self._kept
+            self.longest = max(self.longest, len(kept))
         start, position = self._start, 0
         try:
             while True:

@@ -191,3 +191,19 @@ def test_a_reader_knows_whether_it_is_between_frames() -> None:
     assert not reader.is_between_frames
     assert reader.feed(frame[2:]) == [frame]
     assert reader.is_between_frames
+
+
+@pytest.mark.parametrize(
+    "frame", [b"\x94\0\0\xa1\xff\x90", msgpack.packb([1, 0, msgpack.Timestamp(253402300800), None])]
+)
+def test_invalid_text_and_invalid_dates_are_malformed(frame: bytes) -> None:
+    """Any other error would be logged, and the log would keep the frame in the memory of the harness."""
+    assert wire.decode_single(frame) is None
+    with pytest.raises(Malformed):
+        decode_frame(frame)
+
+
+def test_the_buffer_of_a_long_frame_still_counts_when_the_frame_is_complete() -> None:
+    reader, frame = FrameReader(), wire.encode_error(7, "x" * 100_000)
+    assert [*reader.feed(frame[:10]), *reader.feed(frame[10:])] == [frame]
+    assert (reader.unfinished, reader.longest) == (0, len(frame))

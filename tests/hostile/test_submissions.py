@@ -140,6 +140,7 @@ def test_without_the_sandbox_the_same_things_work(pry: Callable[[bool], Graded])
         ("fills_disk", "disk=100MiB", "was stopped by the sandbox: it had files of"),
         ("maps_files", "disk=100MiB,files=4096", "was stopped by the sandbox: it mapped more files"),
         ("hides_in_memory", "disk=100MiB", "was stopped by the sandbox: it hid a deleted file"),
+        ("watches", "files=1024", "was stopped by the sandbox: it watched more than 10000 files"),
         ("floods", "output=8MiB", "was stopped by the sandbox: it wrote .* of output"),
         ("thread_bomb", "processes=100", "was stopped by the sandbox: it had .* processes"),
     ],

@@ -12,6 +12,7 @@ import stat
 import sys
 import time
 from collections.abc import Iterable, Iterator
+from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -32,6 +33,8 @@ DEEPEST: Final = 100
 """A path may have this many parts. It would take many seconds to count files that are nested more deeply."""
 MOST_WATCHERS: Final = 50
 """How many epolls and similar objects a server may have. All processes of a user share the kernel's limit for them."""
+MOST_WATCHES: Final = 10_000
+"""How many files these may watch together. A server can add the same file many times, under different descriptors."""
 LEAST_FILE: Final = 4096
 """Every file counts as at least this many bytes, even if it is empty."""
 MEMORY: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
@@ -157,26 +160,28 @@ def _status(thread: str) -> dict[str, int]:
         return {name.decode(): int(number) for name, number in FIELDS.findall(file.read())}
 
 
-def _open_files(thread: str) -> Iterator[os.stat_result]:
-    """Yield everything for which a process has a descriptor."""
+def _open_files(thread: str) -> Iterator[tuple[str, os.stat_result]]:
+    """Yield each descriptor of a process, and its file."""
     for descriptor in os.listdir(f"{thread}/fd"):
         with contextlib.suppress(OSError):  # it has just been closed
-            yield os.stat(f"{thread}/fd/{descriptor}")
+            yield descriptor, os.stat(f"{thread}/fd/{descriptor}")
 
 
 def _nameless_files(thread: str) -> dict[tuple[int, int], int]:
     """Return the sizes of open files and folders that are deleted, by device and inode."""
-    return {(file.st_dev, file.st_ino): file.st_blocks * BLOCK for file in _open_files(thread) if file.st_nlink == 0}
+    return {(file.st_dev, file.st_ino): file.st_blocks * BLOCK for _, file in _open_files(thread) if file.st_nlink == 0}
 
 
 def _hidden_files(thread: str) -> str:
     mapped = _deleted_maps(thread)
     files = list(_open_files(thread))
     # A file on another device can have the same number, but it is not deleted.
-    opened = {str(file.st_ino) for file in files if file.st_nlink == 0}
-    watchers = sum(stat.S_IFMT(file.st_mode) == 0 for file in files)
-    if watchers > MOST_WATCHERS:
+    opened = {str(file.st_ino) for _, file in files if file.st_nlink == 0}
+    watchers = [descriptor for descriptor, file in files if stat.S_IFMT(file.st_mode) == 0]
+    if len(watchers) > MOST_WATCHERS:
         return f"it watched files with more than {MOST_WATCHERS} epoll descriptors"
+    if sum(_watches(thread, descriptor) for descriptor in watchers) > MOST_WATCHES:
+        return f"it watched more than {MOST_WATCHES} files with epoll"
     if TOO_MANY in mapped:
         return "it mapped more files than the harness can check"
     mapped -= opened
@@ -184,6 +189,13 @@ def _hidden_files(thread: str) -> str:
     if mapped and (mapped & _deleted_maps(thread)) - _deleted_maps("/proc/self"):
         return "it hid a deleted file from the harness: it mapped the file and closed it"
     return ""
+
+
+def _watches(thread: str, descriptor: str) -> int:
+    """Return how many files an epoll watches. Stop counting when there are far too many."""
+    with contextlib.suppress(FileNotFoundError), open(f"{thread}/fdinfo/{descriptor}", "rb") as info:
+        return sum(line.startswith(b"tfd:") for line in islice(info, 2 * MOST_WATCHES))
+    return 0
 
 
 def _deleted_maps(thread: str) -> set[str]:
