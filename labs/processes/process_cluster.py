@@ -35,9 +35,9 @@ from labs.processes import leftovers, logs, system
 from labs.processes.disk_server import DiskServer
 from labs.processes.pacing import PacedChannel
 from labs.processes.sandbox import consumption, files
-from labs.processes.sandbox.consumption import DiskTraffic, Processors
+from labs.processes.sandbox.consumption import DiskTraffic, Meter, Processors
 from labs.processes.sandbox.gate import Gate, Links, is_right, own_socket, sockets_at
-from labs.processes.sandbox.limits import show_size
+from labs.processes.sandbox.limits import Limits, show_size
 from labs.processes.servers import ServerProcess, ServerStarter
 from labs.processes.taps import Tap
 from labs.support.tracebacks import own_lines
@@ -133,6 +133,8 @@ class Server:
         """In the sandbox, the gate decides which addresses the server may connect to."""
         self.disk: DiskServer | None = None
         """Serves the disk of the latest process. None if it has no disk."""
+        self.meter = Meter()
+        """In the sandbox, the latest measurement of its resources."""
         self.paused = False
         self.deaths = 0
         """How often it was restarted."""
@@ -317,7 +319,7 @@ class ProcessCluster(Cluster):
         self.processors.add([process.pid])
         process.when_ended(lambda: self._ended(name, process))
         if process.listener is not None:
-            server.gate = Gate(process.listener, partial(self._reachable, name))
+            server.gate = Gate(process.listener, process.pid, partial(self._reachable, name))
         server.endpoint = await self._listening(name, process)
         self.record("serve", name)
         self._relink(name, name)  # the test may have cut the server's link to itself
@@ -555,7 +557,7 @@ class ProcessCluster(Cluster):
     async def check_resources(self) -> None:
         """Check the resources of all servers at the end of a test. The regular checks may have missed a short test."""
         self._check_links()
-        await self._guard()
+        await self._guard(thoroughly=True)
         self.check()
 
     async def _watch_links(self) -> None:
@@ -596,9 +598,9 @@ class ProcessCluster(Cluster):
 
     def _check_links(self) -> None:
         """Close connections whose link was cut. Stop a server that hides one, or lends its port to another server."""
-        for name, server, processes in self._confined():
+        for name, server, _ in self._confined():
             if server.gate is not None:
-                server.gate.end_outlived(processes)
+                server.gate.end_outlived()
                 if server.gate.keeps_connection:
                     self._stop(name, "it kept a connection after the link was cut", ServerSuspected)
             if server.endpoint is not None and {*sockets_at(server.endpoint.port)} - {server.socket}:
@@ -606,11 +608,11 @@ class ProcessCluster(Cluster):
 
     def _confined(self) -> list[tuple[str, Server, list[int]]]:
         """Return all running servers in the sandbox, with their names and processes."""
-        if self._keeper.sandbox is None:
+        sandbox = self._keeper.sandbox
+        if sandbox is None:
             return []
-        most = self._keeper.sandbox.limits.processes
         return [
-            (name, server, system.tree(server.process.pid, most))
+            (name, server, sandbox.processes_of(server.process.pid))
             for name, server in self._servers.items()
             if server.process is not None and server.process.how is None
         ]
@@ -631,43 +633,55 @@ class ProcessCluster(Cluster):
                 server.process.killed = bool(self._stopped)
                 system.kill(server.process.pid)
 
-    async def _guard(self) -> None:
-        """Check the resources that the servers in the sandbox use. Stop a server that uses too much."""
-        if self._keeper.sandbox is None:
+    async def _guard(self, thoroughly: bool = False) -> None:
+        """Check the resources that the servers in the sandbox use. Stop a server that uses too much.
+
+        A measurement is expensive, and most servers mostly wait. So unless `thoroughly` is true, a server's `Meter`
+        decides whether its last measurement is still good enough.
+        """
+        sandbox = self._keeper.sandbox
+        if sandbox is None:
             return
-        limits = self._keeper.sandbox.limits
         confined = self._confined()
-        everybody = [process for _, _, tree in confined for process in tree]
         trees: dict[str, list[int]] = {name: [] for name in self._servers}  # dead servers still have their files
         trees |= {name: tree for name, _, tree in confined}
+        everybody = [process for tree in trees.values() for process in tree]
+        always = thoroughly or not sandbox.has("calls")  # then processes could work and end between two checks
+        due = {name: tree for name, tree in trees.items() if self._servers[name].meter.is_due(tree) or always}
+        late = await self._measure(due, sandbox.limits) if due else []
+        used = {name: self._servers[name].meter.usage for name in trees}
+        for name, server, _ in confined:
+            written = server.left_out + consumption.space_of(self._log_file(name).stat())
+            used[name] = used[name]._replace(output=written)
+        for name, usage in used.items():
+            used[name] = usage._replace(memory=usage.memory + self._buffered(name))
+        self.traffic.measure(everybody)
+        self.processors.add(everybody)
+        if self.processors.are_greedy():
+            consumption.make_way(everybody)
+        offence = consumption.excess(used, sandbox.limits)
+        if offence is not None:
+            self._stop(*offence)
+        elif late:
+            self._stop(late[0], "it prevented a search for hidden files", ServerSuspected)
+
+    async def _measure(self, trees: dict[str, list[int]], limits: Limits) -> list[str]:
+        """Measure these servers, given with their processes. Return those that have delayed this for too long."""
 
         def measured() -> dict[str, consumption.Usage]:
             return {name: consumption.of_processes(tree, self.net / name, limits) for name, tree in trees.items()}
 
         # If this delayed the event loop, the harness would believe that the machine is too busy for a verdict.
         used = await asyncio.to_thread(measured)
-        for name, server, _ in confined:
-            written = server.left_out + consumption.space_of(self._log_file(name).stat())
-            used[name] = used[name]._replace(output=written)
         # The searches come last, because a server can delay them.
         searches = {
-            name: asyncio.create_task(asyncio.to_thread(consumption.hidden_files, tree)) for name, _, tree in confined
+            name: asyncio.create_task(asyncio.to_thread(consumption.hidden_files, tree)) for name, tree in trees.items()
         }
-        if searches:
-            await asyncio.wait(searches.values(), timeout=SEARCH_LIMIT)
-        late = [name for name, search in searches.items() if not search.done()]
-        for name, usage in used.items():
-            hidden = searches[name].result() if name in searches and name not in late else ""
-            used[name] = usage._replace(memory=usage.memory + self._buffered(name), hidden=usage.hidden or hidden)
-        self.traffic.measure(everybody)
-        self.processors.add(everybody)
-        if self.processors.are_greedy():
-            consumption.make_way(everybody)
-        offence = consumption.excess(used, limits)
-        if offence is not None:
-            self._stop(*offence)
-        elif late:
-            self._stop(late[0], "it prevented a search for hidden files", ServerSuspected)
+        await asyncio.wait(searches.values(), timeout=SEARCH_LIMIT)
+        for name, search in searches.items():
+            hidden = used[name].hidden or (search.result() if search.done() else "")
+            self._servers[name].meter.usage = used[name]._replace(hidden=hidden)
+        return [name for name, search in searches.items() if not search.done()]
 
     def _buffered(self, name: str) -> int:
         """Return how much of the harness's own memory is filled with messages to and from a server, in bytes."""
@@ -755,10 +769,10 @@ class ProcessCluster(Cluster):
                 tap.hold()
             else:
                 tap.release()
-        path = self.net / src / dst
         if self._sandboxed:
-            self._write_link(path, src, dst)
+            self._write_link(src, dst)
             return
+        path = self.net / src / dst
         endpoint = self._servers[dst].endpoint if dst in self._servers else None
         if not link.up or endpoint is None:
             path.unlink(missing_ok=True)
@@ -777,13 +791,16 @@ class ProcessCluster(Cluster):
     def _sandboxed(self) -> bool:
         return self._keeper.sandbox is not None
 
-    def _write_link(self, path: Path, src: str, dst: str) -> None:
+    def _write_link(self, src: str, dst: str) -> None:
         """Write the link as a separate file. With hard links, servers could use the shared file to exchange messages.
 
         `src` can change this file. That does no harm, because the gate of `src` only allows connections for real links.
         """
         target = self._target(src, dst)
-        if target == self._linked.get((src, dst)) or not path.parent.exists():  # no folder: src has not started yet
+        if target == self._linked.get((src, dst)):
+            return
+        path = self.net.joinpath(src, dst)
+        if not path.parent.exists():  # src has not started yet
             return
         if target is None:
             files.remove(path)
@@ -795,9 +812,9 @@ class ProcessCluster(Cluster):
         server, tap, direct = self._servers[src], self._tapped.get((src, dst)), self._servers[dst].endpoint
         if target is not None and target == direct:  # if there was a tap, it may still answer the calls in progress
             return
-        if server.gate is not None and server.process is not None:
+        if server.gate is not None:
             for address in filter(None, {direct, None if tap is None else tap.endpoint} - {target}):
-                server.gate.end(address, server.process.pid)
+                server.gate.end(address)
 
     def _target(self, src: str, dst: str) -> links.Endpoint | None:
         """Return the address of dst or of the tap on the link. Return None if the link is cut or dst does not run."""

@@ -41,6 +41,10 @@ MEMORY: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
 """The kinds of memory that are counted. All other memory of a process is a cache of files."""
 FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY)}|Threads):\s*(\d+)".encode(), re.MULTILINE)
 """The fields of a process's status that are needed here."""
+SOME_WORK: Final = 0.02
+"""A server is measured again when it has used this many seconds of processor time."""
+OLDEST: Final = 2.0
+"""After this many seconds, a server is measured again even if it only waits."""
 LAST: Final = 19
 """The lowest priority of a process."""
 GREED: Final = 0.8
@@ -58,6 +62,32 @@ class Usage(NamedTuple):
     output: int = 0
     hidden: str = ""
     """If the server hides files from this measurement, this message says how. Otherwise it is empty."""
+
+
+class Meter:
+    """The latest measurement of one server.
+
+    A server needs processor time to fill memory or files. So while it only waits, it is rarely measured.
+    """
+
+    def __init__(self) -> None:
+        self.usage = Usage()
+        self._processes: list[int] = []
+        self._worked = 0.0
+        """The processor time that `_processes` had used when they were last measured."""
+        self._when = 0.0
+
+    def is_due(self, processes: list[int]) -> bool:
+        """Whether the server must be measured again. If so, the caller has to do that now, and to set `usage`."""
+        try:
+            worked = sum(time.clock_gettime(_clock_of(process)) for process in processes)
+        except OSError:  # a process has just ended
+            return True
+        now = time.monotonic()
+        if processes == self._processes and worked - self._worked < SOME_WORK and now - self._when < OLDEST:
+            return False
+        self._processes, self._worked, self._when = processes, worked, now
+        return True
 
 
 def excess(used: dict[str, Usage], limits: Limits) -> tuple[str, str] | None:

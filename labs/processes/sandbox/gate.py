@@ -16,7 +16,7 @@ import socket
 import struct
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from collections.abc import Callable, Iterator, Mapping, Set
 from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -85,15 +85,16 @@ class Connection(NamedTuple):
 
 
 class Gate:
-    """Makes the connections of one server. It stops by itself when the server's last process has ended.
+    """Makes the connections of one server. It stops by itself when the server has ended.
 
     The server shares its sockets with us and can change them at any moment. Then even closing a socket could block. So
     all work on these sockets happens in threads, and never in the harness's event loop.
     """
 
-    def __init__(self, listener: int, links: Callable[[], Links]) -> None:
-        """`links` returns the addresses to which the server may connect now."""
+    def __init__(self, listener: int, process: int, links: Callable[[], Links]) -> None:
+        """`process` is the server's only process. `links` returns the addresses to which it may connect now."""
         self._listener = listener
+        self._process = process
         self._links = links
         self._waiting = threading.Semaphore(MOST_WAITING)
         self._made: dict[int, Connection] = {}
@@ -167,23 +168,22 @@ class Gate:
 
         return asyncio.run_coroutine_threadsafe(links(), self._loop).result()
 
-    def end(self, peer: Endpoint, process: int) -> None:
-        """Close the server's connections to this address, because the link was cut. `process` is the server's."""
+    def end(self, peer: Endpoint) -> None:
+        """Close the server's connections to this address, because the link was cut."""
         cut = {inode: made for inode, made in list(self._made.items()) if made.peer == peer}
         if cut:
-            _in_thread(lambda: _end_all(system.tree(process), cut))
+            _in_thread(_end_all, self._process, cut)
 
-    def end_outlived(self, processes: Iterable[int]) -> None:
+    def end_outlived(self) -> None:
         """Close the server's connections for which there is no link any more.
 
-        `processes` are the server's processes. If they do not let us close a connection, `keeps_connection` becomes
-        true.
+        If the server does not let us close a connection, `keeps_connection` becomes true.
         """
         links = self._links()
         if any(made.peer not in links for made in list(self._made.values())):
-            _in_thread(self._end_outlived, list(processes), links)
+            _in_thread(self._end_outlived, links)
 
-    def _end_outlived(self, processes: list[int], links: Links) -> None:
+    def _end_outlived(self, links: Links) -> None:
         gone = {inode: made for inode, made in list(self._made.items()) if made.peer not in links}
         if not gone:
             return
@@ -195,7 +195,7 @@ class Gate:
         late = {inode for inode, since in outlived.items() if now - since >= GRACE}
         self._tries = tries = {inode: self._tries.get(inode, 0) + 1 for inode in late}
         self.keeps_connection |= any(times > MOST_TRIES for times in tries.values())
-        found = _end_all(processes, {inode: gone[inode] for inode in late})  # the server can delay this for ever
+        found = _end_all(self._process, {inode: gone[inode] for inode in late})  # the server can delay this for ever
         self._missed = missed = {inode: self._missed.get(inode, 0) + 1 for inode in late - found}
         self.keeps_connection |= any(times >= MOST_MISSED for times in missed.values())
 
@@ -263,6 +263,8 @@ def _ask(request: int, connection: Connection) -> bytes:
 
 def _descriptors(process: int, inodes: Set[int]) -> Iterator[tuple[int, int]]:
     """Yield the descriptors with which this process has opened one of these sockets, each with the socket's inode."""
+    if not inodes:
+        return
     wanted = {f"socket:[{inode}]": inode for inode in inodes}
     with contextlib.suppress(OSError):
         for descriptor in os.listdir(f"/proc/{process}/fd"):
@@ -272,19 +274,18 @@ def _descriptors(process: int, inodes: Set[int]) -> Iterator[tuple[int, int]]:
                     yield int(descriptor), inode
 
 
-def _end_all(processes: Iterable[int], connections: Mapping[int, Connection]) -> set[int]:
+def _end_all(process: int, connections: Mapping[int, Connection]) -> set[int]:
     """End these connections of a server. Return those that were found. The server can delay this.
 
     Usually both ends get the error "connection reset", as after the death of a server. If the server hides a connection
     from us, its own end gets a rare error, which some programs do not expect.
     """
     found = set()
-    for process in processes:
-        for descriptor, inode in _descriptors(process, connections.keys()):
-            with contextlib.suppress(OSError), ForeignSocket(process, descriptor) as connection:
-                if connection.inode == inode:  # the descriptor may belong to another socket already
-                    found.add(inode)
-                    connection.disconnect()
+    for descriptor, inode in _descriptors(process, connections.keys()):
+        with contextlib.suppress(OSError), ForeignSocket(process, descriptor) as connection:
+            if connection.inode == inode:  # the descriptor may belong to another socket already
+                found.add(inode)
+                connection.disconnect()
     return found | {inode for inode in connections.keys() - found if _destroy(connections[inode])}
 
 

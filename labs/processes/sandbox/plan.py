@@ -10,6 +10,7 @@ from typing import Final, Self
 
 import msgspec
 
+from labs.processes import system
 from labs.processes.sandbox import layers, namespaces, permissions
 from labs.processes.sandbox.confine import SandboxSettings
 from labs.processes.sandbox.layers import Layer, Name
@@ -133,6 +134,10 @@ class Sandbox(msgspec.Struct, frozen=True):
         """Whether a layer is active."""
         return any(layer.works for layer in self.layers if layer.name == name)
 
+    def processes_of(self, server: int) -> list[int]:
+        """Return the process of a server, and those that it has started. With the layer "calls", it can start none."""
+        return [server] if self.has("calls") else system.tree(server, self.limits.processes)
+
     def note(self, folder: Path) -> None:
         """Write the active layers to the run's folder."""
         file = folder / FILE
@@ -165,9 +170,9 @@ def readable() -> Iterator[Path]:
 
     These are Python, other programs, and our package `common`. All our other files are hidden.
     """
-    system = [Path(path) for path in (*SYSTEM, sys.prefix, sys.base_prefix)]
-    system += [Path("/etc", name) for name in SETTINGS]
-    yield from _without_ours([*system, packages_folder() / "common"])
+    programs = [Path(path) for path in (*SYSTEM, sys.prefix, sys.base_prefix)]
+    settings = [Path("/etc", name) for name in SETTINGS]
+    yield from _without_ours([*programs, *settings, packages_folder() / "common"])
 
 
 def _without_ours(paths: Iterable[Path]) -> Iterator[Path]:
