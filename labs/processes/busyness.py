@@ -40,6 +40,12 @@ MOST_OWN: Final = 0.7
 
 The processor time of the harness itself is left out. A server can make it work, for example with a long reply.
 """
+MOST_WORK: Final = 0.05
+"""A delay does not count if the harness itself used more processor time than this meanwhile, in seconds.
+
+A server can give the harness's other threads so much work that the event loop has to wait for them. A busy machine also
+delays the loop at times when the harness has little to do, so it is still noticed.
+"""
 MOST_TRAFFIC: Final = 8 * 2**20
 """If the test's own servers read and wrote more than this many bytes on the disk, they kept the disk busy themselves.
 
@@ -108,7 +114,7 @@ class Watch:
         lag = took - max(TICK, worked)
         if own > MOST_OWN * (cores() * took - ours):
             self.own_lag = max(self.own_lag, lag)
-        else:
+        elif ours <= MOST_WORK:
             self.lag = max(self.lag, lag)
 
     def _counted(self, before: Counters, now: Counters) -> Counters:

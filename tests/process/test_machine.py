@@ -88,3 +88,12 @@ def test_long_work_of_the_harness_does_not_hide_what_the_servers_use() -> None:
     seen._ticked(took=3.0, worked=2.0, ours=2.0, own=0.9 * (3.0 * cores() - 2.0))
     assert not seen.complaint()
     assert seen.blame()
+
+
+def test_work_of_the_harness_s_other_threads_is_no_excuse() -> None:
+    """A server can make these threads work, for example with many calls of `connect`."""
+    seen = Watch()
+    seen._ticked(took=2 * MOST_LAG, worked=0.001, ours=MOST_LAG, own=0.0)
+    assert not seen.complaint()
+    seen._ticked(took=2 * MOST_LAG, worked=0.001, ours=0.01, own=0.0)
+    assert seen.complaint()

@@ -325,11 +325,11 @@ def _listening(port: int) -> list[tuple[bytes, int]]:
     table is only read if the kernel does not answer.
     """
     request = (72, 20, 0x301, 0, 0, socket.AF_INET, socket.IPPROTO_TCP, 0, 1 << int(LISTENING, 16))
-    found = []
-    with contextlib.suppress(OSError), socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, SOCK_DIAG) as kernel:
-        kernel.send(ASK_FOR_SOCKETS.pack(*request, port.to_bytes(2, "big")))
-        found = list(_answers(kernel))
-    return found or [(each.address, each.inode) for each in _table() if (each.state, each.port) == (LISTENING, port)]
+    if _kernel_answers():
+        with contextlib.suppress(OSError), socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, SOCK_DIAG) as kernel:
+            kernel.send(ASK_FOR_SOCKETS.pack(*request, port.to_bytes(2, "big")))
+            return list(_answers(kernel))
+    return [(each.address, each.inode) for each in _table() if (each.state, each.port) == (LISTENING, port)]
 
 
 def _answers(kernel: socket.socket) -> Iterator[tuple[bytes, int]]:
