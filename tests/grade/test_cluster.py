@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import socket
 import subprocess
 import sys
@@ -9,10 +10,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+import msgspec
 import psutil
 import pytest
 
 from labs.course.grade import dask_cluster
+from labs.course.grade.job import GradingJob, GradingResult
 from labs.processes.sandbox.layers import Layer, Name
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
@@ -157,6 +160,27 @@ def test_submissions_on_a_worker_cannot_reach_the_scheduler(
     """The scheduler runs the code of anybody who can connect to it, outside of the sandbox."""
     monkeypatch.setattr(dask_cluster, "_sandbox", lambda: Sandbox([Layer(layer, True, "")], Limits()))
     assert ("could send jobs to the Dask scheduler" not in dask_cluster.why_unsafe()) == is_safe
+
+
+@pytest.mark.parametrize(("layer", "is_safe"), [("user", False), ("landlock", True), ("processes", True)])
+def test_submissions_on_a_worker_cannot_read_each_other(
+    monkeypatch: pytest.MonkeyPatch, layer: Name, is_safe: bool
+) -> None:
+    layers = [Layer("links", True, ""), Layer(layer, True, "")]
+    monkeypatch.setattr(dask_cluster, "_sandbox", lambda: Sandbox(layers, Limits()))
+    assert ("could read each other" not in dask_cluster.why_unsafe()) == is_safe
+
+
+def test_a_worker_opens_no_archives_that_the_grader_left_closed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The worker unpacks without limits for time and memory, so such an archive could block it."""
+    inner = shutil.make_archive(str(tmp_path / "files" / "inner"), "zip", right(tmp_path / "lab"))
+    sent = shutil.make_archive(str(tmp_path / "sent"), "gztar", Path(inner).parent)
+    monkeypatch.setattr(dask_cluster, "_is_wanted", lambda: lambda: True)
+    job = GradingJob("eve", [], [], 1, None, 10.0, None, False, "all", 1.0)
+    came = dask_cluster.work_on(msgspec.json.encode(job), Path(sent).read_bytes())
+    assert msgspec.json.decode(came, type=GradingResult).outcome == "refused"
 
 
 def test_a_missing_cluster_is_an_error(tmp_path: Path) -> None:

@@ -263,6 +263,7 @@ def test_wasting_time_does_not_keep_the_old_points() -> None:
     old = grade(entry("a", 2), entry("b", 2), entry("not chosen", 2))
     assert merged(old, out_of_time, best=True).points == 6
     assert merged(old, grade(entry("a", 0, ran=False), outcome="broken")).points == 4
+    assert merged(old, grade(entry("a", 0, ran=False), outcome="refused")).points == 4
     came = merged(old, out_of_time)
     assert points(came) == [(0, 2), (0, 2), (2, None)]
     assert (came.outcome, came.note) == ("timed out", "timed out after 1 s")

@@ -323,3 +323,18 @@ def test_a_submission_that_is_a_link_is_refused(tmp_path: Path) -> None:
     (tmp_path / "mine").symlink_to("theirs")
     with pytest.raises(SubmissionRefused, match="is a symbolic link"):
         unpacking.take(tmp_path / "mine", tmp_path / "out")
+
+
+def test_a_student_cannot_replace_files_by_links_while_they_are_copied(tmp_path: Path) -> None:
+    for name in ("eve/a", "eve/b/test.py", "hidden/test.py"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(name)
+    found = unpacking.items(tmp_path / "eve")
+    first = next(found)
+    for name, target in (("a", "hidden/test.py"), ("b", "hidden")):
+        (tmp_path / "eve" / name).rename(tmp_path / name)
+        (tmp_path / "eve" / name).symlink_to(tmp_path / target)
+    with pytest.raises(OSError, match="symbolic links"):
+        first.open()
+    with pytest.raises(OSError, match=r"symbolic links|Not a directory"):
+        next(found).open()

@@ -109,7 +109,7 @@ def _check(client: Client, address: str) -> int:
 
 
 def _check_sandboxes(client: Client) -> None:
-    """Raise `BadUsage` if there is a worker on which submissions could change results."""
+    """Raise `BadUsage` if there is a worker on which submissions could cheat."""
     for worker, why in client.run(why_unsafe).items():
         if why:
             raise BadUsage(f"the Dask worker at {worker} cannot grade. {why}")
@@ -119,16 +119,22 @@ def _check_sandboxes(client: Client) -> None:
 
 
 def why_unsafe() -> str:
-    """Return why submissions could change results on this machine or on the cluster, or "" if they cannot."""
+    """Return why submissions could change results or read the work of others on this worker, or "" if they cannot."""
     try:
-        if _sandbox().keeps_apart:
-            return ""
+        sandbox = _sandbox()
     except BadUsage as error:
         return str(error)
-    return (
-        "Submissions could send jobs to the Dask scheduler, because the sandbox there has neither the layer links nor "
-        "network. In Docker, --cap-add SYS_PTRACE adds links."
-    )
+    if not sandbox.keeps_apart:
+        return (
+            "Submissions could send jobs to the Dask scheduler, because the sandbox there has neither the layer links "
+            "nor network. In Docker, --cap-add SYS_PTRACE adds links."
+        )
+    if not sandbox.has("landlock") and not sandbox.has("processes"):
+        return (
+            "Submissions could read each other and the reference solution, because the sandbox there has neither the "
+            "layer landlock nor processes. Use another machine, or grade without --cluster."
+        )
+    return ""
 
 
 def _sandbox() -> Sandbox:
@@ -141,7 +147,7 @@ def work_on(job: bytes, archive: bytes) -> bytes:
     with TemporaryDirectory(prefix="lab-grade-") as scratch:
         packed, folder = Path(scratch, "submission.tgz"), Path(scratch, "submission")
         packed.write_bytes(archive)
-        unpacking.take(packed, folder)
+        unpacking.extract(packed, folder)
         task = msgspec.json.decode(job, type=GradingJob)
         if task.limits is not None:
             task.layers = _sandbox().layers

@@ -226,10 +226,10 @@ def merged(old: Grade, new: Grade, best: bool = False, note_before: bool = True)
     The old points are kept as `before`, and the time is that of the new run. If `note_before` is false, the new run
     only continues the old one, so the times of both are added.
 
-    If a regrade times out or is broken, its unfinished tests give no points, as in the first grading.
-    Otherwise a submission that fails a corrected test could keep its old points by wasting time.
+    If a regrade ends early, its unfinished tests give no points, as in the first grading. Otherwise a submission that
+    fails a corrected test could keep its old points, for example by wasting time.
     """
-    all_count = note_before and new.outcome in ("timed out", "broken")
+    all_count = note_before and new.outcome != "graded"
     fresh = {test.id: test for test in new.tests if test.ran or (all_count and not best)}
     tests = []
     for test in old.tests:

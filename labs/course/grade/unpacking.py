@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from pathlib import Path
 from shutil import rmtree
-from typing import IO, Final, NamedTuple
+from typing import IO, Final, NamedTuple, NoReturn
 
 from labs.course.grade.apart import SubmissionRefused
 from labs.starter.update import LIST
@@ -87,6 +87,11 @@ def take(source: Path, target: Path, only: tuple[str, ...] = ()) -> str:
     return tree.remark()
 
 
+def extract(archive: Path, target: Path) -> None:
+    """Unpack an archive into the new folder `target`. Unlike `take`, this moves nothing and opens no inner archives."""
+    _Tree(target).add(items(archive))
+
+
 def digest(folder: Path) -> str:
     """Return the SHA-256 of the names, contents and executable bits of all files."""
     found = hashlib.sha256()
@@ -109,7 +114,7 @@ def discard(folder: Path) -> None:
 def items(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
     """Return the files in a folder or an archive. If `only` is not empty, return only files in these parts."""
     if source.is_dir():
-        return _in_folder(source, only)
+        return _in_folder(str(source), only)
     if not source.is_file():  # opening a pipe, for example, would block forever
         raise SubmissionRefused("there is no folder and no file: hand in a .zip of the lab's folder")
     is_tar = not _begins_like_zip(source) and tarfile.is_tarfile(source)
@@ -142,24 +147,37 @@ def safe_name(name: str) -> str:
     return readable("/".join(part for part in parts if part not in ("", ".", "..")))
 
 
-def _in_folder(folder: Path, only: tuple[str, ...], above: str = "") -> Iterator[Item]:
+def _in_folder(path: str, only: tuple[str, ...], above: str = "", parent: int | None = None) -> Iterator[Item]:
+    """Yield the files below a folder. `parent` is the open folder that contains it, or None for the first one.
+
+    The student may still be able to replace any file or folder by a link, for example to the hidden tests. So each is
+    opened through its parent, and without following links.
+    """
+    flags = os.O_DIRECTORY | (0 if parent is None else os.O_NOFOLLOW)
     try:
-        entries = sorted(os.scandir(folder), key=lambda entry: entry.name)
-    except OSError:
-        yield Item(above or folder.name, stat.S_IFREG, partial(_read, folder))  # reading it raises the error again
+        folder = os.open(path, flags, dir_fd=parent)
+    except OSError as error:
+        yield Item(above or Path(path).name, stat.S_IFREG, partial(_fail, error))
         return
-    for entry in entries:
-        name = above + safe_name(entry.name)
-        if not _is_wanted(name, only):
-            continue
-        if entry.is_dir(follow_symlinks=False) and not _is_too_long(name):
-            yield from _in_folder(Path(entry.path), only, f"{name}/")
-        else:
-            yield Item(name, entry.stat(follow_symlinks=False).st_mode, partial(_read, Path(entry.path)))
+    try:
+        for entry in sorted(os.scandir(folder), key=lambda entry: entry.name):
+            name = above + safe_name(entry.name)
+            if not _is_wanted(name, only):
+                continue
+            if entry.is_dir(follow_symlinks=False) and not _is_too_long(name):
+                yield from _in_folder(entry.name, only, f"{name}/", folder)
+            else:
+                yield Item(name, entry.stat(follow_symlinks=False).st_mode, partial(_read, entry.name, folder))
+    finally:
+        os.close(folder)
 
 
-def _read(file: Path) -> IO[bytes]:
-    return file.open("rb")
+def _read(name: str, folder: int) -> IO[bytes]:
+    return os.fdopen(os.open(name, os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder), "rb")
+
+
+def _fail(error: OSError) -> NoReturn:
+    raise error
 
 
 def _in_tar(file: Path) -> Iterator[Item]:
