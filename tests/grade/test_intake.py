@@ -324,3 +324,26 @@ def test_a_backslash_in_a_name_from_canvas_does_not_change_the_owner(tmp_path: P
             archive.writestr(name, "")
     found = intake.find([tmp_path / "class.zip"], None)
     assert {entry.id: entry.only for entry in found} == {"7": ("a_7_44444_lab1.zip/",), "9": ("b_9_55555_/",)}
+
+
+def test_a_link_in_the_middle_of_a_path_does_not_lead_to_the_work_of_others(tmp_path: Path) -> None:
+    submission(tmp_path / "elsewhere/alice/mine")
+    (tmp_path / "repos").symlink_to("elsewhere")  # the staff made this one
+    (tmp_path / "repos/eve").mkdir()
+    (tmp_path / "repos/eve/mine").symlink_to("../alice/mine")
+    rows = [f"{name},repos/{name}/mine/lab1_pbservice\n" for name in ("alice", "eve")]
+    (tmp_path / "class.csv").write_text("".join(["id,path\n", *rows]))
+    alice, eve = intake.find([], tmp_path / "class.csv")
+    assert (alice.source, alice.refused) == (tmp_path / "repos/alice/mine/lab1_pbservice", "")
+    assert (eve.source, eve.refused) == (None, "mine is a symbolic link: hand in the folder itself")
+
+
+def test_a_student_who_deletes_the_folder_in_the_roster_stops_nobody_else(tmp_path: Path) -> None:
+    submission(tmp_path / "alice/mine")
+    (tmp_path / "class.csv").write_text("id,path\nalice,alice/mine\neve,eve/mine\n")
+    assert [entry.refused for entry in intake.find([], tmp_path / "class.csv")] == ["", "eve/mine is not there"]
+
+
+def test_a_link_that_leads_nowhere_stops_nobody_else(tmp_path: Path) -> None:
+    (tmp_path / "eve").symlink_to("nowhere")
+    assert ids(submission(tmp_path / "alice"), tmp_path / "eve") == ["alice", "eve"]

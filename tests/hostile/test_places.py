@@ -64,7 +64,7 @@ def grade_in(place: str, folder: Path, *words: str, **environment: str) -> Grade
     user = PLACES[place].user
     folder.parent.chmod(0o755)
     for path in (folder, *folder.rglob("*")):
-        os.chown(path, user, user)
+        os.chown(path, user, user, follow_symlinks=False)
     command = [sys.executable, "-m", "tests.hostile.places", place, folder, *LAB, "grade", folder / "submissions"]
     done = subprocess.run(
         [*map(str, command), "--out", str(folder / "out"), *words],
@@ -208,3 +208,11 @@ def test_a_late_submission_cannot_read_those_that_are_graded_already(new_folder:
     (late / "lab1_pbservice/roles.py").write_text(f"exec(open('{first}/lab1_pbservice/roles.py').read())")
     came = grade_in(BAREST, folder, *words)
     assert "PermissionError" in came.grade("late")["tests"][0]["message"], came.said
+
+
+def test_a_link_that_is_handed_in_closes_no_folder_to_others(new_folder: Callable[[], Path]) -> None:
+    folder = new_folder()
+    make_submission(folder / "submissions")
+    (folder / "submissions" / "eve").symlink_to("/tmp")
+    came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", "test_first_primary")
+    assert (came.grade("good")["points"], came.grade("eve")["outcome"]) == (2, "refused"), came.said

@@ -196,7 +196,9 @@ class Grader:
             return True
         sources = (each.entry.source for each in self._submissions.values())
         earlier = [*self._opened.sources, *(grade.source for grade in self._journal.grades.values() if grade.source)]
-        secret = [self._out, *self._hidden, *filter(None, sources), *map(Path, earlier)]
+        # A student's link can lead anywhere. If we closed its target, such as /tmp, no server could start any more.
+        handed_in = [path for path in (*filter(None, sources), *map(Path, earlier)) if not path.is_symlink()]
+        secret = [self._out, *self._hidden, *handed_in]
         sandbox = Sandbox.prepare(self._plan.limits, self._out)
         sandbox.check_secret(*secret)
         sandbox.close_files(*secret)

@@ -9,7 +9,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from os.path import abspath
+from os.path import abspath, commonpath, lexists
 from pathlib import Path
 from typing import Final
 
@@ -81,7 +81,7 @@ def find(sources: Sequence[Path], class_list: Path | None, single: bool = False)
         entries = _listed(class_list, entries)
     elif not entries:
         raise BadUsage("expected submissions: folders, archives, a folder that holds them, or --roster FILE")
-    entries = sorted(_unique(entries), key=lambda entry: entry.id)
+    entries = sorted(_without_links([*_unique(entries)]), key=lambda entry: entry.id)
     for entry in entries:
         if entry.refused:  # staff can correct this before the tests run
             print(f"{visible(entry.id)} is not graded: {entry.refused}")
@@ -95,9 +95,9 @@ def _found(sources: Iterable[Path], one_each: bool) -> Iterator[StudentEntry]:
     whole class, and add work in the names of other students.
     """
     for source in sources:
-        if not source.exists():
+        if not lexists(source):
             raise BadUsage(f"expected a submission, but there is no {source}")
-        if not source.is_dir() and not unpacking.is_archive(source):
+        if not source.is_dir() and not unpacking.is_archive(source) and not (one_each and source.is_symlink()):
             raise BadUsage(f"expected a folder or an archive ({', '.join(unpacking.ENDINGS)}), got {source}")
         inside = [] if one_each else _in_folder(source) if source.is_dir() else _in_download(source)
         yield from inside or [_entry(source.absolute())]
@@ -237,6 +237,24 @@ def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
         yield replace(entry, id=name, name=readable(str(entry.source)))
 
 
+def _without_links(entries: list[StudentEntry]) -> Iterator[StudentEntry]:
+    """Refuse each submission whose path leads through a symbolic link that a student may have made.
+
+    In `repos/eve/mine/lab1_pbservice`, the folder `mine` could be a link to the work of another student. The staff have
+    made the folders that all paths have in common, so these may be links. `unpacking.take` checks the last part.
+    """
+    paths = {entry.id: Path(abspath(entry.source)) for entry in entries if entry.source}
+    shared = commonpath(paths.values()) if paths else ""
+    for entry in entries:
+        folders = paths[entry.id].parents if entry.source else []
+        link = next((each for each in folders if each.parent.is_relative_to(shared) and each.is_symlink()), None)
+        if link is None:
+            yield entry
+        else:
+            reason = f"{readable(link.name)} is a symbolic link: hand in the folder itself"
+            yield replace(entry, source=None, refused=reason)
+
+
 # --- the roster ------------------------------------------------------------------------------------------------------
 
 
@@ -266,9 +284,14 @@ def _listed(file: Path, handed_in: list[StudentEntry]) -> list[StudentEntry]:
 
 
 def _rows(file: Path, handed_in: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
-    """Yield the rows of a roster. A row may contain the path of the submission, relative to the roster's folder."""
+    """Yield the rows of a roster. A row may contain the path of the submission, relative to the roster's folder.
+
+    If there is no submission at a path, only this student is refused, because the student may have deleted it. If there
+    is none at any path, the roster is wrong.
+    """
     table = roster.read(file)
     lines: dict[str, int] = {}
+    mistakes, found = [], 0
     for row, name in table.students(name for entry in handed_in for name in (entry.id, entry.name)):
         where = f"{file}, line {row.line}"
         if not name:
@@ -280,8 +303,13 @@ def _rows(file: Path, handed_in: Iterable[StudentEntry]) -> Iterator[StudentEntr
         source = file.parent / path if path else None
         if source is not None and not source.is_dir() and not unpacking.is_archive(source):
             there = "no archive that can be unpacked" if source.exists() else "not there"
-            raise BadUsage(f"{where}: expected a folder or an archive, but {source} is {there}")
-        yield StudentEntry(name, table.name(row), source)
+            mistakes.append(f"{where}: expected a folder or an archive, but {source} is {there}")
+            yield StudentEntry(name, table.name(row), None, refused=f"{readable(path)} is {there}")
+        else:
+            found += source is not None
+            yield StudentEntry(name, table.name(row), source)
+    if mistakes and not found:
+        raise BadUsage(mistakes[0])
 
 
 def _matched(row: StudentEntry, theirs: list[StudentEntry]) -> StudentEntry:
