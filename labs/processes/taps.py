@@ -46,6 +46,8 @@ Further requests are lost, so that they cannot fill our memory.
 """
 SMALLEST: Final = 400
 """The memory that a waiting request needs besides its method and its params, in bytes."""
+MOST_HELD: Final = 2000
+"""How many requests a tap holds back. Further ones are lost, because a longer list would block the event loop."""
 MOST_CALLERS: Final = 100
 """How many connections a tap accepts. An honest server needs one."""
 
@@ -123,7 +125,7 @@ class Tap:
         self.seen += self.counts
         call = TappedCall(self, caller, frame)
         call.tell("request", frame.params)
-        if self.waiting > MOST_WAITING:
+        if self.waiting > MOST_WAITING or len(self._held) >= MOST_HELD:
             call.lost("lose request")
         elif self._holds:
             self._held_ever += 1

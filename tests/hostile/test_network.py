@@ -30,6 +30,7 @@ from labs.processes.sandbox.gate import GRACE, is_pending, sockets_at
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
 from labs.processes.servers import ServerProcess, ServerStarter
+from labs.processes.taps import MOST_HELD
 
 HERE: Final = Path(__file__).parent / "rogues"
 sys.path.insert(0, str(HERE))
@@ -249,6 +250,16 @@ async def test_a_flood_of_messages_does_not_block_the_harness(cluster: ProcessCl
         while (before := cluster.calls("b")) < 500_000:
             await asyncio.sleep(0)
             assert cluster.calls("b") - before < 100_000, "too many messages in one iteration of the event loop"
+
+
+async def test_a_tap_holds_only_a_limited_number_of_requests(cluster: ProcessCluster) -> None:
+    """Tests list the held requests and release them all at once, without a pause for the event loop."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.hold("a", "b")
+    await cluster.call("a", Flood("b", "Hello"))
+    await cluster.until(lambda: cluster.calls("b") > 2 * MOST_HELD, SOON, "the requests to arrive")
+    assert len(cluster.held("a", "b")) == MOST_HELD
 
 
 async def test_requests_to_a_disk_cannot_fill_the_memory_of_the_harness(cluster: ProcessCluster) -> None:
