@@ -618,3 +618,16 @@ def test_a_layer_that_kills_the_process_counts_as_missing(monkeypatch: pytest.Mo
     with pytest.raises(probing.Missing, match="it ended the process"):
         probing._confined(["limits"], [check], probing.Outside([], tmp_path, 0))
     assert sys.pycache_prefix is None, "this process must not load compiled modules that a submission has written"
+
+
+def test_a_server_is_measured_again_when_it_has_worked_or_ended(monkeypatch: pytest.MonkeyPatch) -> None:
+    worked = 1.0
+    monkeypatch.setattr(time, "clock_gettime", lambda _: worked)
+    monkeypatch.setattr(consumption, "OLDEST", 1000.0)
+    meter = consumption.Meter()
+    assert [meter.is_due([7]), meter.is_due([7])] == [True, False]
+    worked += 2 * consumption.SOME_WORK
+    assert [meter.is_due([7]), meter.is_due([7])] == [True, False]
+    assert [meter.is_due([]), meter.is_due([])] == [True, False]
+    monkeypatch.setattr(consumption, "OLDEST", 0.0)
+    assert meter.is_due([])
