@@ -556,20 +556,16 @@ class Cluster(ABC):
         the end of the `async with` block. So a test can stop a server before it can tell the others anything else. The
         value of the `async with` is the server that has sent the most requests. If there is a leader, this is it.
         """
-
-        def sent(name: str) -> int:
-            return sum(self.calls(other, name) for other in servers if other != name)
-
         taps = {(src, dst): self.link(src, dst).tap for src in servers for dst in servers if src != dst}
         slowdown = Slowdown()
         for link, tap in taps.items():
             self._change(*link, tap=tap or NONE)
             self._slow_down(*link, slowdown)
-        before = {name: sent(name) for name in servers}
+        before = self.calls_among(servers)
         try:
             await operation
             slowdown.is_over = True
-            yield max(servers, key=lambda name: sent(name) - before[name])
+            yield self.busiest(before)
             await self.sleep(slowdown.delay)  # until the taps have read everything that a dead server has sent
         finally:
             for link, tap in taps.items():
@@ -589,27 +585,29 @@ class Cluster(ABC):
 
         The faults of the tap can still affect this request.
         """
-        self._check_held(src, dst, number)
-        self._deliver(src, dst, number)
+        with self._if_held(src, dst, number):
+            self._deliver(src, dst, number)
 
     def drop(self, src: str, dst: str, number: int) -> None:
         """Drop one held request, and tell `src` that no reply will come. Raises `ValueError` as `deliver` does."""
-        self._check_held(src, dst, number)
-        self._drop(src, dst, number)
+        with self._if_held(src, dst, number):
+            self._drop(src, dst, number)
 
-    def _check_held(self, src: str, dst: str, number: int) -> None:
-        numbers = [each.number for each in self.held(src, dst)]
-        if number not in numbers:
-            there = ", ".join(map(str, numbers)) or "none"
-            raise ValueError(f"request {number} is not held from {src} to {dst}. Held requests: {there}.")
+    @contextmanager
+    def _if_held(self, src: str, dst: str, number: int) -> Iterator[None]:
+        try:
+            yield
+        except KeyError:
+            there = ", ".join(str(each.number) for each in self.held(src, dst)) or "none"
+            raise ValueError(f"request {number} is not held from {src} to {dst}. Held requests: {there}.") from None
 
     @abstractmethod
     def _deliver(self, src: str, dst: str, number: int) -> None:
-        """Deliver a held request. `deliver` has already checked that it is held."""
+        """Deliver a held request. Raises `KeyError` if it is not held."""
 
     @abstractmethod
     def _drop(self, src: str, dst: str, number: int) -> None:
-        """Drop a held request. `drop` has already checked that it is held."""
+        """Drop a held request. Raises `KeyError` if it is not held."""
 
     @abstractmethod
     def calls(self, dst: str, src: str = "") -> int:
@@ -617,6 +615,15 @@ class Cluster(ABC):
 
         Count requests from all servers and clerks, or only from `src`.
         """
+
+    def calls_among(self, servers: Sequence[str]) -> dict[str, int]:
+        """Return for each of these servers how many requests it has sent to the others, as counted by the taps."""
+        return {name: sum(self.calls(other, name) for other in servers if other != name) for name in servers}
+
+    def busiest(self, before: dict[str, int]) -> str:
+        """Return the server that has sent the most requests since `calls_among` returned `before`."""
+        now = self.calls_among(list(before))
+        return max(now, key=lambda name: now[name] - before[name])
 
     async def until_sent(self, src: str, dst: str, count: int, within: float) -> None:
         """Wait until `src` has sent `count` more requests to `dst`. Raises `NotInTime`."""

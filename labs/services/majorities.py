@@ -1,16 +1,19 @@
 """Check that any majority of replicas can go on, for the graded tests of all services on Paxos."""
 
+import asyncio
+import math
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Final
 
 from labs.cluster import Clerk, Cluster
-from labs.cluster.faults import Faults, Slowdown
 from labs.cluster.operations import Asking
 
 HUNG: Final = 0.5
 """Seconds for which no message or no sync arrives."""
 UNDER_WAY: Final = 0.05
 """Seconds that replicas have to begin a change that they cannot finish yet."""
+ROUND: Final = 0.02
+"""Seconds that a replica has to receive the replies to its requests, and to send the next ones."""
 
 Change = Callable[[int], Coroutine[Any, Any, None]]
 """Makes a change at the replica with this number, and returns when the replica has answered."""
@@ -23,27 +26,25 @@ async def check_any_majority(cluster: Cluster, names: Sequence[str], change: Cha
 
     At first, all links between the replicas are repaired, and their faults end. Then the leader, if there is one, is
     cut off three times. The second and the third time, a minority of the others misses its last change. Next, all
-    messages between the replicas are held back for a moment. In the end, two leaders may compete.
+    messages between the replicas are held back for a moment. In the end, the leader's requests arrive after
+    another replica has taken over.
     """
-    _repair(cluster, names)
+    cluster.partition(names)
+    for name in names:
+        cluster.tap(name, sources=names)
     numbers = cluster.random.sample(range(len(names)), len(names))
     most = (len(names) - 1) // 2
     async with cluster.slowly(change(numbers[0]), names) as leader:
         pass
     numbers.remove(names.index(leader))
+    before = cluster.calls_among([names[number] for number in numbers])
     for minority in [], numbers[:most], numbers[-most:]:
         await _check_cut_off(cluster, names, names.index(leader), minority, change, check)
+    successor = cluster.busiest(before)  # it has led the others while the leader was cut off
     await _check_hung(cluster, names, [names.index(leader), *numbers[:2]], change, check)
-    await _check_two_leaders(cluster, names, leader, change, check)
+    await _check_old_leader(cluster, names, leader, successor, change, check)
     for name in names:
         cluster.untap(name)
-
-
-def _repair(cluster: Cluster, names: Sequence[str]) -> None:
-    """Join all links between these replicas, and give them taps without faults."""
-    cluster.partition(names)
-    for name in names:
-        cluster.tap(name, sources=names)
 
 
 async def _check_cut_off(
@@ -99,24 +100,52 @@ async def _check_hung(
         await check(number, "that was one of several changes at the same time, and all were answered")
 
 
-async def _check_two_leaders(cluster: Cluster, names: Sequence[str], leader: str, change: Change, check: Check) -> None:
-    """Let all replicas make a change while calls to the leader fail, so that they may choose a second leader.
+async def _check_old_leader(
+    cluster: Cluster, names: Sequence[str], old: str, new: str, change: Change, check: Check
+) -> None:
+    """Let the last requests of an old leader's change arrive after a new leader has answered another change.
 
-    The first messages of both leaders arrive at the same moment. Without ballots, each would decide its own value.
+    The new leader is cut off before it can announce its decision. So the others have only their votes for its change,
+    and without ballots, the old leader's requests would overwrite these.
     """
-    await cluster.sleep(UNDER_WAY)  # all learn the last decision, so that they compete for the same instance
-    for name in names:
-        cluster.tap(name, Faults(delay=Slowdown.delay), sources=names)  # so that neither leader is far ahead
-        if name != leader:
-            cluster.cut(name, leader)
-    with cluster.silence(names):
-        changes = [cluster.spawn(change(number)) for number in range(len(names))]
-        await cluster.sleep(UNDER_WAY)
-    await cluster.sleep(UNDER_WAY)
-    _repair(cluster, names)
-    for task in changes:
-        await task
-    await check(names.index(leader), f"it was answered after {leader} could not be called for a moment")
+    rest = [name for name in names if name != old]
+    for name in rest:
+        cluster.hold(old, name)
+    rounds = await _let_through(cluster, old, rest, cluster.spawn(change(names.index(old))), math.inf)
+    older = cluster.spawn(change(names.index(old)))
+    await _let_through(cluster, old, rest, older, rounds - 1)
+    late = [(name, held.number) for name in rest if name != new for held in cluster.held(old, name)]
+    for name in rest:
+        cluster.cut(name, old)
+    async with cluster.slowly(change(names.index(new)), rest):
+        await cluster.cut_off(new, names)
+    rest.remove(new)
+    for name, number in late:
+        cluster.deliver(old, name, number)
+    await cluster.sleep(ROUND)  # so that the later requests of the old leader cannot overtake these
+    for name in rest:
+        cluster.release(old, name)
+    await older
+    await check(names.index(rest[0]), f"{new} had answered that before late requests of {old} arrived")
+    cluster.release(old, new)
+    cluster.partition(names)
+    await check(names.index(new), f"{old} answered that while {new} was cut off")
+
+
+async def _let_through(
+    cluster: Cluster, src: str, others: Sequence[str], change: "asyncio.Task[None]", most: float
+) -> int:
+    """Let held requests from `src` arrive in rounds, until a change is answered or `most` rounds are over.
+
+    Return the number of rounds. Later requests stay held.
+    """
+    rounds = 0
+    while not await cluster.finishes(change, ROUND) and rounds < most:
+        rounds += any(cluster.held(src, name) for name in others)
+        for name in others:
+            cluster.release(src, name)
+            cluster.hold(src, name)
+    return rounds
 
 
 async def check_store(service: Asking, names: Sequence[str], at: Sequence[Clerk], key: str) -> None:

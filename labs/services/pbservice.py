@@ -6,6 +6,7 @@ from typing import Final
 
 from common.protocol import PING_INTERVAL, GetView, View
 from labs.cluster import Clerk, Cluster, NotInTime
+from labs.cluster.cluster import CLOSED_WITHIN
 from labs.cluster.faults import UNRELIABLE
 from labs.cluster.grading import check_appends, expect_equal
 from labs.cluster.operations import Asking, append_tokens
@@ -208,12 +209,12 @@ class Service(Asking):
     async def _put_and_kill(self, view: View, ck: Clerk) -> None:
         """Kill the primary as soon as it has answered a Put by this clerk. Kill the clerk, too.
 
-        During the Put, the view service and these two cannot reach each other. So nobody but the backup can have the
-        value afterwards. The messages that the primary has just sent are lost. All this lasts for such a short time
-        that the view service does not take the primary for dead. On a busy machine the Put may take longer, so the test
-        tries several times.
+        During the Put, the view service is cut off from these two and from the backup. So nobody but the backup can
+        have the value afterwards. The messages that the primary has just sent are lost. All this lasts for such a short
+        time that the view service takes nobody for dead. On a busy machine the Put may take longer, so the test tries
+        several times.
         """
-        primary = view.primary
+        primary, pair = view.primary, (view.primary, view.backup)
         self.cluster.tap(primary, sources=[ck.name])  # without faults, because a retry may need the view service
         if not self._loses_messages:
             for name in self.servers:  # now, because new taps close the old connections
@@ -229,25 +230,28 @@ class Service(Asking):
                     await self.cluster.kill(primary)
             return in_time
 
-        self.cluster.cut("vs", primary)
+        for name in pair:
+            self.cluster.cut("vs", name)
         await self.cluster.sleep(3 * PING_INTERVAL)  # earlier calls are answered now
         for _ in range(10):
-            for name in (primary, ck.name):
+            await self.cluster.until_sent(view.backup, "vs", 1, VIEW_WITHIN)  # so that it is missed as late as possible
+            for name in (*pair, ck.name):
                 self.cluster.cut(name, "vs")
-            await self.cluster.sleep(PING_INTERVAL)  # the sandbox closes the connections
+            await self.cluster.sleep(CLOSED_WITHIN)
             cut_off = True
             killing = self.cluster.spawn(put_and_kill())
             await self.cluster.finishes(killing, 2 * PING_INTERVAL)
             cut_off = False
-            for name in (primary, ck.name):
+            for name in (*pair, ck.name):
                 self.cluster.join(name, "vs")
             if await self.finish(killing, f'Put("the last", …) by {ck.name}'):
-                self.cluster.join("vs", primary)
+                for name in pair:
+                    self.cluster.join("vs", name)
                 await self.cluster.kill(ck.name)
                 return
             await self.cluster.sleep(2 * PING_INTERVAL)
         raise AssertionError(
-            f"{primary}, the primary, answered no Put while it could not reach the view service for a moment"
+            f"{primary}, the primary, answered no Put while the view service could not be reached for a moment"
         )
 
     # --- faults ------------------------------------------------------------------------------------------------------

@@ -114,7 +114,7 @@ class Service(Asking):
 
     async def look(self, *away: str) -> dict[str, Shards]:
         """Ask all running servers except those in `away` which shards they have. Skip servers that do not answer."""
-        running = [name for name in self.servers(*away) if name in self.cluster.names and self.cluster.running(name)]
+        running = self._running(*away)
 
         async def ask(name: str) -> Shards | None:
             try:
@@ -129,6 +129,9 @@ class Service(Asking):
         """Return the names of the servers of all groups, except those in `away`."""
         return [name for group in self.groups.values() for name in group if name not in away]
 
+    def _running(self, *away: str) -> list[str]:
+        return [name for name in self.servers(*away) if name in self.cluster.names and self.cluster.running(name)]
+
     def group_of(self, name: str) -> int:
         """Return the number of a server's group."""
         return next(gid for gid, group in self.groups.items() if name in group)
@@ -140,15 +143,23 @@ class Service(Asking):
     async def until(
         self, holds: Callable[[dict[str, Shards]], bool], what: str, *away: str, within: float = SETTLE_WITHIN
     ) -> None:
-        """Wait until the servers' answers meet the condition. `what` describes the condition in error messages."""
+        """Wait until all running servers except those in `away` answer GetShards, and the answers meet the condition.
+
+        `what` describes the condition in error messages.
+        """
         said: dict[str, Shards] = {}
+        silent: list[str] = []
 
         async def look() -> bool:
-            nonlocal said
+            nonlocal said, silent
             said = await self.look(*away)
-            return holds(said)
+            silent = [name for name in self._running(*away) if name not in said]
+            return not silent and holds(said)
 
-        await self.cluster.until(look, within, lambda: f"{what} ({told(said)})", every=0.05)
+        def message() -> str:
+            return f"{what} ({told(said)})" + (f". No answer to GetShards from {', '.join(silent)}" if silent else "")
+
+        await self.cluster.until(look, within, message, every=0.05)
 
     async def settle(self, *away: str, within: float = SETTLE_WITHIN) -> Config:
         """Wait until the newest configuration is carried out at all running servers not in `away`. Return it."""
@@ -193,25 +204,30 @@ class Service(Asking):
         for ck in clerks:
             await self.cluster.kill(ck.name)
 
-    async def settle_alone(self, within: float = SETTLE_WITHIN) -> None:
-        """Wait until the newest configuration is carried out. Then each group must have the data of its shards itself.
+    async def settle_alone(self, within: float = SETTLE_WITHIN) -> Config:
+        """Like `settle`, but then each group must also have the data of its shards itself.
 
-        It must answer without reaching any master or other group.
+        It must answer without reaching any master or other group. The keys are not read before that, because a group
+        could then fetch their values from elsewhere, and remember them.
         """
         config = await self.settle(within=within)
         written = sorted({operation.key for operation in self.cluster.history if operation.op != "get"})
         self.cluster.random.shuffle(written)
-        keys = {config.shards[shard_of(key, DEFAULT_SHARDS)]: key for key in written}
+        keys = {shard_of(key, DEFAULT_SHARDS): key for key in written}
         ck = await self.clerk(f"probe-{config.num}")
-        values = {key: await self.get(ck, key) for key in keys.values()}
+        for shard in keys:  # the clerk learns the configuration
+            await self.get(ck, f"{KEYS[shard]} never written")
         self.isolate_groups()
         await self.cluster.sleep(A_WHILE / 10)  # the sandbox closes the connections
-        for gid, key in keys.items():
+        values = {}
+        for gid, key in sorted((config.shards[shard], key) for shard, key in keys.items()):
             self.corner(ck, *self.groups[gid])
-            hint = f"group {gid} serves this shard, and must have its data even if nobody else can be reached"
-            await self.check(ck, key, values[key], hint)
+            values[key] = await self.answer(ck.get(key), f'Get("{key}") at group {gid}, which can reach nobody else,')
         self.reconnect_groups()
+        self.free(ck)
+        await self.check_all(ck, values, "its group gave that value a moment ago, when it could reach nobody else")
         await self.cluster.kill(ck.name)
+        return config
 
     async def until_leaving(self, shard: int, gid: int) -> None:
         """Wait until no server of a group serves the shard any more. Then give the other groups time to learn of it."""

@@ -36,6 +36,7 @@ class Avoided(NamedTuple):
 DESIGNS: Final = [
     Avoided("view_service_keeps_data", "pbservice", "test_clerk_keeps_trying", 20),
     Avoided("view_service_is_the_backup", "pbservice", "test_single_primary", 23),
+    Avoided("backup_is_a_relay", "pbservice", "test_single_primary", 24),
     Avoided("clerks_write_back", "pbservice", "test_single_primary", 23),
     Avoided("backup_has_the_only_copy", "pbservice", "test_single_primary", 27),
     Avoided("answers_first", "pbservice", "test_single_primary", 23),
@@ -62,6 +63,8 @@ DESIGNS: Final = [
     Avoided("registers_without_a_log", "kvpaxos", "test_basic", 14),
     Avoided("first_group_keeps_shards", "shardkv", "test_any_key", 7),
     Avoided("masters_keep_data", "shardkv", "test_nobody_serves_at_first", 5),
+    Avoided("groups_are_caches", "shardkv", "test_nobody_serves_at_first", 17),
+    Avoided("shards_are_not_reported", "shardkv", "test_nobody_serves_at_first", 2),
 ]
 
 

@@ -81,6 +81,7 @@ async def decide(self: Paxos, seq: int, value: bytes) -> bytes | None:
         for _ in range(10):
             if reply := await ask(self, peer, Delegate(seq, value)):
                 return reply.value
+            await self.host.sleep(0.02)  # so a short fault does not lead to a second leader
     for writes in False, True:
         request = Store(seq, value if writes else None)
         replies = await asyncio.gather(*(ask(self, self.peers[peer], request) for peer in self._others))

@@ -61,7 +61,7 @@ async def test_shards_really_move(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A)
     await service.put_all(await service.clerk("ck-1"))
     await service.join(B)
-    config = await service.settle()
+    config = await service.settle_alone()
     await service.check_all(await service.clerk("ck-2"))
     for name in service.groups[A]:
         cluster.deafen(name)
@@ -95,7 +95,7 @@ async def test_dead_replicas(cluster: Cluster) -> None:
     values = {"a": "b"} | await put_random(service, ck, 10)
     for gid in (B, C):
         await service.join(gid)
-        await service.settle()
+        await service.settle_alone()
         await rewrite(service, ck, values)
     for gid in (A, B):
         await service.leave(gid)
