@@ -10,6 +10,8 @@ import psutil
 
 CONTROL_GROUPS: Final = Path("/sys/fs/cgroup")
 
+TESTS_PER_CORE: Final = 4
+"""Run this many tests with real processes on each core. Such tests mostly wait, so a core can run several."""
 TEST_MEMORY: Final = 250 * 2**20
 """Memory for one running test with its servers, in bytes. Most tests need half of it."""
 HARNESS_MEMORY: Final = 100 * 2**20
@@ -35,7 +37,7 @@ def memory() -> float:
     return min(psutil.virtual_memory().total, _own_quota().memory)
 
 
-def tests_at_once(per_core: int) -> int:
+def tests_at_once(per_core: int = TESTS_PER_CORE) -> int:
     """Return how many tests to run at the same time, if each core can run `per_core` tests."""
     fitting = (memory() - HARNESS_MEMORY) // TEST_MEMORY
     return max(1, round(min(per_core * cores(), fitting)))

@@ -30,9 +30,6 @@ _SUITE: Final = re.compile(r"""^SUITE = ["'](\w+)["']$""", re.MULTILINE)
 WIDTH: Final = 100
 """If the output does not go to a terminal, it is this many characters wide."""
 
-TESTS_PER_CORE: Final = 4
-"""Run this many tests with real processes on each core. Such tests mostly wait, so a core can run several."""
-
 
 def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     """Run the tests and show the results. Return the exit status. Raises `BadUsage`."""
@@ -278,7 +275,7 @@ def _workers(options: TestOptions, tests: int) -> _Workers:
         processes = max(1, usable if options.workers is None else options.workers)
         one_seed = len(options.seeds_from()) == 1
         return _Workers(processes, 1) if one_seed and tests > processes > 1 else _Workers(0, processes)
-    wanted = min(tests, quota.tests_at_once(TESTS_PER_CORE)) if options.workers is None else options.workers
+    wanted = min(tests, quota.tests_at_once()) if options.workers is None else options.workers
     workers = wanted if wanted > 1 or options.workers is not None else 0
     return _Workers(workers, max(1, usable // max(1, workers)) if options.world == "both" else 1)
 
@@ -289,6 +286,9 @@ def _arguments(options: TestOptions, files: list[str], workers: _Workers) -> lis
     arguments += ["-p", "no:cacheprovider", "-p", "no:anyio", "-p", "no:hypothesispytest"]  # hypothesis loads slowly
     arguments += ["-p", "no:tmpdir"]  # it would delete the files of earlier runs of pytest, which can take a minute
     arguments += ["--sim-workers", str(workers.seeds)]
+    if workers.tests and not options.first:
+        # Each worker begins in another part of the list. So tests that mostly wait run beside tests that compute a lot.
+        arguments += ["--dist", "worksteal"]
     if options.junit is not None:
         arguments += ["--junit-xml", str(options.junit)]
     if options.record is not None:
