@@ -37,7 +37,7 @@ def memory() -> float:
     return min(psutil.virtual_memory().total, _own_quota().memory)
 
 
-def tests_at_once(per_core: int = TESTS_PER_CORE) -> int:
+def tests_at_once(per_core: int) -> int:
     """Return how many tests to run at the same time, if each core can run `per_core` tests."""
     fitting = (memory() - HARNESS_MEMORY) // TEST_MEMORY
     return max(1, round(min(per_core * cores(), fitting)))

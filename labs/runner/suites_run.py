@@ -275,7 +275,7 @@ def _workers(options: TestOptions, tests: int) -> _Workers:
         processes = max(1, usable if options.workers is None else options.workers)
         one_seed = len(options.seeds_from()) == 1
         return _Workers(processes, 1) if one_seed and tests > processes > 1 else _Workers(0, processes)
-    wanted = min(tests, quota.tests_at_once()) if options.workers is None else options.workers
+    wanted = min(tests, quota.tests_at_once(quota.TESTS_PER_CORE)) if options.workers is None else options.workers
     workers = wanted if wanted > 1 or options.workers is not None else 0
     return _Workers(workers, max(1, usable // max(1, workers)) if options.world == "both" else 1)
 
