@@ -9,6 +9,7 @@ is made. In each iteration of the event loop, a socket file is checked only once
 
 import asyncio
 import contextlib
+import math
 import os
 import socket
 import sys
@@ -59,7 +60,7 @@ WRITE_AT_ONCE: Final = 512
 UNPACED: Final = b"reno"
 """The congestion control algorithm of our connections. Every Linux has it. Others, such as BBR, delay our messages."""
 TIMEOUT_GRAIN: Final = 0.02
-"""Seconds between two checks for calls that have timed out."""
+"""At least this many seconds lie between two checks for calls that have timed out."""
 
 
 class Channel(asyncio.Protocol):
@@ -176,7 +177,9 @@ class Client(Channel):
         """The calls in progress, by message id: future reply, type of request, start time and deadline."""
         self.asked = 0
         """The number of requests so far. The next message id is derived from this."""
-        self._sweeping = False
+        self._timer: asyncio.TimerHandle | None = None
+        self._sweep_at = math.inf
+        """When the timer looks for calls that have timed out. Infinity if no timer is set."""
         self._connecting = self.loop.create_task(self._connect())
 
     async def _connect(self) -> None:
@@ -208,10 +211,15 @@ class Client(Channel):
         alone = not self._calls
         self._calls[msgid] = (future, type(request), now, now + timeout)
         self.send(encode_request(msgid, request), alone)
-        if not self._sweeping:
-            self._sweeping = True
-            self.loop.call_later(TIMEOUT_GRAIN, self._sweep)
+        if now + timeout + TIMEOUT_GRAIN < self._sweep_at:
+            self._set_timer(now + timeout)
         return future
+
+    def _set_timer(self, deadline: float) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._sweep_at = max(deadline, self.loop.time() + TIMEOUT_GRAIN)
+        self._timer = None if deadline == math.inf else self.loop.call_at(self._sweep_at, self._sweep)
 
     def _sweep(self) -> None:
         now = self.loop.time()
@@ -219,10 +227,8 @@ class Client(Channel):
             future, request, _, _ = self._calls.pop(msgid)
             if not future.done():
                 future.set_exception(CallFailed(f"no reply to {request.__name__} in time"))
-        self._sweeping = bool(self._calls)
-        if self._sweeping:
-            self.loop.call_later(TIMEOUT_GRAIN, self._sweep)
-        elif self._retired:
+        self._set_timer(min((deadline for _, _, _, deadline in self._calls.values()), default=math.inf))
+        if self._retired and not self._calls:
             self.close()
 
     def frame_received(self, frame: RequestFrame | ResponseFrame) -> None:
@@ -270,6 +276,7 @@ class Client(Channel):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.closed = True
+        self._set_timer(math.inf)
         calls, self._calls = self._calls, {}
         for future, request, _, _ in calls.values():
             if not future.done():

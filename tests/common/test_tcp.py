@@ -197,6 +197,19 @@ async def test_a_call_fails_after_its_timeout(world: World) -> None:
     assert await a.call("b", Double([1])) == Numbers([2]), "the late reply must not affect other calls"
 
 
+async def test_each_call_on_a_connection_has_its_own_timeout(world: World) -> None:
+    await world.server("b")
+    a = world.host("a")
+    world.link("a", "b")
+    long, middle = (asyncio.ensure_future(a.call("b", Wait(n), timeout=limit)) for n, limit in ((1, 1000), (2, 0.3)))
+    await world.reached(1)
+    await fails(a.call("b", Wait(3), timeout=0.1), "no reply to Wait in time")
+    await fails(middle, "no reply to Wait in time")
+    assert not long.done()
+    world.gates[1].set_result(None)
+    await long
+
+
 async def test_unknown_and_invalid_requests_are_refused_with_a_reason(world: World) -> None:
     await world.server("b")
     a = world.host("a")
