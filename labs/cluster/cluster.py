@@ -34,6 +34,8 @@ T = TypeVar("T")
 
 POLL: Final = 0.02
 """Seconds between two checks of a condition that a test waits for."""
+CHECK_EVERY: Final = 0.1
+"""While a test waits for a task, it checks this often whether a server has ended, in seconds."""
 CLOSED_WITHIN: Final = 0.05
 """Seconds that the sandbox has to close the connections of a server that is cut off."""
 ONE_WAY: Final = 0.05
@@ -249,7 +251,7 @@ class Cluster(ABC):
         deadline = self.now() + within
         while not task.done() and self.now() < deadline:
             self.check()
-            await asyncio.wait([task], timeout=min(POLL, deadline - self.now()))
+            await asyncio.wait([task], timeout=min(CHECK_EVERY, deadline - self.now()))
         if task.done():
             task.result()
             return True

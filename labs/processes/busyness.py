@@ -25,7 +25,7 @@ from typing import Final, NamedTuple, Self
 
 from labs.processes.quota import cores
 
-TICK: Final = 0.02
+TICK: Final = 0.05
 """Seconds between two measurements of the delay."""
 WINDOW: Final = 1.0
 """The steal and the pressure are averages over this many seconds."""

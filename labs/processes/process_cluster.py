@@ -346,7 +346,7 @@ class ProcessCluster(Cluster):
         """Wait for the server's socket file. Raises `ServerStopped` or `NotInTime`."""
         limit = LISTEN_LIMIT * self.patience
         deadline = time.monotonic() + limit
-        pause = 0.0005
+        pause = 0.002
         trouble = "there is none"
         while time.monotonic() < deadline:
             self.check()
