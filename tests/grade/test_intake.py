@@ -347,3 +347,11 @@ def test_a_student_who_deletes_the_folder_in_the_roster_stops_nobody_else(tmp_pa
 def test_a_link_that_leads_nowhere_stops_nobody_else(tmp_path: Path) -> None:
     (tmp_path / "eve").symlink_to("nowhere")
     assert ids(submission(tmp_path / "alice"), tmp_path / "eve") == ["alice", "eve"]
+
+
+def test_a_link_to_an_impossible_name_stops_nobody_else(tmp_path: Path) -> None:
+    submission(tmp_path / "alice")
+    (tmp_path / "eve").symlink_to("x" * 300)
+    assert ids(tmp_path) == ids(tmp_path / "alice", tmp_path / "eve") == ["alice", "eve"]
+    (tmp_path / "class.csv").write_text("id,path\nalice,alice\neve,eve/mine\n")
+    assert [entry.refused for entry in intake.find([], tmp_path / "class.csv")] == ["", "eve/mine is not there"]

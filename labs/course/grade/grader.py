@@ -3,6 +3,7 @@
 import sys
 import time
 from dataclasses import dataclass
+from os.path import exists, islink
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final, Self
@@ -197,7 +198,8 @@ class Grader:
         sources = (each.entry.source for each in self._submissions.values())
         earlier = [*self._opened.sources, *(grade.source for grade in self._journal.grades.values() if grade.source)]
         # A student's link can lead anywhere. If we closed its target, such as /tmp, no server could start any more.
-        handed_in = [path for path in (*filter(None, sources), *map(Path, earlier)) if not path.is_symlink()]
+        paths = (*filter(None, sources), *map(Path, earlier))
+        handed_in = [path for path in paths if exists(path) and not islink(path)]
         secret = [self._out, *self._hidden, *handed_in]
         sandbox = Sandbox.prepare(self._plan.limits, self._out)
         sandbox.check_secret(*secret)

@@ -2,6 +2,8 @@
 
 Each is a folder or an archive. They can be named one by one, or be in a common folder, in a download from Moodle or
 Canvas, or in the rows of a roster.
+
+Paths are checked with `os.path`, because the methods of `Path` raise errors for some links that a student can make.
 """
 
 import hashlib
@@ -9,7 +11,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from os.path import abspath, commonpath, lexists
+from os.path import abspath, commonpath, exists, isdir, isfile, islink, lexists
 from pathlib import Path
 from typing import Final
 
@@ -97,9 +99,9 @@ def _found(sources: Iterable[Path], one_each: bool) -> Iterator[StudentEntry]:
     for source in sources:
         if not lexists(source):
             raise BadUsage(f"expected a submission, but there is no {source}")
-        if not source.is_dir() and not unpacking.is_archive(source) and not (one_each and source.is_symlink()):
+        if not isdir(source) and not unpacking.is_archive(source) and not (one_each and islink(source)):
             raise BadUsage(f"expected a folder or an archive ({', '.join(unpacking.ENDINGS)}), got {source}")
-        inside = [] if one_each else _in_folder(source) if source.is_dir() else _in_download(source)
+        inside = [] if one_each else _in_folder(source) if isdir(source) else _in_download(source)
         yield from inside or [_entry(source.absolute())]
 
 
@@ -119,7 +121,7 @@ def _in_folder(folder: Path) -> list[StudentEntry]:
             continue
         if match := DOWNLOADED.match(name):
             downloaded.append(match)
-        elif path.is_file() and not unpacking.is_archive(path):
+        elif isfile(path) and not unpacking.is_archive(path):
             left_out.append(name)
         else:
             entries.append(_entry(path))
@@ -139,7 +141,7 @@ def _is_submission(folder: Path) -> bool:
     Without the second condition, a student who hands in a plain file `lab.toml` would turn the whole class into one
     submission.
     """
-    if not any((folder / sign).is_file() for sign in SIGNS):
+    if not any(isfile(folder / sign) for sign in SIGNS):
         return False
     others = (path for path in folder.iterdir() if path.name not in PARTS and not _is_ignored(path.name))
     return not any(map(_has_lab, others))
@@ -147,7 +149,7 @@ def _is_submission(folder: Path) -> bool:
 
 def _has_lab(path: Path) -> bool:
     """Whether this is an archive, or a folder that contains an archive or a lab at any depth."""
-    if not path.is_dir():
+    if not isdir(path):
         return unpacking.is_archive(path)
     endings = (*unpacking.ENDINGS, *unpacking.OTHER_ENDINGS)
     return any(Path(name).name in (FILE, "roles.py") or name.lower().endswith(endings) for name in _files_in(path))
@@ -159,6 +161,11 @@ def _in_download(archive: Path) -> list[StudentEntry]:
     All files must have names that Moodle or Canvas make. Otherwise, the archive is one submission.
     """
     names = [name for name in _files_in(archive) if not _is_ignored(name)]
+    if not names:
+        print(
+            f"{readable(archive.name)} is empty or cannot be read. If it is a download of the whole class, unpack it "
+            "with another program and name the folder"
+        )
     matches = {name: match for name in names if (match := DOWNLOADED.match(name))}
     if not matches:
         return []
@@ -247,7 +254,7 @@ def _without_links(entries: list[StudentEntry]) -> Iterator[StudentEntry]:
     shared = commonpath(paths.values()) if paths else ""
     for entry in entries:
         folders = paths[entry.id].parents if entry.source else []
-        link = next((each for each in folders if each.parent.is_relative_to(shared) and each.is_symlink()), None)
+        link = next((each for each in folders if each.parent.is_relative_to(shared) and islink(each)), None)
         if link is None:
             yield entry
         else:
@@ -301,8 +308,8 @@ def _rows(file: Path, handed_in: Iterable[StudentEntry]) -> Iterator[StudentEntr
         lines[name] = row.line
         path = table.cell(row, "path")
         source = file.parent / path if path else None
-        if source is not None and not source.is_dir() and not unpacking.is_archive(source):
-            there = "no archive that can be unpacked" if source.exists() else "not there"
+        if source is not None and not isdir(source) and not unpacking.is_archive(source):
+            there = "no archive that can be unpacked" if exists(source) else "not there"
             mistakes.append(f"{where}: expected a folder or an archive, but {source} is {there}")
             yield StudentEntry(name, table.name(row), None, refused=f"{readable(path)} is {there}")
         else:

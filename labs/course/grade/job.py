@@ -178,7 +178,7 @@ class Running:
 
     def _start(self, ids: list[str]) -> None:
         self._out.parent.mkdir(parents=True, exist_ok=True)
-        command = [sys.executable, "-m", "labs.child", str(os.getpid()), *self._words_of(ids)]
+        command = [sys.executable, "-P", "-m", "labs.child", str(os.getpid()), *self._words_of(ids)]
         environment = dict(os.environ, LAB_SEED=str(secrets.randbits(SEED_BITS)))
         if self.job.layers is not None:
             environment[FOUND] = msgspec.json.encode(Findings(self.job.layers, exposed=False)).decode()

@@ -56,7 +56,7 @@ class Item(NamedTuple):
 
 def is_archive(file: Path) -> bool:
     """Whether the file has the name of an archive."""
-    return file.name.lower().endswith(ENDINGS + OTHER_ENDINGS) and file.is_file()
+    return file.name.lower().endswith(ENDINGS + OTHER_ENDINGS) and os.path.isfile(file)
 
 
 def stem(file: Path) -> str:
@@ -165,7 +165,8 @@ def _in_folder(path: str, only: tuple[str, ...], above: str = "", parent: int | 
             if not _is_wanted(name, only):
                 continue
             if entry.is_dir(follow_symlinks=False) and not _is_too_long(name):
-                yield from _in_folder(entry.name, only, f"{name}/", folder)
+                # Nothing is left of a name such as "\". A slash behind it would make the path absolute.
+                yield from _in_folder(entry.name, only, above if name == above else f"{name}/", folder)
             else:
                 yield Item(name, entry.stat(follow_symlinks=False).st_mode, partial(_read, entry.name, folder))
     finally:
@@ -245,6 +246,8 @@ class _Tree:
         """Write a file, or return the reason why it is left out."""
         if _is_too_long(name):
             return "its name is too long"
+        if name.startswith("/") or ".." in name.split("/"):  # `safe_name` prevents this, but a mistake would be fatal
+            return "its name leads out of the submission"
         content = item.open() if stat.S_IFMT(item.mode) in (0, stat.S_IFREG) else None
         if content is None:
             return "a link or a device"
