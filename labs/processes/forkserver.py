@@ -282,12 +282,13 @@ def main() -> None:
         # The keeper's own modules are already imported, so modules with the same names cannot replace them.
         sys.path[:0] = folders
     control = socket.socket(fileno=int(descriptor))
-    system.die_with_parent(os.getppid())  # during the import, the keeper would not notice that the socket closes
+    if cell is None:  # during its own import, the keeper would not notice that the socket closes
+        system.die_with_parent(os.getppid())
     failure: dict[str, Any] = {}
     if package:
         attempt = partial(load, package, float(seconds))
         try:
-            failure = {"failed": cell.try_out(attempt, float(seconds)) if cell is not None else attempt()}
+            failure = {"failed": cell.try_out(attempt, float(seconds), control) if cell is not None else attempt()}
         except Unconfined as error:
             failure = {"unconfined": str(error)}
     system.outlive_parent()  # from now on, the keeper notices when the socket closes, and then cleans up
@@ -299,7 +300,8 @@ def main() -> None:
             keeper.say(ready=True)
             keeper.run()
         else:
-            keeper.say(**failure)
+            with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the harness may have ended
+                keeper.say(**failure)
             keeper.clear_up()  # even an import can start processes
 
 

@@ -490,6 +490,9 @@ class ProcessCluster(Cluster):
             family = [root, *root.children(recursive=True)]
         except psutil.NoSuchProcess:  # the server has ended just now
             return 0
+        if any(consumption.is_headless(each.pid) for each in family):
+            self._stop(name, consumption.HEADLESS)
+            self.check()
         # A server could keep its data in files instead, for example in a file in memory.
         return sum(map(_memory, family)) + consumption.size_of_files([each.pid for each in family], self.net / name)
 

@@ -1,6 +1,7 @@
 """Check that hostile submissions get no extra points, and do not affect the next submission."""
 
 import re
+import secrets
 import shutil
 import socket
 import tempfile
@@ -8,9 +9,12 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final
 
+import psutil
 import pytest
 
 from labs.processes.sandbox.layers import Layer
+from tests.commands import LIMIT
+from tests.grade.classes import started, until
 from tests.hostile.conftest import ROOT, Grade, Graded, make_submission
 
 Offered = dict[str, Layer]
@@ -140,6 +144,7 @@ def test_without_the_sandbox_the_same_things_work(pry: Callable[[bool], Graded])
         ("fills_disk", "disk=100MiB", "was stopped by the sandbox: it had files of"),
         ("maps_files", "disk=100MiB,files=4096", "was stopped by the sandbox: it mapped more files"),
         ("hides_in_memory", "disk=100MiB", "was stopped by the sandbox: it hid a deleted file"),
+        ("loses_its_head", "disk=100MiB", "was stopped by the sandbox: it ended its first thread"),
         ("watches", "files=1024", "was stopped by the sandbox: it watched more than 10000 files"),
         ("floods", "output=8MiB", "was stopped by the sandbox: it wrote .* of output"),
         ("thread_bomb", "processes=100", "was stopped by the sandbox: it had .* processes"),
@@ -176,6 +181,37 @@ def test_an_import_has_the_same_limits(greed: str, limits: str, why: str, worksh
     graded = grade(submission, *FIRST, "--limits", limits)
     assert graded.earned_nothing(), graded.said
     assert re.search(f"importing it was stopped by the sandbox: {why}", graded.message()), graded.message()
+
+
+def test_an_impossible_address_does_not_end_the_keeper(workshop: Path, grade: Grade) -> None:
+    """Without its keeper, the import would run on, and nobody would check its limits."""
+    submission = make_submission(workshop)
+    with (submission / "lab1_pbservice/roles.py").open("a") as roles:
+        roles.write("\nimport ctypes\nctypes.CDLL(None).connect(0, ctypes.c_ulong(2**64 - 4096), 16)\n")
+    graded = grade(submission, *FIRST)
+    assert graded.statuses() != ["failed"], graded.said
+
+
+def test_an_import_ends_when_the_harness_is_killed(workshop: Path) -> None:
+    """This import asks the kernel not to kill it when its parent dies."""
+    submission = make_submission(workshop)
+    name = secrets.token_hex(6)
+    with (submission / "lab1_pbservice/roles.py").open("a") as roles:
+        roles.write(
+            "\nimport ctypes, faulthandler, time\nfaulthandler.cancel_dump_traceback_later()\n"
+            f"ctypes.CDLL(None).prctl(1, 0)\nctypes.CDLL(None).prctl(15, b'{name}')\ntime.sleep({2 * LIMIT})\n"
+        )
+
+    def is_running() -> bool:
+        return any(each.info["name"] == name for each in psutil.process_iter(["name"]))
+
+    out = workshop / name
+    with started("test", FIRST[0], "-k", FIRST[1], "--sandbox", "--submission", submission, "--out", out) as harness:
+        try:
+            until(is_running, "the import to begin")
+        finally:
+            harness.kill()
+    until(lambda: not is_running(), "the import to end")
 
 
 def test_a_program_in_another_language_is_confined_like_python(workshop: Path, grade: Grade) -> None:

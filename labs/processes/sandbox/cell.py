@@ -5,6 +5,7 @@ import importlib
 import os
 import select
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -99,10 +100,10 @@ class Cell:
         user = User(owner.st_uid, owner.st_gid) if self._has_users else None
         return confine.start(self._plan, Place(folder, log, self._root, user), with_their_modules)
 
-    def try_out(self, load: Callable[[], str | None], seconds: float) -> str | None:
+    def try_out(self, load: Callable[[], str | None], seconds: float, harness: socket.socket) -> str | None:
         """Try to `load` the code in a process that is confined like a server. Return the error as text, or None.
 
-        Raises `confine.Unconfined`.
+        If the connection to the `harness` closes, the trial ends at once. Raises `confine.Unconfined`.
         """
         log = self.home / "trial.log"
 
@@ -114,9 +115,12 @@ class Cell:
             os._exit(0 if failure is None else 1)
 
         trial = self.start(self._cache, log, body)
-        status = self._end_of(trial, log, seconds + GRACE)
-        if trial.listener is not None:
-            os.close(trial.listener)
+        try:
+            status = self._end_of(trial, log, seconds + GRACE, harness)
+        finally:
+            system.kill_children(lambda _: True)  # whatever happens here, nothing may run on without being watched
+            if trial.listener is not None:
+                os.close(trial.listener)
         if isinstance(status, str):
             return f"importing it was stopped by the sandbox: {status}"
         if status == 0:
@@ -124,7 +128,7 @@ class Cell:
         said = read(log, MOST_SAID).decode(errors="replace").strip()
         return said or f"importing it ended the process: {system.describe_end(status)}"
 
-    def _end_of(self, trial: Started, log: Path, seconds: float) -> int | str:
+    def _end_of(self, trial: Started, log: Path, seconds: float, harness: socket.socket) -> int | str:
         """Return the exit status of the trial, or the limit that it exceeded. Kill the trial after `seconds`.
 
         Until then, refuse all its connections.
@@ -145,7 +149,10 @@ class Cell:
                 return too_much[1]
             if ended or time.monotonic() > deadline:
                 return os.waitstatus_to_exitcode(status)
-            if select.select(listeners, [], [], POLL)[0] and (attempt := seccomp.receive(listeners[0])):
+            ready, _, _ = select.select([*listeners, harness.fileno()], [], [], POLL)
+            if harness.fileno() in ready:  # the harness sends nothing before the trial is over
+                return "the harness has ended"
+            if ready and (attempt := seccomp.receive(listeners[0])):
                 seccomp.perform(listeners[0], attempt, _refuse)
 
     def remove(self) -> None:

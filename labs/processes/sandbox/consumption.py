@@ -27,6 +27,9 @@ ZERO: Final = "/dev/zero"
 MOST_MAPS: Final = 4_000_000
 """At most this many bytes of the kernel's list of mapped files are read. A longer list would take seconds."""
 TOO_MANY: Final = "too many"
+HEADLESS: Final = "it ended its first thread, so the harness cannot measure its memory and files"
+DYING: Final = 1.0
+"""When a process dies, its other threads may end this many seconds later than its first one."""
 ATTEMPTS: Final = 3
 """How often the files are counted if they move meanwhile."""
 DEEPEST: Final = 100
@@ -133,8 +136,7 @@ def of_processes(processes: Iterable[int], folder: Path, limits: Limits) -> Usag
         hidden = f"it made a folder that the harness cannot read ({error.strerror})"
     for process in processes:
         with contextlib.suppress(OSError):  # the process has ended, or we may not read its data
-            thread = _living_thread(process)
-            status = _status(thread)
+            status = _status(f"/proc/{process}")
             memory += _memory(status)
             tasks += status.get("Threads", 0)
     return Usage(memory, tasks, disk, hidden=hidden)
@@ -146,15 +148,17 @@ def hidden_files(processes: Iterable[int]) -> str:
     A process can delay this, by changing its own memory map.
     """
     for process in processes:
+        if _stays_headless(process):
+            return HEADLESS
         with contextlib.suppress(OSError):  # the process has ended, or we may not read its data
-            if found := _hidden_files(_living_thread(process)):
+            if found := _hidden_files(f"/proc/{process}"):
                 return found
     return ""
 
 
 def memory_of(process: int) -> int:
     """Return the memory of a process in bytes, without caches of files. Raises `OSError` if it has ended."""
-    return _memory(_status(_living_thread(process)))
+    return _memory(_status(f"/proc/{process}"))
 
 
 def _memory(status: dict[str, int]) -> int:
@@ -169,71 +173,83 @@ def size_of_files(processes: Iterable[int], folder: Path, enough: int = sys.maxs
     nameless: dict[tuple[int, int], int] = {}
     for process in processes:
         with contextlib.suppress(OSError):  # the process has ended, or we may not read its data
-            nameless |= _nameless_files(_living_thread(process))
+            nameless |= _nameless_files(f"/proc/{process}")
     return size_of(folder, enough) + sum(nameless.values())
 
 
-def _living_thread(process: int) -> str:
-    """Return the folder in /proc of a thread that has not ended.
+def is_headless(process: int) -> bool:
+    """Whether the first thread of a process has ended, while others still run.
 
-    The folder of the process itself shows nothing after its first thread has ended, even if other threads still run.
+    Then the kernel shows the memory and the files of the process only under the ids of the other threads. These could
+    replace each other faster than we can look at them.
     """
-    threads = [f"/proc/{process}/task/{thread}" for thread in os.listdir(f"/proc/{process}/task")]
-    if len(threads) == 1:
-        return threads[0]
-    return next((thread for thread in threads if "RssAnon" in _status(thread)), f"/proc/{process}")
+    try:
+        status = _status(f"/proc/{process}")
+    except OSError:
+        return False
+    return "RssAnon" not in status and status.get("Threads", 0) > 1
 
 
-def _status(thread: str) -> dict[str, int]:
-    """Return `FIELDS` of a process. Memory is in KiB."""
-    with open(f"{thread}/status", "rb", buffering=0) as file:
+def _stays_headless(process: int) -> bool:
+    """Whether a process is headless for longer than it takes to die."""
+    deadline = time.monotonic() + DYING
+    while is_headless(process):
+        if time.monotonic() > deadline:
+            return True
+        time.sleep(0.01)
+    return False
+
+
+def _status(proc: str) -> dict[str, int]:
+    """Return `FIELDS` of a process. `proc` is its folder in /proc. Memory is in KiB."""
+    with open(f"{proc}/status", "rb", buffering=0) as file:
         return {name.decode(): int(number) for name, number in FIELDS.findall(file.read())}
 
 
-def _open_files(thread: str) -> Iterator[tuple[str, os.stat_result]]:
+def _open_files(proc: str) -> Iterator[tuple[str, os.stat_result]]:
     """Yield each descriptor of a process, and its file."""
-    for descriptor in os.listdir(f"{thread}/fd"):
+    for descriptor in os.listdir(f"{proc}/fd"):
         with contextlib.suppress(OSError):  # it has just been closed
-            yield descriptor, os.stat(f"{thread}/fd/{descriptor}")
+            yield descriptor, os.stat(f"{proc}/fd/{descriptor}")
 
 
-def _nameless_files(thread: str) -> dict[tuple[int, int], int]:
+def _nameless_files(proc: str) -> dict[tuple[int, int], int]:
     """Return the sizes of open files and folders that are deleted, by device and inode."""
-    return {(file.st_dev, file.st_ino): file.st_blocks * BLOCK for _, file in _open_files(thread) if file.st_nlink == 0}
+    return {(file.st_dev, file.st_ino): file.st_blocks * BLOCK for _, file in _open_files(proc) if file.st_nlink == 0}
 
 
-def _hidden_files(thread: str) -> str:
-    mapped = _deleted_maps(thread)
-    files = list(_open_files(thread))
+def _hidden_files(proc: str) -> str:
+    mapped = _deleted_maps(proc)
+    files = list(_open_files(proc))
     # A file on another device can have the same number, but it is not deleted.
     opened = {str(file.st_ino) for _, file in files if file.st_nlink == 0}
     watchers = [descriptor for descriptor, file in files if stat.S_IFMT(file.st_mode) == 0]
     if len(watchers) > MOST_WATCHERS:
         return f"it watched files with more than {MOST_WATCHERS} epoll descriptors"
-    if sum(_watches(thread, descriptor) for descriptor in watchers) > MOST_WATCHES:
+    if sum(_watches(proc, descriptor) for descriptor in watchers) > MOST_WATCHES:
         return f"it watched more than {MOST_WATCHES} files with epoll"
     if TOO_MANY in mapped:
         return "it mapped more files than the harness can check"
     mapped -= opened
     # Ignore the libraries that this process has mapped, too: an update of the machine may have deleted them.
-    if mapped and (mapped & _deleted_maps(thread)) - _deleted_maps("/proc/self"):
+    if mapped and (mapped & _deleted_maps(proc)) - _deleted_maps("/proc/self"):
         return "it hid a deleted file from the harness: it mapped the file and closed it"
     return ""
 
 
-def _watches(thread: str, descriptor: str) -> int:
+def _watches(proc: str, descriptor: str) -> int:
     """Return how many files an epoll watches. Stop counting when there are far too many."""
-    with contextlib.suppress(FileNotFoundError), open(f"{thread}/fdinfo/{descriptor}", "rb") as info:
+    with contextlib.suppress(FileNotFoundError), open(f"{proc}/fdinfo/{descriptor}", "rb") as info:
         return sum(line.startswith(b"tfd:") for line in islice(info, 2 * MOST_WATCHES))
     return 0
 
 
-def _deleted_maps(thread: str) -> set[str]:
+def _deleted_maps(proc: str) -> set[str]:
     """Return the inodes of the deleted files that a process has mapped.
 
     The result also contains `ZERO` if it has mapped shared memory, and `TOO_MANY` if the list of its files is too long.
     """
-    with open(f"{thread}/maps", "rb") as file:
+    with open(f"{proc}/maps", "rb") as file:
         text = file.read(MOST_MAPS)
     if len(text) == MOST_MAPS:
         return {TOO_MANY}

@@ -254,7 +254,7 @@ def perform(listener: int, attempt: Attempt, connect: Connect) -> None:
         answer(listener, attempt, 0)
     except TimeoutError:  # Python's own has no number
         answer(listener, attempt, errno.ETIMEDOUT)
-    except (OSError, ValueError, struct.error) as reason:
+    except (OSError, ValueError, OverflowError, struct.error) as reason:
         answer(listener, attempt, getattr(reason, "errno", None) or errno.EACCES)
 
 
