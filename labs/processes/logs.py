@@ -73,7 +73,7 @@ class Follower:
 
     def skip(self) -> None:
         """Ignore everything that is in the log now."""
-        self._place, self._rest = self._log.stat().st_size, ""
+        self._place, self._rest = size_of(self._log), ""
 
 
 def size_of(log: Path) -> int:
