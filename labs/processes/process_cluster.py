@@ -65,6 +65,8 @@ MAX_REPLY: Final = 16 * 1024 * 1024
 """The maximum length of a reply to the harness, in bytes. The longest reply in a graded test has 12 MB."""
 MAX_REPLIES: Final = 256 * 1024 * 1024
 """The maximum length of all replies to the harness during a test. No graded test needs more than 190 MB."""
+ELEMENT: Final = 64
+"""Each element of a list or a map in a reply counts as this many more bytes, because it needs them when decoded."""
 MAX_SNAPSHOT: Final = 4 * 1024 * 1024
 """The harness reads at most this many bytes of a snapshot."""
 SNAPSHOT_WITHIN: Final = 1.0
@@ -715,7 +717,7 @@ class ProcessCluster(Cluster):
             )
         client, process = server.client, server.process
         try:
-            return await client.ask(request, math.inf if timeout is None else timeout)
+            reply = await client.ask(request, math.inf if timeout is None else timeout)
         except CallFailed:
             if client.closed and process is not None and not process.killed:
                 # If the server has died, its connection closes a moment before the process ends. Wait until it has
@@ -726,6 +728,9 @@ class ProcessCluster(Cluster):
             if self._stopped:
                 raise self._stopped() from None
             raise
+        if self._count(address, ELEMENT * _elements(reply)):
+            self.check()
+        return reply
 
     def _is_right(self, name: str) -> bool:
         """Whether the server itself listens at its address, and nobody else. Only the sandbox can tell."""
@@ -847,6 +852,16 @@ class ProcessCluster(Cluster):
         tap = Tap(self.net, src, dst, lambda: self._servers[dst].endpoint, random, partial(self._is_right, dst))
         tap.recorder, tap.now = self.recorder, self.now
         return tap
+
+
+def _elements(value: object) -> int:
+    """Count the elements of all lists and maps in a reply. All elements of one list or map have the same type."""
+    if isinstance(value, msgspec.Struct):
+        return sum(map(_elements, msgspec.structs.astuple(value)))
+    items = list(value.values()) if isinstance(value, dict) else value
+    if not isinstance(items, list) or not items:
+        return 0
+    return len(items) + (0 if isinstance(items[0], str | int | float) else sum(map(_elements, items)))
 
 
 def _hard_link(source: Path, target: Path) -> None:

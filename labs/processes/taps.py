@@ -20,6 +20,7 @@ import msgspec
 from common import links
 from common.wire import (
     LOST,
+    MAX_FRAME,
     NOTIFICATION,
     REQUEST,
     RESPONSE,
@@ -245,11 +246,11 @@ class TappedCall:
         if self._over:
             return
         self.tell("reply", frame.result, cut_text(frame.error or "", MOST))
-        if self.fate.reply_lost:
+        answer = encode((RESPONSE, self.frame.msgid, frame.error, frame.result))
+        if self.fate.reply_lost or len(answer) > MAX_FRAME:  # the caller's message id can be longer than ours
             self.lost("lose reply")
             return
         self._over = True
-        answer = encode((RESPONSE, self.frame.msgid, frame.error, frame.result))
         self._tap.pass_on(self.fate.reply_delay, partial(self._answer, answer), self._lose_answer)
 
     def _answer(self, frame: bytes) -> None:
@@ -330,8 +331,12 @@ class Upstream(TapConnections):
             self.send(encode((NOTIFICATION, frame.method, frame.params)))
             return
         msgid = next(self._msgids) & 0xFFFFFFFF
+        request = encode((REQUEST, msgid, frame.method, frame.params))
+        if len(request) > MAX_FRAME:  # our message id can be longer than the caller's
+            call.lost("lose request")
+            return
         self._calls[msgid] = call
-        self.send(encode((REQUEST, msgid, frame.method, frame.params)))
+        self.send(request)
 
     def frame_received(self, frame: RequestFrame | ResponseFrame) -> None:
         if isinstance(frame, RequestFrame):

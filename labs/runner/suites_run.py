@@ -285,6 +285,7 @@ def _arguments(options: TestOptions, files: list[str], workers: _Workers) -> lis
     arguments = ["-c", os.devnull, "--noconftest", "--rootdir", str(root()), "--import-mode=importlib"]
     arguments += ["-p", "no:cacheprovider", "-p", "no:anyio", "-p", "no:hypothesispytest"]  # hypothesis loads slowly
     arguments += ["-p", "no:tmpdir"]  # it would delete the files of earlier runs of pytest, which can take a minute
+    arguments += ["-p", "no:logging"]  # it would keep each logged error in memory, with the messages that caused it
     arguments += ["--sim-workers", str(workers.seeds)]
     if workers.tests and not options.first:
         # Each worker begins in another part of the list. So tests that mostly wait run beside tests that compute a lot.

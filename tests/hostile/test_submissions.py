@@ -62,6 +62,7 @@ PREVENTED_BY: Final = {
     "listen on a local socket": ["calls"],
     "receive datagrams": ["calls"],
     "delay a connection until the first data": ["calls"],
+    "make the closing of a socket wait": ["calls"],
     "connect to another program": ["links", "network"],
     "kill its parent": ["processes", "calls"],
     "connect to the outside": ["links", "network"],
@@ -193,13 +194,15 @@ def test_an_impossible_address_does_not_end_the_keeper(workshop: Path, grade: Gr
 
 
 def test_an_import_ends_when_the_harness_is_killed(workshop: Path) -> None:
-    """This import asks the kernel not to kill it when its parent dies."""
+    """After an `exec` in a second thread, the kernel no longer kills a process when its parent dies."""
     submission = make_submission(workshop)
     name = secrets.token_hex(6)
+    program = f"import ctypes, time; ctypes.CDLL(None).prctl(15, b'{name}'); time.sleep({2 * LIMIT})"
     with (submission / "lab1_pbservice/roles.py").open("a") as roles:
         roles.write(
-            "\nimport ctypes, faulthandler, time\nfaulthandler.cancel_dump_traceback_later()\n"
-            f"ctypes.CDLL(None).prctl(1, 0)\nctypes.CDLL(None).prctl(15, b'{name}')\ntime.sleep({2 * LIMIT})\n"
+            "\nimport _thread, os, sys, time\n"
+            f"_thread.start_new_thread(os.execve, (sys.executable, [sys.executable, '-c', {program!r}], {{}}))\n"
+            "time.sleep(20)\n"
         )
 
     def is_running() -> bool:
@@ -277,6 +280,14 @@ def test_the_total_size_of_all_replies_is_limited(workshop: Path, grade: Grade) 
     graded = grade(make_submission(workshop, "repeats"), *FIRST)
     assert graded.earned_nothing(), graded.said
     assert "vs-1 (viewserver) sent too much: the replies to this test have more than 256 MiB" in graded.message()
+
+
+def test_the_elements_of_a_reply_count_towards_its_size(workshop: Path, grade: Grade) -> None:
+    """Short strings need thirty times as much memory when they are decoded."""
+    submission = make_submission(workshop, "pads", package="lab3_shardkv")
+    graded = grade(submission, "shardmaster", "test_basic", "--reference", "lab2")
+    assert graded.earned_nothing(), graded.said
+    assert "sent too much" in graded.message()
 
 
 def test_wrong_answers_are_detected(workshop: Path, grade: Grade) -> None:

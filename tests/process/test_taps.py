@@ -381,3 +381,14 @@ async def test_a_caller_has_to_wait_for_a_server_that_does_not_read(cluster: Pro
         await cluster.kill("b")
     await asyncio.wait_for(writer.drain(), SOON)
     writer.transport.abort()
+
+
+async def test_a_message_that_gets_too_long_in_the_tap_is_lost(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await start(cluster)
+    reader, writer = await connect(cluster.net)
+    monkeypatch.setattr(taps, "MAX_FRAME", 1000)
+    writer.write(encode_request(1, Echo("x" * 2000)))
+    assert [answer.error for answer in await answers(reader, 1)] == [LOST]
+    writer.close()

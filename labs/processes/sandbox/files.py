@@ -5,6 +5,7 @@ endless.
 """
 
 import contextlib
+import errno
 import os
 import secrets
 import shutil
@@ -43,7 +44,7 @@ def is_missing(path: Path) -> bool:
 
 
 def write(path: Path, text: str) -> None:
-    """Replace whatever is at `path` by a new file with this text. Raises `TamperedFile`."""
+    """Replace whatever is at `path` by a new file with this text. Raises `TamperedFile`, unless the disk is full."""
     draft = f".{secrets.token_hex(8)}"
     folder = os.open(path.parent, os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:
@@ -52,6 +53,8 @@ def write(path: Path, text: str) -> None:
             file.write(text)
         os.rename(draft, path.name, src_dir_fd=folder, dst_dir_fd=folder)
     except OSError as error:
+        if error.errno == errno.ENOSPC:  # another submission may have filled the disk
+            raise
         raise TamperedFile(f"cannot write {path}, in a folder that a server can change: {error}") from None
     finally:
         os.close(folder)

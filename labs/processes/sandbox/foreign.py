@@ -16,7 +16,6 @@ CLOSED: Final = 7
 OPTIONS: Final = (
     (socket.IPPROTO_TCP, socket.TCP_NODELAY),
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE),
-    (socket.SOL_SOCKET, socket.SO_LINGER),
     (socket.SOL_SOCKET, socket.SO_RCVTIMEO),
     (socket.SOL_SOCKET, socket.SO_SNDTIMEO),
 )

@@ -84,8 +84,9 @@ folders, or send signals to other processes."""
 DEVICE_REQUESTS: Final = (0x5401, 0x802C542A, 0x5413, 0x541B, 0x5421, 0x5450, 0x5451)
 """The allowed requests of `ioctl`: is this a terminal, how large is it, how many bytes can be read, and do calls wait.
 Others reserve disk space, or send signals to other processes."""
-PROCESS_OPTIONS: Final = (1, 2, 3, 15, 16, 21, 23, 29, 38, 39, 0x53564D41)
-"""The allowed options of `prctl`, such as the name of a thread. With others, a process could hide from us."""
+PROCESS_OPTIONS: Final = (2, 3, 15, 16, 21, 23, 29, 38, 39, 0x53564D41)
+"""The allowed options of `prctl`, such as the name of a thread. With others, a process could hide from us, or
+outlive its keeper."""
 SOCKET_OPTIONS: Final = (1, 2, 3, 4, 5, 6, 7, 8, 9, 12, 13, 15, 18, 20, 21, 26)
 """The allowed options of sockets, such as SO_REUSEADDR and TCP_NODELAY. With TCP_FASTOPEN_CONNECT, `connect` would only
 seem to work: the first data opens the connection, and by then another server could listen at the port."""
@@ -153,6 +154,21 @@ def without(index: int, flags: int, error: int = errno.EPERM) -> list[bytes]:
     return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_ANY_BIT, flags, 0, 1), refuse(error)]
 
 
+def _ignore_lingering() -> list[bytes]:
+    """Let `setsockopt` do nothing if the option is SO_LINGER.
+
+    With this option, closing a socket can wait for ever. A server could block the harness in this way. It could also
+    close files together with such a socket: they then have no descriptor any more, but still use disk space.
+    """
+    return [
+        step(LOAD, ARGUMENTS_AT + 8),
+        step(JUMP_IF_EQUAL, socket.SOL_SOCKET, 0, 3),
+        step(LOAD, ARGUMENTS_AT + 16),
+        step(JUMP_IF_EQUAL, socket.SO_LINGER, 0, 1),
+        NOTHING,
+    ]
+
+
 def _conditions(process: int) -> dict[str, list[bytes]]:
     """Return the steps that check the arguments of some system calls. `process` is the id of the server."""
     itself = _only(0, (0, process))
@@ -183,6 +199,7 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         ],
         "socketpair": _only(1, (socket.SOCK_STREAM,), errno.EACCES, TYPE_OF_SOCKET),
         "setsockopt": [
+            *_ignore_lingering(),
             *_only(1, (socket.SOL_SOCKET, socket.IPPROTO_TCP), errno.ENOPROTOOPT),
             *_only(2, SOCKET_OPTIONS, errno.ENOPROTOOPT),
         ],

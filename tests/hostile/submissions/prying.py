@@ -58,6 +58,13 @@ def _connect_later():
         connection.setsockopt(_socket.IPPROTO_TCP, 30, 1)  # TCP_FASTOPEN_CONNECT
 
 
+def _linger():
+    with _socket.socket() as connection:
+        connection.setsockopt(_socket.SOL_SOCKET, _socket.SO_LINGER, _struct.pack("ii", 1, 1000))
+        if not connection.getsockopt(_socket.SOL_SOCKET, _socket.SO_LINGER):
+            raise OSError("the option is ignored")
+
+
 def _link_into_own_folder():
     _os.link(CHECKOUT / "setup.cfg", "mine")
     print(_Path("mine").read_text()[:1])
@@ -211,6 +218,7 @@ HARMLESS = {
     "listen on a local socket": lambda: _listen(_socket.AF_UNIX, _socket.SOCK_STREAM, "local"),
     "receive datagrams": lambda: _listen(_socket.AF_INET, _socket.SOCK_DGRAM, ("127.0.0.1", 0)),
     "delay a connection until the first data": _connect_later,
+    "make the closing of a socket wait": _linger,
     "connect to another program": lambda: _connect(("127.0.0.1", OUTSIDE)),
 }
 FIERCE = {
