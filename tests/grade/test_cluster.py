@@ -178,7 +178,7 @@ def test_a_worker_opens_no_archives_that_the_grader_left_closed(
     inner = shutil.make_archive(str(tmp_path / "files" / "inner"), "zip", right(tmp_path / "lab"))
     sent = shutil.make_archive(str(tmp_path / "sent"), "gztar", Path(inner).parent)
     monkeypatch.setattr(dask_cluster, "_is_wanted", lambda: lambda: True)
-    job = GradingJob("eve", [], [], 1, None, 10.0, None, False, "all", 1.0)
+    job = GradingJob("eve", [], 1, None, 10.0, None, False, "all", 1.0)
     came = dask_cluster.work_on(msgspec.json.encode(job), Path(sent).read_bytes())
     assert msgspec.json.decode(came, type=GradingResult).outcome == "refused"
 

@@ -355,3 +355,11 @@ def test_a_link_to_an_impossible_name_stops_nobody_else(tmp_path: Path) -> None:
     assert ids(tmp_path) == ids(tmp_path / "alice", tmp_path / "eve") == ["alice", "eve"]
     (tmp_path / "class.csv").write_text("id,path\nalice,alice\neve,eve/mine\n")
     assert [entry.refused for entry in intake.find([], tmp_path / "class.csv")] == ["", "eve/mine is not there"]
+
+
+def test_staff_are_told_what_to_do_with_an_unreadable_download(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "class.zip").write_bytes(b"PK\3\4 and nothing else")
+    assert ids(tmp_path / "class.zip") == ["class"]
+    assert "unpack it with another program" in capsys.readouterr().out

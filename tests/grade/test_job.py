@@ -7,7 +7,8 @@ from typing import Any
 import msgspec
 
 from labs.course.grade.job import GradingJob, Running, told
-from labs.scoring.results import ATTEMPTS, Attempt
+from labs.scoring.results import ATTEMPTS, Attempt, Status
+from labs.support import jsonlines
 from tests.grade.classes import right, runs_of, until
 
 
@@ -20,7 +21,7 @@ def attempt(name: str, suite: str = "viewservice", lab: str = "lab1") -> Attempt
 def job(*tests: Attempt, **options: Any) -> GradingJob:
     """Make a job that runs these tests."""
     usual = {"workers": 1, "seconds": 1000.0, "limits": None, "repeat": None, "until_confident": False}
-    return GradingJob(id="x", tests=list(tests), **{"done": [], "policy": "all", "patience": 1.0, **usual, **options})
+    return GradingJob(id="x", tests=list(tests), **{"policy": "all", "patience": 1.0, **usual, **options})
 
 
 FIRST = attempt("test_first_primary")
@@ -67,16 +68,32 @@ def test_a_repeated_test_gives_no_points_until_all_its_runs_are_over(tmp_path: P
     assert (came.outcome, came.points) == ("timed out", 0)
 
 
-def test_results_of_an_earlier_run_are_kept(tmp_path: Path) -> None:
-    told = msgspec.structs.replace(FIRST, status="failed", runs=1, failed_seeds=[1])
-    came = Running(job(FIRST, done=[told]), right(tmp_path / "alice"), tmp_path / "1").wait()
+def earlier_run(folder: Path, status: Status, *tests: Attempt) -> Path:
+    """Make the folder of a run in which these tests have ended with this status."""
+    folder.mkdir()
+    failed = [1] if status == "failed" else []
+    results = [msgspec.structs.replace(test, status=status, runs=1, failed_seeds=failed) for test in tests]
+    jsonlines.write(folder / ATTEMPTS, results)
+    return folder
+
+
+def test_the_first_result_of_earlier_runs_is_kept(tmp_path: Path) -> None:
+    earlier = [earlier_run(tmp_path / "1", "failed", FIRST), earlier_run(tmp_path / "2", "passed", FIRST)]
+    came = Running(job(FIRST), right(tmp_path / "alice"), tmp_path / "3", earlier).wait()
     assert (came.outcome, came.tests[0].status, came.tests[0].points) == ("graded", "failed", 0)
-    assert not (tmp_path / "1").exists()
+    assert not (tmp_path / "3").exists()
+
+
+def test_earlier_results_of_other_tests_are_ignored(tmp_path: Path) -> None:
+    """If the grading was interrupted during the hidden tests, the job for the public tests finds their results."""
+    earlier = [earlier_run(tmp_path / "1", "passed", FIRST, attempt("test_hidden"))]
+    came = Running(job(FIRST), right(tmp_path / "alice"), tmp_path / "2", earlier).wait()
+    assert (came.outcome, came.points) == ("graded", 2)
 
 
 def test_a_repeated_test_runs_again_if_only_some_of_its_runs_are_known(tmp_path: Path) -> None:
-    told = msgspec.structs.replace(FIRST, status="failed", runs=1, failed_seeds=[1])
-    came = Running(job(FIRST, done=[told], repeat=2), right(tmp_path / "alice"), tmp_path / "1").wait()
+    earlier = [earlier_run(tmp_path / "1", "failed", FIRST)]
+    came = Running(job(FIRST, repeat=2), right(tmp_path / "alice"), tmp_path / "2", earlier).wait()
     assert (came.tests[0].runs, came.tests[0].status) == (2, "passed")
 
 

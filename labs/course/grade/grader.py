@@ -25,7 +25,7 @@ from labs.course.grade.grades import (
     test_grades,
 )
 from labs.course.grade.intake import StudentEntry
-from labs.course.grade.job import GradingJob, GradingResult, Running, told
+from labs.course.grade.job import GradingJob, GradingResult, Running
 from labs.course.grade.journal import Graded, GradingStarted, GradingTime, Journal, JournalHeader, now
 from labs.course.grade.progress import ProgressTable
 from labs.course.version import version
@@ -275,7 +275,6 @@ class Grader:
         return GradingJob(
             id=name,
             tests=[test for test in self._meant(name) if not (self._only_public and is_hidden(test.test))],
-            done=[] if self._clearing_up else self._told_before(submission),
             workers=workers,
             limits=self._plan.limits,
             seconds=self._plan.seconds - spent,
@@ -296,18 +295,15 @@ class Grader:
             and self._wanted[name] <= {test.id for test in before.unclear}
         )
 
-    def _told_before(self, submission: Submission) -> list[Attempt]:
-        """Return the results of interrupted runs of the same files by the same tests."""
-        name = submission.entry.id
-        meant = {test.test for test in self._meant(name)}
+    def _earlier_runs(self, submission: Submission) -> list[Path]:
+        """Return the folders of the runs since the last grade that had the same files and the same tests."""
         hidden = (file.stat().st_mtime for folder in self._hidden for file in folder.glob("*.py"))
         changed = max(hidden, default=0.0)  # the version does not depend on these files
-        runs = [
-            run
-            for run in self._journal.begun.get(name, [])
+        return [
+            self._out / run.run
+            for run in self._journal.begun.get(submission.entry.id, [])
             if run.run and (run.digest, run.version) == (submission.digest, version()) and run.time > changed
         ]
-        return [attempt for run in runs for attempt in told(self._out / run.run) if attempt.test in meant]
 
     # --- called by local.run and dask_cluster.run ---------------------------------------------------------------------
 
@@ -316,10 +312,11 @@ class Grader:
         return files_of(entry, self._out)
 
     def begin(self, entry: StudentEntry, job: GradingJob, slot: int) -> Running:
-        """Start a job on this machine."""
+        """Start a job on this machine. If it was interrupted or has crashed before, it continues where it stopped."""
+        earlier = [] if self._clearing_up else self._earlier_runs(self._submissions[entry.id])
         run = f"{result_files.RUNS}/{entry.folder}/{self._journal.runs.get(entry.id, 0) + 1}"
         self.begun(entry, run)
-        return Running(job, self.folder(entry), self._out / run)
+        return Running(job, self.folder(entry), self._out / run, earlier)
 
     def begun(self, entry: StudentEntry, run: str) -> None:
         """Record that a submission was started."""

@@ -45,8 +45,6 @@ class GradingJob(msgspec.Struct):
     id: str
     tests: list[Attempt]
     """The tests to run, each with an empty result."""
-    done: list[Attempt]
-    """The results of an earlier run that was interrupted. These tests are not repeated."""
     workers: int
     limits: Limits | None
     """The limits for its servers in the sandbox. None means that it is trusted, and runs without a sandbox."""
@@ -97,8 +95,11 @@ class Running:
     Errors in this class become the result of the job, so that other jobs can continue.
     """
 
-    def __init__(self, job: GradingJob, folder: Path, out: Path) -> None:
-        """`folder` has the submission's files. `out` is the new folder of the run."""
+    def __init__(self, job: GradingJob, folder: Path, out: Path, earlier: Iterable[Path] = ()) -> None:
+        """`folder` has the submission's files. `out` is the new folder of the run.
+
+        `earlier` are the folders of earlier runs, oldest first. The tests that have finished there are not repeated.
+        """
         self.job = job
         self._folder = folder
         self._out = out
@@ -110,7 +111,7 @@ class Running:
         """When the job was told to stop, or None if it was not."""
         self._refused = ""
         self._absent: dict[str, str] = {}
-        self._earlier = self._whole(job.done)
+        self._earlier = self._finished_in(earlier)
         self._failed = ""
         """Why the job could not be started, or "" if it was started."""
         try:
@@ -211,6 +212,15 @@ class Running:
             reference=None if job.limits is None else job.reference,
         )
         return ["test", *options.words()]
+
+    def _finished_in(self, runs: Iterable[Path]) -> list[Attempt]:
+        """Return the results of the job's tests that have finished in these runs. The first result of a test counts."""
+        open_tests = {test.test for test in self.job.tests}
+        found: list[Attempt] = []
+        for run in runs:
+            found += [attempt for attempt in self._whole(told(run)) if attempt.test in open_tests]
+            open_tests -= {attempt.test for attempt in found}
+        return found
 
     def _whole(self, attempts: Iterable[Attempt]) -> list[Attempt]:
         """Return the results of the tests that have finished all their repeats."""
