@@ -3,6 +3,7 @@
 import asyncio
 import errno
 import inspect
+import math
 import re
 import shlex
 import time
@@ -58,6 +59,11 @@ PAUSE: Final = 3.0
 """Seconds to wait before a run that failed on a busy machine is repeated."""
 LARGE_TRACE: Final = 1024**2
 """If a test passes in real processes, a trace with more bytes than this is deleted, unless the user asked for it."""
+MOST_KEPT: Final = 512 * 1024**2
+"""In the sandbox, a process keeps this many bytes of its tests' logs, traces and histories. It deletes further ones.
+
+Each of these files has a limit, but all together could fill the disk. The reference solution needs about 120 MiB.
+"""
 RECORDED_AGAIN: Final = 5
 """How many failed tests a process runs again to record all messages. If more fail, the first few traces are enough."""
 PROGRESS_EVERY: Final = 0.2
@@ -132,6 +138,8 @@ class Runner:
     ) -> None:
         self.options = options
         self._recorded_again = 0
+        self._room = math.inf if sandbox is None else MOST_KEPT
+        """How many more bytes of files this runner may keep."""
         self._turns = turns
         self._keepers = Keepers(run, sandbox)
         self._simulation = SimWorker(sim_workers)
@@ -254,7 +262,21 @@ class Runner:
                 cluster.history.write(folder / "history.jsonl")
         if status == "passed" and not tap_all and (folder / events.FILE).stat().st_size > LARGE_TRACE:
             (folder / events.FILE).unlink()
+        self._keep_if_there_is_room(folder)
         return status
+
+    def _keep_if_there_is_room(self, folder: Path) -> None:
+        """Count the files of a run. If they do not fit into `MOST_KEPT` any more, replace them by a note."""
+        files = [path for path in folder.rglob("*") if path.is_file()]
+        size = sum(file.stat().st_size for file in files)
+        if size <= self._room:
+            self._room -= size
+            return
+        for file in files:
+            file.unlink()
+        (folder / "deleted.txt").write_text(
+            "The files of this test were deleted, because earlier tests have left too many. Run this test alone.\n"
+        )
 
     async def _play(self, item: GradedItem, cluster: ProcessCluster, folder: Path, failure: Failure) -> Status:
         """Start the cluster, run the test, judge the result, and stop the cluster."""

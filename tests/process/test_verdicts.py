@@ -318,3 +318,16 @@ def test_the_large_trace_of_a_test_that_passed_is_deleted(bench: Bench, monkeypa
     assert not (bench.folder / "test_x" / FILE).exists()
     bench.run(passes, record=True)
     assert (bench.folder / "test_x" / FILE).exists()
+
+
+def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path) -> None:
+    runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
+    item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
+    runner._room = 2000
+    try:
+        reports = [runner.run(item, "process", [1], tmp_path / str(number)) for number in range(10)]
+    finally:
+        runner.close()
+    assert (tmp_path / "0" / FILE).exists()
+    assert [path.name for path in (tmp_path / "9").iterdir() if path.is_file()] == ["deleted.txt"]
+    assert all(report.failure and "expected 1, got 2" in report.failure.message for report in reports)
