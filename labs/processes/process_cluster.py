@@ -603,7 +603,7 @@ class ProcessCluster(Cluster):
 
     def _check_links(self) -> None:
         """Close connections whose link was cut. Stop a server that hides one, or lends its port to another server."""
-        for name, server, _ in self._confined():
+        for name, server in self._confined().items():
             if server.gate is not None:
                 server.gate.end_outlived()
                 if server.gate.keeps_connection:
@@ -611,16 +611,9 @@ class ProcessCluster(Cluster):
             if server.endpoint is not None and {*sockets_at(server.endpoint.port)} - {server.socket}:
                 self._stop(name, "it let another server listen at its port")
 
-    def _confined(self) -> list[tuple[str, Server, list[int]]]:
-        """Return all running servers in the sandbox, with their names and processes."""
-        sandbox = self._keeper.sandbox
-        if sandbox is None:
-            return []
-        return [
-            (name, server, sandbox.processes_of(server.process.pid))
-            for name, server in self._servers.items()
-            if server.process is not None and server.process.how is None
-        ]
+    def _confined(self) -> dict[str, Server]:
+        """Return all running servers in the sandbox."""
+        return {name: server for name, server in self._servers.items() if self._sandboxed and self.running(name)}
 
     def _stop(self, name: str, why: str, error: type[ServerStopped] = ServerStopped) -> None:
         """Stop all servers, because this one has broken a rule of the sandbox. The test fails with this reason."""
@@ -649,17 +642,12 @@ class ProcessCluster(Cluster):
             return
         confined = self._confined()
         trees: dict[str, list[int]] = {name: [] for name in self._servers}  # dead servers still have their files
-        trees |= {name: tree for name, _, tree in confined}
+        trees |= {name: sandbox.processes_of(self.pid(name)) for name in confined}
         everybody = [process for tree in trees.values() for process in tree]
         always = thoroughly or not sandbox.has("calls")  # then processes could work and end between two checks
         due = {name: tree for name, tree in trees.items() if self._servers[name].meter.is_due(tree) or always}
         late = await self._measure(due, sandbox.limits) if due else []
-        used = {name: self._servers[name].meter.usage for name in trees}
-        for name, server, _ in confined:
-            written = server.left_out + consumption.space_of(self._log_file(name).stat())
-            used[name] = used[name]._replace(output=written)
-        for name, usage in used.items():
-            used[name] = usage._replace(memory=usage.memory + self._buffered(name))
+        used = {name: self._usage(name, name in confined) for name in trees}
         self.traffic.measure(everybody)
         self.processors.add(everybody)
         if self.processors.are_greedy():
@@ -687,6 +675,13 @@ class ProcessCluster(Cluster):
             hidden = used[name].hidden or (search.result() if search.done() else "")
             self._servers[name].meter.usage = used[name]._replace(hidden=hidden)
         return [name for name, search in searches.items() if not search.done()]
+
+    def _usage(self, name: str, is_running: bool) -> consumption.Usage:
+        """Return the latest measurement of a server, together with its output and its messages in the harness."""
+        server = self._servers[name]
+        usage = server.meter.usage
+        written = server.left_out + consumption.space_of(self._log_file(name).stat()) if is_running else 0
+        return usage._replace(memory=usage.memory + self._buffered(name), output=written)
 
     def _buffered(self, name: str) -> int:
         """Return how much of the harness's own memory is filled with messages to and from a server, in bytes."""

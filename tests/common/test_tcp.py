@@ -203,8 +203,9 @@ async def test_each_call_on_a_connection_has_its_own_timeout(world: World) -> No
     world.link("a", "b")
     long, middle = (asyncio.ensure_future(a.call("b", Wait(n), timeout=limit)) for n, limit in ((1, 1000), (2, 0.3)))
     await world.reached(1)
-    await fails(a.call("b", Wait(3), timeout=0.1), "no reply to Wait in time")
-    await fails(middle, "no reply to Wait in time")
+    async with asyncio.timeout(30):
+        await fails(a.call("b", Wait(3), timeout=0.1), "no reply to Wait in time")
+        await fails(middle, "no reply to Wait in time")
     assert not long.done()
     world.gates[1].set_result(None)
     await long

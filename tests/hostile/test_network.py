@@ -1,6 +1,7 @@
 """Servers cannot bypass a cut link, and cannot lie about the port on which they listen."""
 
 import asyncio
+import errno
 import os
 import socket
 import sys
@@ -24,7 +25,7 @@ from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.processes.leftovers import Leftovers, sweep
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
-from labs.processes.sandbox import consumption, foreign, gate, layers
+from labs.processes.sandbox import consumption, files, foreign, gate, layers
 from labs.processes.sandbox.files import TamperedFile
 from labs.processes.sandbox.gate import GRACE, is_pending, sockets_at
 from labs.processes.sandbox.limits import Limits
@@ -357,6 +358,16 @@ async def test_a_server_cannot_restore_a_cut_link(cluster: ProcessCluster) -> No
     cluster.cut("a", "b")
     await cluster.call("a", Tamper("b", "lie", f"127.0.0.1 {port(cluster, 'b')}\n"))
     assert (await cluster.call("a", Call("b"))).startswith("failed")
+
+
+def test_a_full_disk_is_not_blamed_on_the_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def full(*_: object, **__: object) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "rename", full)
+        with pytest.raises(OSError, match="No space left"):
+            files.write(tmp_path / "link", "")
 
 
 async def test_a_folder_in_place_of_a_link_harms_no_other_server(cluster: ProcessCluster) -> None:

@@ -18,6 +18,7 @@ from labs.cluster import NotInTime, ServerStopped
 from labs.processes import process_cluster
 from labs.processes.leftovers import belonging
 from labs.processes.process_cluster import ProcessCluster
+from labs.processes.sandbox import consumption
 from labs.processes.servers import PackageNotImported, ServerStarter
 from labs.support.submission import SubmissionCommand
 from tests.clocks import Hurried
@@ -34,6 +35,15 @@ async def test_a_server_answers_as_soon_as_it_has_started(cluster: ProcessCluste
     assert await cluster.call("a", Echo("world")) == "hello world"
     assert cluster.running("a")
     assert cluster.memory("a") > 100_000
+
+
+async def test_memory_is_not_reported_as_0_if_the_first_thread_has_ended(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start("adder", "a")
+    monkeypatch.setattr(consumption, "is_headless", lambda _: True)
+    with pytest.raises(ServerStopped, match="it ended its first thread"):
+        cluster.memory("a")
 
 
 async def test_a_restarted_server_has_the_same_arguments_but_no_memory(cluster: ProcessCluster) -> None:

@@ -392,3 +392,16 @@ async def test_a_message_that_gets_too_long_in_the_tap_is_lost(
     writer.write(encode_request(1, Echo("x" * 2000)))
     assert [answer.error for answer in await answers(reader, 1)] == [LOST]
     writer.close()
+
+
+async def test_a_reply_that_gets_too_long_in_the_tap_is_lost(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start("adder", "a")
+    await cluster.start("adder", "b", greeting="x" * 2000)
+    cluster.tap("b", NONE)
+    reader, writer = await connect(cluster.net)
+    monkeypatch.setattr(taps, "MAX_FRAME", 1000)
+    writer.write(encode_request(1, Echo("")))
+    assert [answer.error for answer in await answers(reader, 1)] == [LOST]
+    writer.close()

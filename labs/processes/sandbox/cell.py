@@ -129,10 +129,7 @@ class Cell:
         return said or f"importing it ended the process: {system.describe_end(status)}"
 
     def _end_of(self, trial: Started, log: Path, seconds: float, harness: socket.socket) -> int | str:
-        """Return the exit status of the trial, or the limit that it exceeded. Kill the trial after `seconds`.
-
-        Until then, refuse all its connections.
-        """
+        """Return the exit status of the trial, or the limit that it exceeded. Meanwhile, refuse its connections."""
         pid = trial.pid
         listeners = [] if trial.listener is None else [trial.listener]
         deadline = time.monotonic() + seconds
@@ -142,13 +139,12 @@ class Cell:
             hidden = usage.hidden or consumption.hidden_files([] if ended else [pid])
             usage = usage._replace(output=consumption.space_of(log.stat()), hidden=hidden)
             too_much = consumption.excess({"": usage}, self._plan.limits)
-            if not ended and (too_much or time.monotonic() > deadline):
-                system.kill(pid)
-                _, status = os.waitpid(pid, 0)
             if too_much:
                 return too_much[1]
-            if ended or time.monotonic() > deadline:
+            if ended:
                 return os.waitstatus_to_exitcode(status)
+            if time.monotonic() > deadline:
+                return f"it had not ended after {seconds:g} s"
             ready, _, _ = select.select([*listeners, harness.fileno()], [], [], POLL)
             if harness.fileno() in ready:  # the harness sends nothing before the trial is over
                 return "the harness has ended"
