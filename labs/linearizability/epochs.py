@@ -63,6 +63,8 @@ Anomaly = Literal["lost write", "stale read", "applied twice", "value from nowhe
 
 START: Final = Operation("", "put", "", "", None, -math.inf, -math.inf)
 """An imaginary put that wrote the empty string before everything else."""
+SLACK: Final = 10_000
+"""A result that is a little too long is still cut, because that gives a better explanation, such as "applied twice"."""
 
 
 class Ambiguous(Exception):
@@ -83,6 +85,8 @@ class Flaw(NamedTuple):
 def find_flaw(history: Iterable[Operation]) -> Flaw | None:
     """Return a mistake in this history of one key, or None if it is linearizable. Raises `Ambiguous`."""
     operations = list(history)
+    if flaw := _far_too_long(operations):
+        return flaw
     try:
         divided = _divide(operations)
     except Ambiguous:
@@ -100,6 +104,15 @@ def find_flaw(history: Iterable[Operation]) -> Flaw | None:
         blocks.append((*zone, epoch))
     blocks += [(end(write), write.call, write) for write in divided.unseen]
     return _between(blocks)
+
+
+def _far_too_long(operations: list[Operation]) -> Flaw | None:
+    """Find a get whose result is too long to be worth cutting. That takes up to 80 bytes of memory per character."""
+    written = sum(len(each.value or "") for each in operations)
+    for each in operations:
+        if each.op == "get" and len(each.result or "") > 2 * written + SLACK:
+            return Flaw("value from nowhere", each, "because that is far longer than all written values together")
+    return None
 
 
 def legal_order(history: Iterable[Operation]) -> list[Operation]:

@@ -380,6 +380,13 @@ def test_a_value_from_nowhere_needs_no_search() -> None:
     assert 'because nobody had appended "…b"' in verdict.explanation
 
 
+def test_a_result_that_is_far_too_long_is_not_cut() -> None:
+    """That would need 80 times as much memory as the result itself."""
+    verdict = check([append("0", "a", 0, 1), get("0", "a" * 10**6, 2, 3)])
+    assert verdict.anomaly == "value from nowhere"
+    assert verdict.explanation.endswith("because that is far longer than all written values together")
+
+
 # --- known histories -------------------------------------------------------------------------------------------------
 
 
