@@ -417,9 +417,9 @@ class Cluster(ABC):
         self._dead_disk(name).files.lose()
         self.disks[name].tell("lost, and replaced by an empty disk", is_fault=True)
 
-    def flip_bit(self, name: str) -> None:
-        """Flip one random bit on the disk of a dead server."""
-        self._dead_disk(name).flip_bit()
+    def flip_bit(self, name: str, near: str = "") -> None:
+        """Flip one random bit on the disk of a dead server. Prefer the files that contain the text `near`."""
+        self._dead_disk(name).flip_bit(near)
 
     def _dead_disk(self, name: str) -> ServerDisk:
         if self.running(name):

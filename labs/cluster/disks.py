@@ -104,20 +104,20 @@ class ServerDisk:
             return [random.choice(["cut", "zeros"]), random.randrange(len(change.data))]
         return LOST
 
-    def flip_bit(self) -> None:
-        """Flip one random bit in one of the files. Do nothing if all files are empty."""
-        place: list[str | int] = self._choose("bit", self._draw_bit, [])
+    def flip_bit(self, near: str = "") -> None:
+        """Flip one random bit in one of the files, see `Cluster.flip_bit`. Do nothing if all files are empty."""
+        place: list[str | int] = self._choose("bit", partial(self._draw_bit, near.encode()), [])
         match place:
             case [str(name), int(bit)] if bit < 8 * len(self.files.read(name)):
                 self.files.flip(name, bit)
                 self.tell(f"bit {bit % 8} of byte {bit // 8} of {name} is flipped", is_fault=True)
 
-    def _draw_bit(self) -> list[str | int]:
+    def _draw_bit(self, near: bytes) -> list[str | int]:
         # Choose the file first. Otherwise, the bit would almost always be in the largest file, which may be useless.
         names = [name for name in self.files.names() if self.files.read(name)]
         if not names:
             return []
-        name = self._random.choice(names)
+        name = self._random.choice([name for name in names if near in self.files.read(name)] or names)
         return [name, self._random.randrange(8 * len(self.files.read(name)))]
 
     def sync_seconds(self) -> float:

@@ -17,6 +17,7 @@ from common.main import new_event_loop
 from labs.cluster import CallFailed, Cluster
 from labs.cluster.attack import Attack
 from labs.cluster.disks import DiskFaults
+from labs.cluster.stored_files import KEPT
 from labs.debugger.inspection import look_into
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.sandbox.layers import probe
@@ -166,6 +167,21 @@ def test_one_bit_can_flip(play: Callable[[Scenario], None]) -> None:
         await cluster.restart("a")
         found = (await cluster.call("a", Log())).encode("latin-1")
         assert sum((one ^ other).bit_count() for one, other in zip(found, b"xxxx", strict=True)) == 1
+
+    play(scenario)
+
+
+def test_useless_files_do_not_protect_the_file_with_the_data(play: Callable[[Scenario], None]) -> None:
+    async def scenario(cluster: Cluster) -> None:
+        await cluster.start("writer", "a", disk=True)
+        await cluster.call("a", Add("the data"))
+        await cluster.kill("a")
+        for number in range(500):
+            cluster.disks["a"].files.write(f"useless-{number}", b"x")
+        cluster.disks["a"].files.die(lambda _: KEPT)
+        cluster.flip_bit("a", near="the data")
+        await cluster.restart("a")
+        assert await cluster.call("a", Log()) != "the data"
 
     play(scenario)
 

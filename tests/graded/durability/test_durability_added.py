@@ -438,14 +438,14 @@ async def test_flipped_bit(cluster: Cluster) -> None:
     service = await DurableService.start_with_disks(cluster, 3)
     notebook = await Notebook.open(service)
     at = await service.clerk_each()
-    for damaged in (0, 1, 2, 0, 1, 2):
+    for turn, damaged in enumerate((0, 1, 2, 0, 1, 2)):
         stale, other = (damaged + 1) % 3, (damaged + 2) % 3
         service.part(f"{damaged}{other}", f"{stale}")
         for number in range(5):
             await notebook.put(f"k{number}", 300)
         await service.put(notebook.ck, "end", "")  # A damaged last record could look like an unfinished write.
         await service.kill(damaged)
-        cluster.flip_bit(service.servers[damaged])
+        cluster.flip_bit(service.servers[damaged], near=notebook.values["k4"] if turn < 4 else "")
         service.part(f"{damaged}{stale}", f"{other}")
         await service.restart(damaged)
         get = cluster.spawn(at[damaged].get("k4"))
