@@ -216,3 +216,10 @@ def test_a_link_that_is_handed_in_closes_no_folder_to_others(new_folder: Callabl
     (folder / "submissions" / "eve").symlink_to("/tmp")
     came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", "test_first_primary")
     assert (came.grade("good")["points"], came.grade("eve")["outcome"]) == (2, "refused"), came.said
+
+
+def test_a_server_cannot_hide_its_files_by_running_an_unreadable_program(new_folder: Callable[[], Path]) -> None:
+    folder = new_folder()
+    make_submission(folder / "submissions", "runs_unreadable")
+    came = grade_in("docker, another user", folder, "--lab", "viewservice", "-k", "test_first_primary")
+    assert "it ran a program that nobody may read" in came.grade("runs_unreadable")["tests"][0]["message"], came.said

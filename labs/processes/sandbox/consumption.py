@@ -28,6 +28,7 @@ MOST_MAPS: Final = 4_000_000
 """At most this many bytes of the kernel's list of mapped files are read. A longer list would take seconds."""
 TOO_MANY: Final = "too many"
 HEADLESS: Final = "it ended its first thread, so the harness cannot measure its memory and files"
+UNREADABLE: Final = "it ran a program that nobody may read, so the harness cannot measure its files"
 DYING: Final = 1.0
 """When a process dies, its other threads may end this many seconds later than its first one."""
 ATTEMPTS: Final = 3
@@ -42,7 +43,7 @@ LEAST_FILE: Final = 4096
 """Every file counts as at least this many bytes, even if it is empty."""
 MEMORY: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
 """The kinds of memory that are counted. All other memory of a process is a cache of files."""
-FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY)}|Threads):\s*(\d+)".encode(), re.MULTILINE)
+FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY)}|Threads|Uid):\s*(\d+)".encode(), re.MULTILINE)
 """The fields of a process's status that are needed here."""
 SOME_WORK: Final = 0.02
 """A server is measured again when it has used this many seconds of processor time."""
@@ -150,10 +151,22 @@ def hidden_files(processes: Iterable[int]) -> str:
     for process in processes:
         if _stays_headless(process):
             return HEADLESS
-        with contextlib.suppress(OSError):  # the process has ended, or we may not read its data
+        try:
             if found := _hidden_files(f"/proc/{process}"):
                 return found
+        except OSError as error:  # usually, the process has ended
+            if isinstance(error, PermissionError) and _runs_as_our_user(process):
+                return UNREADABLE
     return ""
+
+
+def _runs_as_our_user(process: int) -> bool:
+    """Whether a process is alive and has our user. Then we may inspect it, unless it runs an unreadable program."""
+    try:
+        status = _status(f"/proc/{process}")
+    except OSError:
+        return False
+    return "RssAnon" in status and status["Uid"] == os.geteuid()
 
 
 def memory_of(process: int) -> int:

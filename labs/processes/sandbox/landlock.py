@@ -52,8 +52,7 @@ def restrict(
 ) -> None:
     """Let this process read only the paths in `readable` and `writable`, and change only those in `writable`.
 
-    It cannot run programs that it has written itself. If such a program were unreadable, the harness could not inspect
-    the process.
+    It cannot run the programs in `writable`.
 
     `devices` can be read and written, but not created. In `listable` folders, the process can see the names of all
     files. Missing files are ignored. The process must have `PR_SET_NO_NEW_PRIVS`. If the kernel supports it, the
