@@ -131,6 +131,7 @@ def _sandbox(
     sandbox = Sandbox.prepare(limits, run, lends=options.reference is not None)
     if not collects_only:
         sandbox.enter()
+        sandbox.limit_own_memory()
         sandbox.close_files(*filter(None, [options.submission]))
     return sandbox
 

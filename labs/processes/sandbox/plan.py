@@ -2,6 +2,7 @@
 
 import os
 import re
+import resource
 import shutil
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -23,6 +24,8 @@ from labs.support.usage import BadUsage
 FILE: Final = "sandbox.json"
 """The report in the run's folder: which layers were active, and why others were not."""
 VERSION: Final = 1
+OWN_MEMORY: Final = 2 * 2**30
+"""The most memory that a process of the harness may use while it tests a submission, in bytes."""
 
 SYSTEM: Final = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/nix/store")
 """Folders with programs and their libraries."""
@@ -89,6 +92,15 @@ class Sandbox(msgspec.Struct, frozen=True):
         """
         if self.has("network"):
             namespaces.enter()
+
+    def limit_own_memory(self) -> None:
+        """Limit the memory of this process, in case a server finds messages that make the harness grow.
+
+        The test then fails with a `MemoryError`, and the other submissions are not affected.
+        """
+        soft, hard = resource.getrlimit(resource.RLIMIT_DATA)
+        if soft == resource.RLIM_INFINITY or soft > OWN_MEMORY:
+            resource.setrlimit(resource.RLIMIT_DATA, (OWN_MEMORY, hard))
 
     def close_files(self, *secret: Path) -> None:
         """Protect our files and those in `secret` from other users, unless another layer already does this."""
