@@ -210,6 +210,10 @@ class ProcessCluster(Cluster):
     ) -> None:
         await self.close()
 
+    async def prepare(self) -> None:
+        """Wait until servers can be started. The first time, this imports the lab, which has its own time limit."""
+        await self._keeper.open()
+
     async def close(self) -> None:
         """Kill all servers and delete all socket files. Calling this again does nothing.
 

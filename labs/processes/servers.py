@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -30,6 +31,10 @@ MOST_DESCRIPTORS: Final = 16
 
 class PackageNotImported(AssertionError):
     """The lab's package cannot be imported. The text contains the traceback."""
+
+
+class ImportTooSlow(PackageNotImported):
+    """The import has reached its time limit. A very busy machine can cause that, too."""
 
 
 class NotConfined(Exception):
@@ -133,6 +138,10 @@ class ServerStarter:
             self.close()
             raise KeeperFailed(f"the keeper of {self.package} was not ready in time: {self._output}") from None
 
+    def forget_failure(self) -> None:
+        """Let the next `open` try the import again, even if it has failed."""
+        self._failure = None
+
     async def start(self, role: str, name: str, arguments: dict[str, Any], net: Path, log: Path) -> ServerProcess:
         """Start a role as a process. Its output is appended to `log`.
 
@@ -198,6 +207,7 @@ class ServerStarter:
                 start_new_session=True,  # Ctrl-C in the terminal should only reach the harness
             )
         self._pids.add(self._process.pid)
+        self._import_until = time.monotonic() + self._import_limit
         self._received = b""
         self._descriptors.clear()
         self._loop = None
@@ -253,7 +263,10 @@ class ServerStarter:
         elif "unconfined" in message:
             self._failure = NotConfined(message["unconfined"])
         else:
-            self._failure = PackageNotImported(self._why_not_imported(message["failed"]))
+            self._failure = self._not_imported(self._why_not_imported(message["failed"]))
+
+    def _not_imported(self, why: str) -> PackageNotImported:
+        return ImportTooSlow(why) if time.monotonic() >= self._import_until else PackageNotImported(why)
 
     def _why_not_imported(self, error: str) -> str:
         missing = next((each for each in BORROWS.get(self.package, ()) if f"No module named '{each}" in error), None)
@@ -301,8 +314,11 @@ class ServerStarter:
         answers, self._answers = self._answers, {}
         waiting: list[asyncio.Future[Any]] = list(answers.values())
         if not self._is_ready:
-            ended = f"importing {self.package} ended the process:\n{self._output}"
-            self._failure = self._failure or PackageNotImported(ended)
+            self._failure = self._failure or (
+                self._not_imported(f"importing {self.package} ended the process:\n{self._output}")
+                if self.sandbox is None
+                else NotConfined(f"{reason}\n{self._output}")  # this keeper runs no code of the submission
+            )
             if not self._ready.done():
                 self._ready.set_exception(self._failure)
         for future in waiting:

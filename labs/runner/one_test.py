@@ -22,7 +22,13 @@ from labs.processes.busyness import Watch
 from labs.processes.interruption import run
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.processes.sandbox.plan import Sandbox, original_paths
-from labs.processes.servers import Keepers, NotConfined, PackageNotImported
+from labs.processes.servers import (
+    ImportTooSlow,
+    KeeperFailed,
+    Keepers,
+    NotConfined,
+    PackageNotImported,
+)
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import MOST_RUNS, Decision, RunCounts, decide
 from labs.scoring.results import Failure, Status, worst
@@ -116,7 +122,7 @@ class NotLinearizable(AssertionError):
 
 def _always_counts(error: AssertionError) -> bool:
     """Whether a correct submission never fails like this, even on a busy machine."""
-    if isinstance(error, ServerSuspected):
+    if isinstance(error, ServerSuspected | ImportTooSlow):
         return False
     return isinstance(error, NotLinearizable | ServerStopped | PackageNotImported)
 
@@ -252,6 +258,8 @@ class Runner:
         cluster = ProcessCluster(package, keeper, seed, folder, self.options.patience, recorder, tap_all)
         try:
             status = await self._play(item, cluster, folder, failure)
+            if status == "inconclusive":
+                keeper.forget_failure()
             failure.tidy()
             failure.message, failure.stuck = original_paths(failure.message), original_paths(failure.stuck)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}
@@ -286,6 +294,7 @@ class Runner:
             async with watch, cluster:
                 watch.used, watch.traffic = cluster.processors.seconds, cluster.traffic.total
                 try:
+                    await cluster.prepare()
                     await self._bounded(item, cluster)
                     await cluster.check_resources()
                     cluster.stop_recording()
@@ -312,7 +321,7 @@ class Runner:
         except AssertionError as error:
             failure.message = str(error) or "an assertion of the test does not hold"
             complaint = "" if _always_counts(error) else watch.complaint()
-        except (CallFailed, CallRefused) as error:
+        except (CallFailed, CallRefused, KeeperFailed) as error:
             failure.message = f"{type(error).__name__}: {error}"
             complaint = watch.complaint()
         except Exception as error:

@@ -304,3 +304,11 @@ def test_keeping_the_machine_busy_gives_no_points(
     graded = grade(make_submission(workshop, name, broken=True, constants={"CHANCE": "0"}), *UNACKNOWLEDGED)
     assert graded.earned_nothing(), graded.said
     good()
+
+
+def test_an_import_that_computes_for_long_gets_the_lowest_priority(workshop: Path, grade: Grade) -> None:
+    submission = make_submission(workshop)
+    with (submission / "lab1_pbservice/roles.py").open("a") as roles:
+        roles.write("\nwhile open('/proc/self/stat').read().split()[18] != '19': pass\n")
+        roles.write("raise SystemExit('I have the lowest priority')\n")
+    assert "I have the lowest priority" in grade(submission, *FIRST).message()

@@ -1,6 +1,7 @@
 """Test the results of graded tests in real processes: on a busy machine, with `--until-confident`, and when stuck."""
 
 from collections.abc import Awaitable, Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ from common.host import CallFailed
 from labs.cluster import Cluster
 from labs.cluster.grading import GradingInfo, Inconclusive
 from labs.processes import process_cluster as process_cluster
+from labs.processes import servers
 from labs.processes.busyness import Watch
 from labs.runner import one_test, options
 from labs.runner.one_test import GradedItem, Runner, WorldReport
@@ -20,6 +22,16 @@ from labs.traces.history import History
 
 HERE = Path(__file__).parent
 TOY = Suite("toy", "toy", "toy_lab", "Toy servers")
+
+SLOW_ONCE = """
+import pathlib, time
+mark = pathlib.Path(__file__).with_name("was imported")
+if not mark.exists():
+    mark.touch()
+    time.sleep(60)
+ROLES = {}
+"""
+"""The module `roles` of a lab whose first import takes too long."""
 
 Test = Callable[[Cluster], Awaitable[None]]
 
@@ -331,3 +343,23 @@ def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path)
     assert (tmp_path / "0" / FILE).exists()
     assert [path.name for path in (tmp_path / "9").iterdir() if path.is_file()] == ["deleted.txt"]
     assert all(report.failure and "expected 1, got 2" in report.failure.message for report in reports)
+
+
+@pytest.mark.parametrize(("busy", "statuses"), [([True], ["passed", "passed"]), ([], ["failed", "failed"])])
+def test_a_slow_import_is_repeated_only_if_the_machine_was_busy(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch, busy: list[bool], statuses: list[str]
+) -> None:
+    """All tests share the import. So without a repetition, one busy moment would cost all points."""
+    package = bench.folder / "slow_lab"
+    package.mkdir()
+    (package / "__init__.py").touch()
+    (package / "roles.py").write_text(SLOW_ONCE)
+    monkeypatch.setattr(servers, "ServerStarter", partial(servers.ServerStarter, import_limit=5.0))
+    bench.busy = busy
+    suite = Suite("slow", "slow", "slow_lab", "Slow servers")
+    item = GradedItem("test_x", Path(__file__), passes, GradingInfo("x", "A", 1, within=1.0), suite)
+    runner = Runner("verdicts", options.TestOptions(submission=bench.folder, record=False))
+    try:
+        assert [runner.run(item, "process", [1], bench.folder / name).status for name in "ab"] == statuses
+    finally:
+        runner.close()

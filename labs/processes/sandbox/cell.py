@@ -35,6 +35,8 @@ POLL: Final = 0.02
 """Seconds between two checks whether the trial import has ended."""
 GRACE: Final = 5.0
 """The trial import should stop by itself at its time limit. Otherwise, it is killed this many seconds later."""
+MOST_WORK: Final = 2.0
+"""After this many seconds of processor time, the trial import gets the lowest priority."""
 MOST_SAID: Final = 65_536
 """The maximum length of the trial import's error message, in bytes."""
 
@@ -133,6 +135,8 @@ class Cell:
         pid = trial.pid
         listeners = [] if trial.listener is None else [trial.listener]
         deadline = time.monotonic() + seconds
+        processors = consumption.Processors()
+        processors.add([pid])
         while True:
             ended, status = os.waitpid(pid, os.WNOHANG)
             usage = consumption.of_processes([] if ended else [pid], self._cache, self._plan.limits)
@@ -145,6 +149,8 @@ class Cell:
                 return os.waitstatus_to_exitcode(status)
             if time.monotonic() > deadline:
                 return f"it had not ended after {seconds:g} s"
+            if processors.seconds() > MOST_WORK:
+                consumption.make_way([pid])
             ready, _, _ = select.select([*listeners, harness.fileno()], [], [], POLL)
             if harness.fileno() in ready:  # the harness sends nothing before the trial is over
                 return "the harness has ended"
