@@ -2,12 +2,13 @@
 
 A correct solution must not fail because other programs use the machine.
 
-On a busy machine, a process has to wait for a processor or for the disk. The harness is such a process too, so this
-module measures how long its event loop had to wait. Time in which the loop itself was working does not count.
+On a busy machine, a process has to wait for a processor. The harness is such a process too. So one of its threads
+sleeps again and again, and measures how late it wakes up. The event loop cannot do this itself, because a server can
+make the loop wait on an idle machine, for example by keeping its own folder locked.
 
 In these labs, a server that is silent for half a second is considered dead. With 16 busy processes on two cores, the
-loop waited for less than 0.1 s, and correct solutions passed. With 64 busy processes, it waited for half a second. The
-limit, `MOST_LAG`, lies between these two delays. So on a machine that is only a little busy, failures still count.
+harness waited for less than 0.1 s, and correct solutions passed. With 64 busy processes, it waited for half a second.
+The limit, `MOST_LAG`, lies between these two delays. So on a machine that is only a little busy, failures still count.
 
 Linux also reports "steal": processor time that the hypervisor gave to other virtual machines. If too much time is
 stolen, the machine counts as busy, too. The same holds if tasks wait for the disk most of the time: then servers can be
@@ -15,13 +16,14 @@ slow because they write to their logs. The "pressure" is the share of time in wh
 reported, and has no effect on verdicts: it reaches 100 % long before tests start to fail.
 """
 
-import asyncio
 import contextlib
 import os
+import threading
 import time
+from collections import deque
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final, NamedTuple, Self
+from typing import Final, NamedTuple
 
 from labs.processes.quota import cores
 
@@ -29,8 +31,10 @@ TICK: Final = 0.05
 """Seconds between two measurements of the delay."""
 WINDOW: Final = 1.0
 """The steal and the pressure are averages over this many seconds."""
+STEPS: Final = 4
+"""A new window begins this many times in each `WINDOW`, so that the end of a window cannot cut a delay in two."""
 MOST_LAG: Final = 0.15
-"""The longest acceptable delay of the event loop, in seconds. The time for the loop's own work does not count."""
+"""The longest acceptable delay, in seconds."""
 MOST_STEAL: Final = 0.2
 """The highest acceptable share of processor time that other virtual machines take, measured over one second."""
 MOST_STALL: Final = 0.5
@@ -43,8 +47,8 @@ The processor time of the harness itself is left out. A server can make it work,
 MOST_WORK: Final = 0.05
 """A delay does not count if the harness itself used more processor time than this meanwhile, in seconds.
 
-A server can give the harness's other threads so much work that the event loop has to wait for them. A busy machine also
-delays the loop at times when the harness has little to do, so it is still noticed.
+A server can give the harness so much work that its threads have to wait for each other. A busy machine also causes
+delays at times when the harness has little to do, so it is still noticed.
 """
 MOST_TRAFFIC: Final = 8 * 2**20
 """If the test's own servers read and wrote more than this many bytes on the disk, they kept the disk busy themselves.
@@ -63,66 +67,62 @@ class Counters(NamedTuple):
 
 
 class Watch:
-    """Measures how busy the machine is, inside of `async with`."""
+    """Measures how busy the machine is, from `start` until `stop`."""
 
-    def __init__(self) -> None:
+    def __init__(self, used: Callable[[], float] = lambda: 0.0, traffic: Callable[[], int] = lambda: 0) -> None:
+        """`used` returns the processor time of the test's own servers so far. Another thread calls it.
+
+        `traffic` returns how many bytes these servers have read from the disk and written to it.
+        """
         self.lag = self.own_lag = self.steal = self.pressure = self.stall = 0.0
         """The highest values so far.
 
-        `lag` and `own_lag` are delays of the event loop, in seconds. Other programs caused `lag`, and the test's own
+        `lag` and `own_lag` are delays of the harness, in seconds. Other programs caused `lag`, and the test's own
         servers caused `own_lag`. The others are parts of the time, from 0 (never) to 1 (always): `stall` is that in
         which some task waited for the disk.
         """
-        self.used: Callable[[], float] = lambda: 0.0
-        """Returns the processor time that the test's own servers have used so far, in seconds. 0 if it is not known."""
-        self.traffic: Callable[[], int] = lambda: 0
-        """Returns how many bytes these servers have read from the disk and written to it. 0 if it is not known."""
+        self.used = used
+        self.traffic = traffic
+        self._stopped = threading.Event()
+        self._thread = threading.Thread(target=self._watch, daemon=True)
 
-    async def __aenter__(self) -> Self:
-        self._task = asyncio.get_running_loop().create_task(self._watch())
-        return self
+    def start(self) -> None:
+        """Start measuring."""
+        self._thread.start()
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.stop()
-
-    async def stop(self) -> None:
+    def stop(self) -> None:
         """Stop measuring. What happens from now on has no effect on the verdict."""
-        self._task.cancel()
-        with contextlib.suppress(asyncio.CancelledError):
-            await self._task
+        self._stopped.set()
+        self._thread.join()
 
-    async def _watch(self) -> None:
-        before = read_counters()
-        try:
-            while True:
-                clock, worked, ours, used = time.monotonic(), time.thread_time(), time.process_time(), self.used()
-                await asyncio.sleep(TICK)
-                took = time.monotonic() - clock
-                self._ticked(took, time.thread_time() - worked, time.process_time() - ours, self.used() - used)
-                if time.monotonic() - before.clock >= WINDOW:
-                    before = self._counted(before, read_counters())
-        finally:
-            if time.monotonic() - before.clock >= WINDOW / 2:
-                self._counted(before, read_counters())
+    def _watch(self) -> None:
+        counters = deque([read_counters()], maxlen=STEPS)
+        while not self._stopped.is_set():
+            clock, ours, used = time.monotonic(), time.process_time(), self.used()
+            self._stopped.wait(TICK)
+            self._ticked(time.monotonic() - clock, time.process_time() - ours, self.used() - used)
+            if time.monotonic() - counters[-1].clock >= WINDOW / STEPS or self._stopped.is_set():
+                now = read_counters()
+                if now.clock - counters[0].clock >= (WINDOW / 2 if self._stopped.is_set() else WINDOW):
+                    self._counted(counters[0], now)
+                counters.append(now)
 
-    def _ticked(self, took: float, worked: float, ours: float, own: float) -> None:
+    def _ticked(self, took: float, ours: float, own: float) -> None:
         """Add one measurement.
 
-        `worked` is the time in which the event loop was working. `ours` is the processor time that the harness used
-        meanwhile, and `own` is that of the test's own servers.
+        `ours` is the processor time that the harness used meanwhile, and `own` is that of the test's own servers.
         """
-        lag = took - max(TICK, worked)
+        lag = took - TICK
         if own > MOST_OWN * (cores() * took - ours):
             self.own_lag = max(self.own_lag, lag)
         elif ours <= MOST_WORK:
             self.lag = max(self.lag, lag)
 
-    def _counted(self, before: Counters, now: Counters) -> Counters:
+    def _counted(self, before: Counters, now: Counters) -> None:
         seconds = now.clock - before.clock
         self.steal = max(self.steal, (now.stolen - before.stolen) / seconds / (os.cpu_count() or 1))
         self.pressure = max(self.pressure, min(1.0, (now.pressed - before.pressed) / seconds))
         self.stall = max(self.stall, min(1.0, (now.stalled - before.stalled) / seconds))
-        return now
 
     def complaint(self) -> str:
         """Return a message that says why the machine was too busy for a verdict, or an empty string if it was not.

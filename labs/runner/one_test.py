@@ -288,11 +288,11 @@ class Runner:
 
     async def _play(self, item: GradedItem, cluster: ProcessCluster, folder: Path, failure: Failure) -> Status:
         """Start the cluster, run the test, judge the result, and stop the cluster."""
-        watch = Watch()
+        watch = Watch(cluster.processors.seconds, cluster.traffic.total)
         complaint = ""
         try:
-            async with watch, cluster:
-                watch.used, watch.traffic = cluster.processors.seconds, cluster.traffic.total
+            async with cluster:
+                watch.start()
                 try:
                     await cluster.prepare()
                     await self._bounded(item, cluster)
@@ -304,7 +304,7 @@ class Runner:
                     _forget_tasks()
                     raise
                 except Exception as error:
-                    await watch.stop()  # the servers could delay what follows
+                    watch.stop()  # the servers could delay what follows
                     _forget_tasks()
                     cluster.stop_recording()
                     failure.where = _where(item, list(_frames(error)))
@@ -314,6 +314,7 @@ class Runner:
                         failure.stuck = await _stuck(cluster, folder)
                     raise
                 finally:
+                    watch.stop()
                     cluster.stop_recording()
         except (Inconclusive, NotConfined) as error:
             failure.message = str(error)

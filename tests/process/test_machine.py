@@ -1,25 +1,53 @@
 """Test how the harness measures whether the machine is too busy. The harness's own work must not count."""
 
-import asyncio
 import os
 import re
+import signal
+import subprocess
+import sys
 import time
+from subprocess import PIPE
 
 import pytest
 
 from labs.processes import busyness
 from labs.processes.busyness import MOST_LAG, MOST_TRAFFIC, Counters, Watch
 from labs.processes.quota import cores
+from tests.commands import ROOT
+
+WATCHING = """
+import threading
+from labs.processes.busyness import Watch
+
+measures = threading.Event()
+watch = Watch(used=lambda: measures.set() or 0.0)
+watch.start()
+measures.wait()
+print("measuring", flush=True)
+input()
+watch.stop()
+print(watch.complaint())
+"""
 
 
-@pytest.mark.anyio
-async def test_waiting_for_a_file_counts_as_a_delay() -> None:
-    """Other submissions can keep the disk busy. A server cannot lock the harness's files."""
-    async with Watch() as seen:
-        await asyncio.sleep(0.1)
-        time.sleep(2 * MOST_LAG)  # noqa: ASYNC251 (as if the event loop waited for the disk)
-        await asyncio.sleep(0.1)
-    assert seen.complaint()
+def test_a_pause_of_the_whole_harness_is_a_delay() -> None:
+    with subprocess.Popen([sys.executable, "-c", WATCHING], stdin=PIPE, stdout=PIPE, text=True, cwd=ROOT) as harness:
+        assert harness.stdout
+        harness.stdout.readline()
+        harness.send_signal(signal.SIGSTOP)
+        time.sleep(10 * MOST_LAG)
+        harness.send_signal(signal.SIGCONT)
+        said, _ = harness.communicate("\n")
+    assert "the harness had to wait" in said
+
+
+def test_a_blocked_event_loop_is_no_delay() -> None:
+    """A server can block the loop, by keeping its folder locked when the harness wants to write a link there."""
+    seen = Watch()
+    seen.start()
+    time.sleep(3)
+    seen.stop()
+    assert seen.lag < 2.5
 
 
 def test_a_busy_disk_is_reported() -> None:
@@ -28,19 +56,10 @@ def test_a_busy_disk_is_reported() -> None:
     assert "programs waited for the disk 90% of the time" in seen.complaint()
 
 
-def test_a_long_delay_of_the_event_loop_is_reported() -> None:
+def test_a_long_delay_is_reported() -> None:
     seen = Watch()
-    seen._ticked(took=3 * MOST_LAG, worked=0.0, ours=0.0, own=0.0)
+    seen._ticked(took=3 * MOST_LAG, ours=0.0, own=0.0)
     assert re.search(r"had to wait \d+\.\d\d s", seen.complaint())
-
-
-def test_the_event_loops_own_work_does_not_count_as_delay() -> None:
-    calm = Watch()
-    calm._ticked(took=1.0, worked=0.98, ours=0.0, own=0.0)
-    assert calm.lag == pytest.approx(0.02)
-    assert not calm.complaint()
-    calm._ticked(took=1.0, worked=0.1, ours=0.0, own=0.0)
-    assert calm.lag == pytest.approx(0.9)
 
 
 def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -64,10 +83,10 @@ def test_missing_counters_are_zero() -> None:
 def test_delays_caused_by_the_servers_themselves_are_no_excuse() -> None:
     """If the servers themselves keep the machine busy, even for a moment, the machine is not to blame."""
     seen = Watch()
-    seen._ticked(took=2 * MOST_LAG, worked=0.0, ours=0.0, own=0.9 * 2 * MOST_LAG * cores())
+    seen._ticked(took=2 * MOST_LAG, ours=0.0, own=0.9 * 2 * MOST_LAG * cores())
     assert not seen.complaint()
     assert "These servers themselves kept the machine busy" in seen.blame()
-    seen._ticked(took=2 * MOST_LAG, worked=0.0, ours=0.0, own=0.1 * 2 * MOST_LAG * cores())
+    seen._ticked(took=2 * MOST_LAG, ours=0.0, own=0.1 * 2 * MOST_LAG * cores())
     assert seen.complaint()
 
 
@@ -85,7 +104,7 @@ def test_a_disk_that_the_servers_themselves_keep_busy_is_no_excuse() -> None:
 def test_long_work_of_the_harness_does_not_hide_what_the_servers_use() -> None:
     """A server can send a long reply, and keep the processors busy while the harness reads it."""
     seen = Watch()
-    seen._ticked(took=3.0, worked=2.0, ours=2.0, own=0.9 * (3.0 * cores() - 2.0))
+    seen._ticked(took=3.0, ours=2.0, own=0.9 * (3.0 * cores() - 2.0))
     assert not seen.complaint()
     assert seen.blame()
 
@@ -93,7 +112,7 @@ def test_long_work_of_the_harness_does_not_hide_what_the_servers_use() -> None:
 def test_work_of_the_harness_s_other_threads_is_no_excuse() -> None:
     """A server can make these threads work, for example with many calls of `connect`."""
     seen = Watch()
-    seen._ticked(took=2 * MOST_LAG, worked=0.001, ours=MOST_LAG, own=0.0)
+    seen._ticked(took=2 * MOST_LAG, ours=MOST_LAG, own=0.0)
     assert not seen.complaint()
-    seen._ticked(took=2 * MOST_LAG, worked=0.001, ours=0.01, own=0.0)
+    seen._ticked(took=2 * MOST_LAG, ours=0.01, own=0.0)
     assert seen.complaint()

@@ -121,8 +121,8 @@ def test_delays_after_a_failure_do_not_make_the_machine_busy(bench: Bench, monke
     done: list[str] = []
     stop = Watch.stop
 
-    async def stop_measuring(watch: Watch) -> None:
-        await stop(watch)
+    def stop_measuring(watch: Watch) -> None:
+        stop(watch)
         done.append("stopped")
 
     async def describe(*_: object) -> str:

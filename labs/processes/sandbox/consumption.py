@@ -10,6 +10,7 @@ import os
 import re
 import stat
 import sys
+import threading
 import time
 from collections.abc import Iterable, Iterator
 from itertools import islice
@@ -319,9 +320,10 @@ def _size_and_changes(folder: Path, enough: int) -> tuple[int, dict[str, int]]:
 
 
 class Processors:
-    """Measures the processor time of servers."""
+    """Measures the processor time of servers. Several threads may ask for it."""
 
     def __init__(self) -> None:
+        self._lock = threading.Lock()
         self._used: dict[int, float] = {}
         """The processor time of each running process."""
         self._ended = 0.0
@@ -331,17 +333,19 @@ class Processors:
 
     def seconds(self) -> float:
         """Return the processor time that all processes have used so far."""
-        for process in list(self._used):
-            try:
-                self._used[process] = time.clock_gettime(_clock_of(process))
-            except OSError:
-                self._ended += self._used.pop(process)
-        return self._ended + sum(self._used.values())
+        with self._lock:
+            for process in list(self._used):
+                try:
+                    self._used[process] = time.clock_gettime(_clock_of(process))
+                except OSError:
+                    self._ended += self._used.pop(process)
+            return self._ended + sum(self._used.values())
 
     def add(self, processes: Iterable[int]) -> None:
         """Measure these processes from now on, too."""
-        for process in processes:
-            self._used.setdefault(process, 0.0)
+        with self._lock:
+            for process in processes:
+                self._used.setdefault(process, 0.0)
 
     def are_greedy(self) -> bool:
         """Whether the processes together have used too much processor time for too long. Call this regularly."""
