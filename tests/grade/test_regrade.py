@@ -13,7 +13,7 @@ import msgspec
 import pytest
 
 from labs.course.grade import grades as shapes
-from labs.course.grade import local
+from labs.course.grade import local, result_files
 from labs.course.grade.grader import Grader, GradingResources, Submission
 from labs.course.grade.grades import Correction, Grade, corrected, merged
 from labs.course.grade.intake import StudentEntry
@@ -337,3 +337,9 @@ def test_a_repetition_gets_only_the_remaining_time(tmp_path: Path, monkeypatch: 
     grader._clear_up()
     assert [(job.id, job.seconds) for job in jobs] == [("quick", 70.0)]
     assert jobs[0].repeat == PROOF, "otherwise, a test that fails now and then could pass by luck"
+
+
+def test_other_users_cannot_read_the_file_for_gradescope(tmp_path: Path) -> None:
+    """It is written while servers run, and contains the seed."""
+    result_files.write_gradescope(tmp_path / "out", grade(entry("a", 0)), tmp_path / "results.json")
+    assert (tmp_path / "results.json").stat().st_mode & 0o077 == 0

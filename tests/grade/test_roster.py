@@ -155,3 +155,12 @@ def test_a_spreadsheet_gets_back_its_separator_encoding_and_decimal_comma(tmp_pa
     assert found[:3] == [["id", "name", "lab1"], ["101", "Ann Lee", ""], ["102", "Bo Müller", "87,5"]]
     table = roster.read(written(tmp_path / "class.txt", PLAIN, "\t", "utf-16"))
     assert rows(roster.with_points(table, result()), "\t", "utf-16")[2] == ["102", "Bo Müller", ""]
+
+
+@pytest.mark.parametrize("name", ["Bo Müller_999_assignsubmission_ X", "Eve_\uff11\uff10\uff11_assignsubmission_ X"])
+def test_a_name_in_moodle_does_not_change_the_entries_of_others(tmp_path: Path, name: str) -> None:
+    for folder in ("Ann Lee_101_assignsubmission_file_", f"{name}_103_assignsubmission_file_"):
+        (tmp_path / "class" / folder).mkdir(parents=True)
+    ann, bo, *_ = intake.find([tmp_path / "class"], written(tmp_path / "class.csv", WORKSHEET))
+    assert (ann.id, ann.only, ann.refused) == ("101", ("Ann Lee_101_assignsubmission_file_/",), "")
+    assert (bo.id, bo.source) == ("102", None)

@@ -31,11 +31,12 @@ PARTS: Final = {*HARNESS, *PACKAGES, "examples", "mine", "runs"}
 DOWNLOADED: Final = re.compile(
     r"(?P<path>([^/]+/)??(?P<name>[^/]*?)_(?P<late>LATE_)?(?P<id>\d+)_"
     r"((?P<moodle>assignsubmission_)[^/]*"  # Moodle: Ann Lee_123_assignsubmission_file_
-    r"|\d{5,}_[^/]*|text\.html|link\.html))(/|$)"  # Canvas: leeann_LATE_123_45678_lab1.zip
+    r"|\d{5,}_[^/]*|text\.html|link\.html))(/|$)",  # Canvas: leeann_LATE_123_45678_lab1.zip
+    re.ASCII,
 )
 """The names that Moodle and Canvas give to students' files when all submissions are downloaded together."""
 _REST: Final = r"_(\d{5,}_|assignsubmission_|text\.html|link\.html)"
-UNCLEAR: Final = re.compile(rf"_\d+(?={_REST})[^/]*_\d+{_REST}")
+UNCLEAR: Final = re.compile(rf"_\d+(?={_REST})[^/]*_\d+{_REST}", re.ASCII)
 """Matches a name from Moodle or Canvas in which the student's number could be at two places.
 
 Students can choose the beginning and the end of these names.
@@ -185,8 +186,10 @@ def _by_student(source: Path, matches: Iterable[re.Match[str]]) -> list[StudentE
     """Return an entry for each student in a download. `matches` are its file names, matched by `DOWNLOADED`."""
     students: dict[tuple[str, str], StudentEntry] = {}
     for match in sorted(matches, key=lambda match: UNCLEAR.search(match["path"]) is not None):
-        key, part = (match["id"], match["name"] or match["id"]), f"{match['path']}/"
-        if UNCLEAR.search(match["path"]) and any(match["id"] == number for number, _ in students):
+        is_unclear = UNCLEAR.search(match["path"]) is not None
+        name = "" if is_unclear else match["name"]  # it could be the name of another student in the roster
+        key, part = (match["id"], name or match["id"]), f"{match['path']}/"
+        if is_unclear and any(match["id"] == number for number, _ in students):
             print(f"Left out, because it is not clear whose file this is: {visible(match.string)}")
             continue
         entry = students.setdefault(key, StudentEntry(*key, source, late=bool(match["late"])))

@@ -52,20 +52,23 @@ def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None) 
 
 def write_gradescope(out: Path, grade: Grade, also: Path | None = None) -> None:
     """Write the results of one submission for Gradescope. Some tests may not have run yet."""
-    for file in filter(None, (out / GRADESCOPE / f"{grade.folder}.json", also)):
-        _write(file, _json(gradescope.results(grade.for_student())))
+    content = _json(gradescope.results(grade.for_student()))
+    _write(out / GRADESCOPE / f"{grade.folder}.json", content)
+    if also is not None:  # it contains the seed, and is not in the output folder, which is closed to the servers
+        _write(also, content, mode=0o600)
 
 
 def _json(value: object) -> bytes:
     return msgspec.json.format(msgspec.json.encode(value), indent=2) + b"\n"
 
 
-def _write(file: Path, content: bytes) -> None:
+def _write(file: Path, content: bytes, mode: int = 0o666) -> None:
     """Write a file, unless it has this content already. Other programs never see a half-written file."""
     if file.is_file() and file.read_bytes() == content:
         return
     file.parent.mkdir(parents=True, exist_ok=True)
     draft = file.with_name(f".{file.name}.draft")
+    draft.touch(mode)
     draft.write_bytes(content)
     draft.replace(file)
 
