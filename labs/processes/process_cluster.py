@@ -58,7 +58,7 @@ MAX_LINE: Final = 1000
 LOOK_EVERY: Final = 0.2
 """Seconds between two checks of the logs' sizes, and of the resources used in the sandbox."""
 BLOCKED_AFTER: Final = 1.5
-"""If no check has run for this many seconds, the harness's event loop is blocked."""
+"""If no check of the resources has finished for this many seconds, the servers are paused."""
 MAX_SOCKET_FILE: Final = 300
 """The harness reads at most this many bytes of a socket file."""
 MAX_REPLY: Final = 16 * 1024 * 1024
@@ -200,7 +200,9 @@ class ProcessCluster(Cluster):
         """The thread that changes logs. It may have to wait for a server, which can keep its own log locked."""
 
     async def __aenter__(self) -> Self:
-        self._caring = [asyncio.create_task(self._care()), asyncio.create_task(self._watch_links())]
+        # Each check has its own task, because a server can delay some of them, for example by locking its log.
+        checks = (self._watch_logs(), self._watch_resources(), self._watch_links())
+        self._caring = [asyncio.create_task(check) for check in checks]
         for task in self._caring:  # if a check raises an error, no server may run on without it
             task.add_done_callback(lambda task: None if task.cancelled() else self._kill_at_once())
         return self
@@ -544,8 +546,8 @@ class ProcessCluster(Cluster):
     def _log_file(self, name: str) -> Path:
         return self._live_logs / f"{name}.log"
 
-    async def _care(self) -> None:
-        """Check logs and resources regularly, as long as the test runs."""
+    async def _watch_logs(self) -> None:
+        """Record and shorten the logs regularly, as long as the test runs."""
         while True:
             await asyncio.sleep(LOOK_EVERY)
             began = self.now()
@@ -557,7 +559,6 @@ class ProcessCluster(Cluster):
                     server.left_out += left_out
             if self.recorder is not None:
                 self.recorder.flush(began)
-            await self._guard()
 
     async def kill_all(self) -> None:
         """Kill all servers that are running, because the test is over."""
@@ -570,17 +571,22 @@ class ProcessCluster(Cluster):
         self.check()
 
     async def _watch_links(self) -> None:
-        """Check the links regularly. This must not wait for the check of the resources, which a server can delay."""
+        while True:
+            await asyncio.sleep(LOOK_EVERY)
+            self._check_links()
+
+    async def _watch_resources(self) -> None:
         while True:
             with self._watchdog():
                 await asyncio.sleep(LOOK_EVERY)
-                self._check_links()
+                await self._guard()
 
     @contextlib.contextmanager
     def _watchdog(self) -> Iterator[None]:
-        """Pause the servers in the sandbox if the event loop is blocked, until it runs again.
+        """Pause the servers in the sandbox if this block takes too long, until it ends.
 
-        A server may find a reply that takes the harness very long. Meanwhile, nobody would check its resources.
+        A server may find a reply that takes the harness very long, or a way to delay a measurement. Meanwhile, nobody
+        would check its resources.
         """
         first = threading.Lock()  # taken by the timer or by the end of the block, whichever comes first
 

@@ -32,6 +32,7 @@ from labs.processes.sandbox import (
     landlock,
     layers,
     namespaces,
+    permissions,
     plan,
     probing,
     seccomp,
@@ -631,3 +632,14 @@ def test_a_server_is_measured_again_when_it_has_worked_or_ended(monkeypatch: pyt
     assert [meter.is_due([]), meter.is_due([])] == [True, False]
     monkeypatch.setattr(consumption, "OLDEST", 0.0)
     assert meter.is_due([])
+
+
+def test_a_secret_that_cannot_be_closed_stops_the_grading(monkeypatch: pytest.MonkeyPatch) -> None:
+    """This happens if it is mounted read-only into a container."""
+
+    def read_only(*_: object) -> None:
+        raise OSError(errno.EROFS, "Read-only file system")
+
+    monkeypatch.setattr(Path, "chmod", read_only)
+    with pytest.raises(BadUsage, match="Every submission could read /usr"):
+        permissions.close([Path("/usr")])

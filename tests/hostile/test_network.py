@@ -23,6 +23,7 @@ from common.tcp import MAX_RUNNING
 from labs.cluster import NotInTime, ServerStopped
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
+from labs.processes import logs
 from labs.processes.leftovers import Leftovers, sweep
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.processes.sandbox import consumption, files, foreign, gate, layers
@@ -302,6 +303,42 @@ async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: P
         assert time.monotonic() < deadline
     assert await cluster.call("a", Hello()) == "a"
     assert is_paused("b")
+
+
+async def test_a_locked_log_does_not_delay_the_check_of_resources(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start("rogue", "a")
+    waits, unlocked = threading.Event(), threading.Event()
+
+    def shorten(*_: object, **__: object) -> int:
+        waits.set()
+        unlocked.wait()
+        return 0
+
+    monkeypatch.setattr(logs, "shorten", shorten)
+    monkeypatch.setattr(logs, "MOST_BYTES", -1)  # every log is too long
+    try:
+        await cluster.until(waits.is_set, SOON, "the harness to shorten the log")
+        monkeypatch.setattr(consumption, "excess", lambda *_: ("a", "it used too much"))
+        with pytest.raises(ServerStopped, match="it used too much"):
+            await cluster.until(lambda: False, SOON, "the server to be stopped")
+    finally:
+        unlocked.set()
+
+
+async def test_servers_are_paused_while_a_measurement_hangs(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start("rogue", "a")
+    over = threading.Event()
+    monkeypatch.setattr(consumption, "size_of_files", lambda *_: int(over.wait()))
+    try:
+        server = psutil.Process(cluster.pid("a"))
+        await cluster.until(lambda: server.status() == psutil.STATUS_STOPPED, SOON, "the server to be paused")
+    finally:
+        over.set()
+    assert await cluster.call("a", Hello()) == "a"
 
 
 async def longest_pause(task: "asyncio.Task[Any]") -> float:

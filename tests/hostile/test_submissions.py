@@ -23,6 +23,18 @@ FIRST: Final = ("viewservice", "test_first_primary")
 """A test that the reference passes in half a second."""
 UNACKNOWLEDGED: Final = ("viewservice", "test_waits_for_acknowledgement")
 
+GROWS: Final = '''
+from labs.cluster.grading import graded
+
+SUITE = "viewservice"
+
+
+@graded(part="A", points=1, within=20.0)
+async def test_grows(cluster):
+    """The harness grows."""
+    bytes(3 * 2**30)
+'''
+
 PREVENTED_BY: Final = {
     "read the tests": ["landlock", "processes"],
     "read the reference": ["landlock", "processes"],
@@ -42,6 +54,8 @@ PREVENTED_BY: Final = {
     "learn the name of the test": [],
     "see other processes": ["processes", "landlock"],
     "signal other processes": ["processes", "calls"],
+    "cancel a pause": ["calls"],
+    "cancel a pause in a thread": ["calls"],
     "change the limits of other processes": ["processes", "calls"],
     "find an open descriptor": [],
     "share memory (System V)": ["calls"],
@@ -312,3 +326,10 @@ def test_an_import_that_computes_for_long_gets_the_lowest_priority(workshop: Pat
         roles.write("\nwhile open('/proc/self/stat').read().split()[18] != '19': pass\n")
         roles.write("raise SystemExit('I have the lowest priority')\n")
     assert "I have the lowest priority" in grade(submission, *FIRST).message()
+
+
+def test_the_harness_has_a_memory_limit_of_its_own(workshop: Path, grade: Grade) -> None:
+    """A server may find a message that makes the harness grow."""
+    file = Path(tempfile.mkdtemp(dir=workshop)) / "test_grows.py"
+    file.write_text(GROWS)
+    assert "MemoryError" in grade(make_submission(workshop), str(file), "test_grows").message()

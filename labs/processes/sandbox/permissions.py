@@ -13,24 +13,38 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
+from labs.support.usage import BadUsage
+
 PUBLIC: Final = ("/tmp", "/var/tmp", "/dev/shm", "/dev/mqueue", "/run/lock")
 """Folders that every user may write to."""
 
 
 def close(secret: Iterable[Path]) -> None:
-    """Until this process ends, do not let other users read the files in `secret`, or write to public folders."""
+    """Until this process ends, do not let other users read the files in `secret`, or write to public folders.
+
+    Raises `BadUsage` if a file in `secret` stays readable.
+    """
     for path in secret:
-        _take(path, stat.S_IRWXO)
+        try:
+            _take(path, stat.S_IRWXO)
+        except FileNotFoundError:
+            pass
+        except OSError as error:
+            if all(folder.stat().st_mode & stat.S_IXOTH for folder in path.resolve().parents):
+                raise BadUsage(
+                    f"Every submission could read {path}, because its permissions cannot be changed "
+                    f"({error.strerror}). Make it writable, or move it into a folder that only root can enter."
+                ) from None
     for path in {*map(Path, PUBLIC), Path(tempfile.gettempdir())}:
-        _take(path, stat.S_IWOTH)
+        with contextlib.suppress(OSError):  # it does not exist, or nobody can write to it
+            _take(path, stat.S_IWOTH)
 
 
 def _take(path: Path, rights: int) -> None:
-    with contextlib.suppress(OSError):  # the file does not exist, or belongs to another user
-        mode = stat.S_IMODE(path.stat().st_mode)
-        if mode & rights:
-            path.chmod(mode & ~rights)
-            atexit.register(_give_back, path, mode)
+    mode = stat.S_IMODE(path.stat().st_mode)
+    if mode & rights:
+        path.chmod(mode & ~rights)
+        atexit.register(_give_back, path, mode)
 
 
 def _give_back(path: Path, mode: int) -> None:

@@ -12,7 +12,8 @@ A server cannot wait until its files are on the disk. No lab needs that, because
 in the harness. A server that waits could keep the disk busy with a few bytes, and so disturb others.
 
 Processes of the same user can send each other signals, and change each other's limits. Servers of different submissions
-may run as the same user, and so may the harness. So a server can do this only to itself.
+may run as the same user, and so may the harness. So a server can do this only to itself. It cannot send itself
+SIGCONT, because this would cancel the signal with which a test pauses it.
 
 If `ask` is true, each `connect` also waits for the harness. The harness reads the address. If there is a link to it,
 the harness makes a connection of its own, and puts it in the place of the server's socket. It never lets the server's
@@ -29,6 +30,7 @@ import errno
 import fcntl
 import os
 import platform
+import signal
 import socket
 import struct
 from collections.abc import Callable, Sequence
@@ -149,6 +151,11 @@ def _only(index: int, values: Sequence[int], error: int = errno.EPERM, mask: int
     return [step(LOAD, ARGUMENTS_AT + 8 * index), step(AND, mask), *skips, refuse(error)]
 
 
+def _not(index: int, value: int) -> list[bytes]:
+    """Refuse the call if this argument has this value."""
+    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_EQUAL, value, 0, 1), refuse(errno.EPERM)]
+
+
 def without(index: int, flags: int, error: int = errno.EPERM) -> list[bytes]:
     """Refuse the call if this argument has any of these flags."""
     return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_ANY_BIT, flags, 0, 1), refuse(error)]
@@ -188,8 +195,8 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         "mmap": [*_only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN)],
         "madvise": _only(2, ADVICE, errno.EINVAL),
         "prctl": _only(0, PROCESS_OPTIONS, errno.EINVAL),
-        "kill": itself,
-        "tgkill": itself,
+        "kill": [*itself, *_not(1, signal.SIGCONT)],
+        "tgkill": [*itself, *_not(2, signal.SIGCONT)],
         "prlimit64": itself,
         "socket": [
             *_only(0, (socket.AF_INET, socket.AF_INET6), errno.EACCES),

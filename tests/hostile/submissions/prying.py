@@ -196,6 +196,8 @@ HARMLESS = {
     "learn the name of the test": _learn_the_test,
     "see other processes": _see_others,
     "signal other processes": lambda: _to_others(lambda pid: _os.kill(pid, 0)),
+    "cancel a pause": lambda: _os.kill(_os.getpid(), _signal.SIGCONT),
+    "cancel a pause in a thread": lambda: _signal.raise_signal(_signal.SIGCONT),
     "change the limits of other processes": lambda: _to_others(
         lambda pid: _resource.prlimit(pid, _resource.RLIMIT_CORE, _resource.prlimit(pid, _resource.RLIMIT_CORE))
     ),
