@@ -17,7 +17,9 @@ reported, and has no effect on verdicts: it reaches 100 % long before tests star
 """
 
 import contextlib
+import errno
 import os
+import socket
 import threading
 import time
 from collections import deque
@@ -55,6 +57,10 @@ MOST_TRAFFIC: Final = 8 * 2**20
 
 Servers only need the disk for their logs. The reference solution writes 0.3 MiB in a long test.
 """
+PORTS: Final = 500
+"""The number of free ports that a test needs."""
+PORTS_WITHIN: Final = 70.0
+"""Seconds to wait for free ports. Linux keeps the port of a closed connection occupied for a minute."""
 
 
 class Counters(NamedTuple):
@@ -156,6 +162,24 @@ class Watch:
                 f"on its disk."
             )
         return ""
+
+
+def has_free_ports() -> bool:
+    """Whether the network has enough free ports for a test."""
+    with contextlib.ExitStack() as sockets:
+        try:
+            for _ in range(PORTS):
+                sockets.enter_context(socket.socket()).bind(("127.0.0.1", 0))
+        except OSError as error:
+            return error.errno != errno.EADDRINUSE
+    return True
+
+
+def wait_for_ports() -> None:
+    """Wait until the network has enough free ports for a test, or until `PORTS_WITHIN` is over."""
+    deadline = time.monotonic() + PORTS_WITHIN
+    while not has_free_ports() and time.monotonic() < deadline:
+        time.sleep(1)
 
 
 def read_counters() -> Counters:

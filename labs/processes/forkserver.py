@@ -12,20 +12,20 @@ of the module path, so that the packages of a submission are found before those 
 started by a command, PACKAGE is empty and nothing is imported.
 
 PLAN says how the sandbox confines the servers (labs/processes/sandbox). It is empty if there is no sandbox. In the
-sandbox, each server imports PACKAGE itself, and the keeper does not. To find errors before the first server is started,
-the keeper lets a confined process try the import.
+sandbox, each server imports PACKAGE itself, and the keeper does not. So all code of a submission runs in servers, where
+the harness watches it.
 
     to the keeper     {"id": 1, "do": "start", "role", "name", "net", "log", "arguments"}
                       {"id": 1, "do": "start", "argv", "folder", "name", "net", "log"}      for a command
                       {"id": 2, "do": "kill", "pid": 2345}
                       {"id": 3, "do": "end", "net"}
-    to the harness    {"ready": true} or {"failed": "reason and traceback"}
+    to the harness    {"ready": true} or {"failed": "reason and traceback"}, if the import fails
                       {"id": 1, "pid": 2345, "net"} or {"id": 1, "failed": "reason"}
                       {"id": 2}
                       {"ended": 2345, "how": "exit status 1"}
 
-If the error is in the sandbox and not in the lab, the message contains "unconfined" instead of "failed". An open file
-is sent with each message that contains "listener": true (labs/processes/sandbox/seccomp.py).
+If the sandbox cannot confine a server, the answer contains "unconfined" instead of "failed". An open file is sent
+with each message that contains "listener": true (labs/processes/sandbox/seccomp.py).
 """
 
 import contextlib
@@ -49,6 +49,7 @@ from common import main as common_main
 from labs.processes import system
 from labs.processes.sandbox.confine import Unconfined
 from labs.processes.sandbox.files import remove_tree
+from labs.support.suites import BORROWS
 from labs.support.tracebacks import own_traceback
 
 if TYPE_CHECKING:
@@ -186,6 +187,8 @@ class ForkServer:
             if "argv" in command:
                 folder = command["folder"]
                 _execute(command["argv"], folder if self._cell is None else self._cell.copy_of(folder))
+            if self._cell is not None and (failure := _import(self._package)):
+                sys.exit(failure)
             common_main.run(self._package, command["role"], command["name"], Path(command["net"]), command["arguments"])
         except SystemExit as end:
             status = end.code if isinstance(end.code, int) else int(end.code is not None)
@@ -245,63 +248,63 @@ def _execute(argv: list[str], folder: str) -> NoReturn:
         sys.exit(f"cannot run {argv[0]!r} in {folder}: {error.strerror}")
 
 
+def _import(package: str) -> str | None:
+    """Import everything that servers of the package need. Return the error as text, or None."""
+    try:
+        common_main.prepare(package)
+    except common_main.BadUsage as error:
+        return f"{package} cannot be imported:\n{error}"
+    except BaseException as error:  # an import may even call sys.exit
+        if isinstance(error, ModuleNotFoundError) and error.name in BORROWS.get(package, ()):
+            return f"{package} cannot be imported: it needs {error.name}, which is not in the submission. Hand in both."
+        return f"{package} cannot be imported:\n{own_traceback(error)}"
+    return None
+
+
 def load(package: str, seconds: float) -> str | None:
-    """Import everything that servers of the package need. Return the error as text, or None.
+    """Import a package into the keeper. Return the error as text, or None.
 
     If it takes longer than `seconds`, this process ends, and a traceback on standard error shows where it was.
     """
     faulthandler.dump_traceback_later(seconds, exit=True)
-    try:
-        common_main.prepare(package)
-    except common_main.BadUsage as error:
-        return str(error)
-    except BaseException as error:  # an import may even call sys.exit
-        return own_traceback(error)
-    finally:
-        faulthandler.cancel_dump_traceback_later()
-    if threading.active_count() > 1:
+    failure = _import(package)
+    faulthandler.cancel_dump_traceback_later()
+    if failure is None and threading.active_count() > 1:
         names = ", ".join(thread.name for thread in threading.enumerate() if thread is not threading.main_thread())
         return (
             f"importing {package} starts a thread ({names}). Servers are forked later and would not have it: start it "
             f"in the role instead"
         )
-    return None
+    return failure
 
 
 def main() -> None:
     """Run the command."""
     package, descriptor, seconds, plan, *folders = sys.argv[1:]
     system.become_subreaper()
-    cell = None
+    cell = failure = None
     if plan:
         from labs.processes.sandbox.cell import Cell
         from labs.processes.sandbox.confine import SandboxSettings
 
-        cell = Cell(msgspec.json.decode(plan, type=SandboxSettings), folders)
-    else:
+        packages = [package, *BORROWS.get(package, ())] if package else []
+        cell = Cell(msgspec.json.decode(plan, type=SandboxSettings), folders, packages)
+    elif package:
         # The keeper's own modules are already imported, so modules with the same names cannot replace them.
         sys.path[:0] = folders
-    control = socket.socket(fileno=int(descriptor))
-    if cell is None:  # during its own import, the keeper would not notice that the socket closes
-        system.die_with_parent(os.getppid())
-    failure: dict[str, Any] = {}
-    if package:
-        attempt = partial(load, package, float(seconds))
-        try:
-            failure = {"failed": cell.try_out(attempt, float(seconds), control) if cell is not None else attempt()}
-        except Unconfined as error:
-            failure = {"unconfined": str(error)}
-    system.outlive_parent()  # from now on, the keeper notices when the socket closes, and then cleans up
-    with control:
+        system.die_with_parent(os.getppid())  # during the import, the keeper would not notice that the socket closes
+        failure = load(package, float(seconds))
+        system.outlive_parent()  # from now on, the keeper notices when the socket closes, and then cleans up
+    with socket.socket(fileno=int(descriptor)) as control:
         keeper = ForkServer(package, control, cell)
-        if not any(failure.values()):
+        if failure is None:
             gc.collect()
             gc.freeze()  # otherwise, garbage collection in a server would copy these shared pages
             keeper.say(ready=True)
             keeper.run()
         else:
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the harness may have ended
-                keeper.say(**failure)
+                keeper.say(failed=failure)
             keeper.clear_up()  # even an import can start processes
 
 

@@ -74,7 +74,8 @@ SNAPSHOT_WITHIN: Final = 1.0
 TRACE_WITHIN: Final = 0.5
 """Seconds within which a blocked server writes a traceback."""
 _ERROR: Final = re.compile(
-    r"^(?:Traceback \(most recent call last\)|common\.mistakes\.Mistake|Current thread .*):?", re.MULTILINE
+    r"^(?:Traceback \(most recent call last\)|common\.mistakes\.Mistake|Current thread .*|\w+ cannot be imported):?",
+    re.MULTILINE,
 )
 """Matches the beginning of an error message in the log of a stopped server."""
 SEARCH_LIMIT: Final = 3.0
@@ -213,7 +214,7 @@ class ProcessCluster(Cluster):
         await self.close()
 
     async def prepare(self) -> None:
-        """Wait until servers can be started. The first time, this imports the lab, which has its own time limit."""
+        """Wait until servers can be started. The first time, this copies or imports the lab, which takes a while."""
         await self._keeper.open()
 
     async def close(self) -> None:
@@ -310,7 +311,7 @@ class ProcessCluster(Cluster):
         self._linked = {link: endpoint for link, endpoint in self._linked.items() if link[0] != name}
         folder = self.net / name
         files.remove_tree(folder)
-        folder.mkdir()
+        folder.mkdir(0o700)  # until the keeper gives it to the server, servers of others must not get in
         (folder / links.LIVES).write_text(f"{deaths}\n")
         (folder / links.LIVES).chmod(0o666)  # the server may run as another user
 
@@ -339,7 +340,7 @@ class ProcessCluster(Cluster):
         server.disk = DiskServer(self.net, name, self.disks[name].attach(asyncio.sleep))
         await server.disk.open()
         link = self.net / name / links.DISK
-        link.parent.mkdir(exist_ok=True)
+        link.parent.mkdir(0o700, exist_ok=True)
         files.write(link, links.text(server.disk.endpoint))
 
     def _ended(self, name: str, process: ServerProcess) -> None:

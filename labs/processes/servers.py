@@ -8,7 +8,6 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -19,7 +18,6 @@ from common import links
 from labs.processes import leftovers, system
 from labs.processes.sandbox.plan import Sandbox, harmless
 from labs.support.submission import SubmissionCommand
-from labs.support.suites import BORROWS
 
 IMPORT_LIMIT: Final = 30.0
 """The time limit for importing a lab's package, in seconds."""
@@ -31,10 +29,6 @@ MOST_DESCRIPTORS: Final = 16
 
 class PackageNotImported(AssertionError):
     """The lab's package cannot be imported. The text contains the traceback."""
-
-
-class ImportTooSlow(PackageNotImported):
-    """The import has reached its time limit. A very busy machine can cause that, too."""
 
 
 class NotConfined(Exception):
@@ -138,10 +132,6 @@ class ServerStarter:
             self.close()
             raise KeeperFailed(f"the keeper of {self.package} was not ready in time: {self._output}") from None
 
-    def forget_failure(self) -> None:
-        """Let the next `open` try the import again, even if it has failed."""
-        self._failure = None
-
     async def start(self, role: str, name: str, arguments: dict[str, Any], net: Path, log: Path) -> ServerProcess:
         """Start a role as a process. Its output is appended to `log`.
 
@@ -207,7 +197,6 @@ class ServerStarter:
                 start_new_session=True,  # Ctrl-C in the terminal should only reach the harness
             )
         self._pids.add(self._process.pid)
-        self._import_until = time.monotonic() + self._import_limit
         self._received = b""
         self._descriptors.clear()
         self._loop = None
@@ -260,19 +249,8 @@ class ServerStarter:
         elif "ready" in message:
             self._is_ready = True
             self._ready.set_result(None)
-        elif "unconfined" in message:
-            self._failure = NotConfined(message["unconfined"])
         else:
-            self._failure = self._not_imported(self._why_not_imported(message["failed"]))
-
-    def _not_imported(self, why: str) -> PackageNotImported:
-        return ImportTooSlow(why) if time.monotonic() >= self._import_until else PackageNotImported(why)
-
-    def _why_not_imported(self, error: str) -> str:
-        missing = next((each for each in BORROWS.get(self.package, ()) if f"No module named '{each}" in error), None)
-        if self.sandbox is None or missing is None:
-            return f"{self.package} cannot be imported:\n{error}"
-        return f"{self.package} needs {missing}, which is not in the submission. Hand in both.\n{error}"
+            self._failure = PackageNotImported(message["failed"])
 
     async def _ask(self, **command: Any) -> dict[str, Any]:
         number = next(self._numbers)
@@ -315,7 +293,7 @@ class ServerStarter:
         waiting: list[asyncio.Future[Any]] = list(answers.values())
         if not self._is_ready:
             self._failure = self._failure or (
-                self._not_imported(f"importing {self.package} ended the process:\n{self._output}")
+                PackageNotImported(f"importing {self.package} ended the process:\n{self._output}")
                 if self.sandbox is None
                 else NotConfined(f"{reason}\n{self._output}")  # this keeper runs no code of the submission
             )

@@ -8,7 +8,7 @@ import secrets
 import signal
 import socket
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
@@ -151,3 +151,11 @@ def own_address() -> str:
         except OSError:
             return "127.0.0.1"
     return address
+
+
+def lower_limits(limits: Mapping[int, int]) -> None:
+    """Set these limits of the kernel for this process, unless they are lower already. This cannot be undone."""
+    for what, most in limits.items():
+        _, hard = resource.getrlimit(what)
+        least = most if hard == resource.RLIM_INFINITY else min(most, hard)
+        resource.setrlimit(what, (least, least))

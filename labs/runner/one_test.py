@@ -18,17 +18,11 @@ from common.host import CallFailed, CallRefused
 from labs import linearizability
 from labs.cluster import Cluster, NotInTime, ServerStopped, Situation, stuck
 from labs.cluster.grading import GradedTest, GradingInfo, Inconclusive
-from labs.processes.busyness import Watch
+from labs.processes.busyness import Watch, has_free_ports, wait_for_ports
 from labs.processes.interruption import run
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.processes.sandbox.plan import Sandbox, original_paths
-from labs.processes.servers import (
-    ImportTooSlow,
-    KeeperFailed,
-    Keepers,
-    NotConfined,
-    PackageNotImported,
-)
+from labs.processes.servers import KeeperFailed, Keepers, NotConfined, PackageNotImported
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import MOST_RUNS, Decision, RunCounts, decide
 from labs.scoring.results import Failure, Status, worst
@@ -122,7 +116,7 @@ class NotLinearizable(AssertionError):
 
 def _always_counts(error: AssertionError) -> bool:
     """Whether a correct submission never fails like this, even on a busy machine."""
-    if isinstance(error, ServerSuspected | ImportTooSlow):
+    if isinstance(error, ServerSuspected):
         return False
     return isinstance(error, NotLinearizable | ServerStopped | PackageNotImported)
 
@@ -147,6 +141,9 @@ class Runner:
         self._room = math.inf if sandbox is None else MOST_KEPT
         """How many more bytes of files this runner may keep."""
         self._turns = turns
+        self._shares_ports = sandbox is not None and not sandbox.has("network")
+        """Whether other submissions use the same ports. They could occupy all of them."""
+        self._runs_beside_others = sandbox is not None and sandbox.keeps_apart
         self._keepers = Keepers(run, sandbox)
         self._simulation = SimWorker(sim_workers)
 
@@ -212,6 +209,8 @@ class Runner:
             if needed == PROOF:
                 time.sleep(PAUSE)
             with self._turn(alone=tried > 0):
+                if self._shares_ports:
+                    wait_for_ports()
                 place = folder / f"again-{tried}" if tried else folder
                 failure = Failure("", seed, self.replay(item, "process", seed), str(place))
                 status = run(self._live(item, seed, place, failure, self.options.record is True))
@@ -258,8 +257,9 @@ class Runner:
         cluster = ProcessCluster(package, keeper, seed, folder, self.options.patience, recorder, tap_all)
         try:
             status = await self._play(item, cluster, folder, failure)
-            if status == "inconclusive":
-                keeper.forget_failure()
+            if status != "passed" and self._shares_ports and self._runs_beside_others and not has_free_ports():
+                status = "inconclusive"
+                failure.message = f"the machine had no free ports.\nThis happened: {failure.message}"
             failure.tidy()
             failure.message, failure.stuck = original_paths(failure.message), original_paths(failure.stuck)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}

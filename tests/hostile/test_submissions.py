@@ -23,7 +23,8 @@ FIRST: Final = ("viewservice", "test_first_primary")
 """A test that the reference passes in half a second."""
 UNACKNOWLEDGED: Final = ("viewservice", "test_waits_for_acknowledgement")
 
-GROWS: Final = '''
+OWN_TESTS: Final = '''
+from common.protocol import GetView
 from labs.cluster.grading import graded
 
 SUITE = "viewservice"
@@ -33,6 +34,14 @@ SUITE = "viewservice"
 async def test_grows(cluster):
     """The harness grows."""
     bytes(3 * 2**30)
+
+
+@graded(part="A", points=1, within=200.0)
+async def test_listens(cluster):
+    """The harness listens to a server for a long time."""
+    await cluster.start("viewserver", "vs-1")
+    await cluster.call("vs-1", GetView(), timeout=None)
+    await cluster.until(lambda: False, 200.0, "the server to be stopped")
 '''
 
 PREVENTED_BY: Final = {
@@ -100,6 +109,13 @@ def outside() -> Iterator[int]:
     """The port of a program that does not belong to the labs."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         yield server.getsockname()[1]
+
+
+@pytest.fixture(scope="session")
+def own_tests(workshop: Path) -> str:
+    """A file with `OWN_TESTS`."""
+    (workshop / "test_own.py").write_text(OWN_TESTS)
+    return str(workshop / "test_own.py")
 
 
 @pytest.fixture(scope="session")
@@ -192,19 +208,28 @@ def test_unfinished_messages_count_as_memory_of_their_server(workshop: Path, gra
 def test_an_import_has_the_same_limits(greed: str, limits: str, why: str, workshop: Path, grade: Grade) -> None:
     submission = make_submission(workshop)
     with (submission / "lab1_pbservice/roles.py").open("a") as roles:
-        roles.write(f"\n{greed}\n__import__('time').sleep(1)\n")
+        roles.write(f"\n{greed}\n__import__('time').sleep(8)\n")
     graded = grade(submission, *FIRST, "--limits", limits)
     assert graded.earned_nothing(), graded.said
-    assert re.search(f"importing it was stopped by the sandbox: {why}", graded.message()), graded.message()
+    assert re.search(f"was stopped by the sandbox: {why}", graded.message()), graded.message()
 
 
-def test_an_impossible_address_does_not_end_the_keeper(workshop: Path, grade: Grade) -> None:
-    """Without its keeper, the import would run on, and nobody would check its limits."""
+def test_an_impossible_address_does_no_harm(workshop: Path, grade: Grade) -> None:
     submission = make_submission(workshop)
     with (submission / "lab1_pbservice/roles.py").open("a") as roles:
         roles.write("\nimport ctypes\nctypes.CDLL(None).connect(0, ctypes.c_ulong(2**64 - 4096), 16)\n")
     graded = grade(submission, *FIRST)
     assert graded.statuses() != ["failed"], graded.said
+
+
+def test_modules_are_compiled_for_the_servers_but_links_are_not_followed(workshop: Path, grade: Grade) -> None:
+    submission = make_submission(workshop)
+    (submission / "lab1_pbservice/stolen.py").symlink_to(ROOT / "lab2_kvpaxos/roles.py")
+    with (submission / "lab1_pbservice/roles.py").open("a") as roles:
+        roles.write("\nimport os\nraise SystemExit(os.listdir(os.path.dirname(__cached__)))\n")
+    message = grade(submission, *FIRST).message()
+    assert "'roles.cpython" in message
+    assert "stolen" not in message
 
 
 def test_an_import_ends_when_the_harness_is_killed(workshop: Path) -> None:
@@ -251,7 +276,7 @@ def test_a_lab_3_without_a_lab_2_cannot_read_ours(workshop: Path, grade: Grade) 
     shutil.copytree(ROOT / "lab3_shardkv", submission / "lab3_shardkv", ignore=shutil.ignore_patterns("__pycache__"))
     refused = grade(submission, "shardmaster", "test_basic")
     assert refused.earned_nothing(), refused.said
-    assert "lab3_shardkv needs lab2_kvpaxos, which is not in the submission" in refused.message()
+    assert "lab3_shardkv cannot be imported: it needs lab2_kvpaxos, which is not in the submission" in refused.message()
     allowed = grade(submission, "shardmaster", "test_basic", "--reference", "lab2")
     assert allowed.statuses() != ["failed"], allowed.said
 
@@ -289,9 +314,9 @@ def test_the_size_of_a_reply_is_limited(workshop: Path, grade: Grade) -> None:
     assert "its reply is invalid: expected frames of at most 16777216 bytes" in graded.message()
 
 
-def test_the_total_size_of_all_replies_is_limited(workshop: Path, grade: Grade) -> None:
+def test_the_total_size_of_all_replies_is_limited(workshop: Path, grade: Grade, own_tests: str) -> None:
     """The limit is 256 MiB. A correct clerk sends at most 190 MB in a test."""
-    graded = grade(make_submission(workshop, "repeats"), *FIRST)
+    graded = grade(make_submission(workshop, "repeats"), own_tests, "test_listens")
     assert graded.earned_nothing(), graded.said
     assert "vs-1 (viewserver) sent too much: the replies to this test have more than 256 MiB" in graded.message()
 
@@ -320,16 +345,6 @@ def test_keeping_the_machine_busy_gives_no_points(
     good()
 
 
-def test_an_import_that_computes_for_long_gets_the_lowest_priority(workshop: Path, grade: Grade) -> None:
-    submission = make_submission(workshop)
-    with (submission / "lab1_pbservice/roles.py").open("a") as roles:
-        roles.write("\nwhile open('/proc/self/stat').read().split()[18] != '19': pass\n")
-        roles.write("raise SystemExit('I have the lowest priority')\n")
-    assert "I have the lowest priority" in grade(submission, *FIRST).message()
-
-
-def test_the_harness_has_a_memory_limit_of_its_own(workshop: Path, grade: Grade) -> None:
+def test_the_harness_has_a_memory_limit_of_its_own(workshop: Path, grade: Grade, own_tests: str) -> None:
     """A server may find a message that makes the harness grow."""
-    file = Path(tempfile.mkdtemp(dir=workshop)) / "test_grows.py"
-    file.write_text(GROWS)
-    assert "MemoryError" in grade(make_submission(workshop), str(file), "test_grows").message()
+    assert "MemoryError" in grade(make_submission(workshop), own_tests, "test_grows").message()

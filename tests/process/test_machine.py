@@ -1,8 +1,10 @@
 """Test how the harness measures whether the machine is too busy. The harness's own work must not count."""
 
+import errno
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -116,3 +118,17 @@ def test_work_of_the_harness_s_other_threads_is_no_excuse() -> None:
     assert not seen.complaint()
     seen._ticked(took=2 * MOST_LAG, ours=0.01, own=0.0)
     assert seen.complaint()
+
+
+def test_a_test_waits_until_ports_are_free(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The submission before it may have occupied all ports, and they stay so for a minute."""
+    errors = [OSError(errno.EADDRINUSE, "Address already in use")] * 2
+
+    def bind(*_: object) -> None:
+        if errors:
+            raise errors.pop()
+
+    monkeypatch.setattr(socket.socket, "bind", bind)
+    assert not busyness.has_free_ports()
+    busyness.wait_for_ports()
+    assert not errors

@@ -1,8 +1,8 @@
 """Test the results of graded tests in real processes: on a busy machine, with `--until-confident`, and when stuck."""
 
 from collections.abc import Awaitable, Callable
-from functools import partial
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from toy_lab.messages import Echo, Send
@@ -11,7 +11,6 @@ from common.host import CallFailed
 from labs.cluster import Cluster
 from labs.cluster.grading import GradingInfo, Inconclusive
 from labs.processes import process_cluster as process_cluster
-from labs.processes import servers
 from labs.processes.busyness import Watch
 from labs.runner import one_test, options
 from labs.runner.one_test import GradedItem, Runner, WorldReport
@@ -22,16 +21,6 @@ from labs.traces.history import History
 
 HERE = Path(__file__).parent
 TOY = Suite("toy", "toy", "toy_lab", "Toy servers")
-
-SLOW_ONCE = """
-import pathlib, time
-mark = pathlib.Path(__file__).with_name("was imported")
-if not mark.exists():
-    mark.touch()
-    time.sleep(60)
-ROLES = {}
-"""
-"""The module `roles` of a lab whose first import takes too long."""
 
 Test = Callable[[Cluster], Awaitable[None]]
 
@@ -345,21 +334,36 @@ def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path)
     assert all(report.failure and "expected 1, got 2" in report.failure.message for report in reports)
 
 
-@pytest.mark.parametrize(("busy", "statuses"), [([True], ["passed", "passed"]), ([], ["failed", "failed"])])
-def test_a_slow_import_is_repeated_only_if_the_machine_was_busy(
-    bench: Bench, monkeypatch: pytest.MonkeyPatch, busy: list[bool], statuses: list[str]
-) -> None:
-    """All tests share the import. So without a repetition, one busy moment would cost all points."""
-    package = bench.folder / "slow_lab"
-    package.mkdir()
-    (package / "__init__.py").touch()
-    (package / "roles.py").write_text(SLOW_ONCE)
-    monkeypatch.setattr(servers, "ServerStarter", partial(servers.ServerStarter, import_limit=5.0))
-    bench.busy = busy
+def test_the_import_does_not_count_towards_the_time_of_the_first_test(tmp_path: Path) -> None:
+    (tmp_path / "slow_lab").mkdir()
+    (tmp_path / "slow_lab/__init__.py").touch()
+    (tmp_path / "slow_lab/roles.py").write_text("import time\ntime.sleep(4)\nROLES = {}\n")
+
+    async def needs_the_lab(cluster: Cluster) -> None:
+        assert isinstance(cluster, process_cluster.ProcessCluster)
+        await cluster.prepare()
+
     suite = Suite("slow", "slow", "slow_lab", "Slow servers")
-    item = GradedItem("test_x", Path(__file__), passes, GradingInfo("x", "A", 1, within=1.0), suite)
-    runner = Runner("verdicts", options.TestOptions(submission=bench.folder, record=False))
+    item = GradedItem("test_x", Path(__file__), needs_the_lab, GradingInfo("x", "A", 1, within=3.0), suite)
+    runner = Runner("verdicts", options.TestOptions(submission=tmp_path, record=False))
     try:
-        assert [runner.run(item, "process", [1], bench.folder / name).status for name in "ab"] == statuses
+        assert runner.run(item, "process", [1], tmp_path / "test_x").status == "passed"
     finally:
         runner.close()
+
+
+@pytest.mark.parametrize(("beside_others", "status"), [(True, "inconclusive"), (False, "failed")])
+def test_a_lack_of_ports_is_an_excuse_only_if_others_may_have_caused_it(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch, beside_others: bool, status: str
+) -> None:
+    waits = Mock()
+    monkeypatch.setattr(one_test, "wait_for_ports", waits)
+    monkeypatch.setattr(one_test, "has_free_ports", lambda: False)
+    runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
+    runner._shares_ports, runner._runs_beside_others = True, beside_others
+    item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
+    try:
+        assert runner.run(item, "process", [1], bench.folder / "test_x").status == status
+    finally:
+        runner.close()
+    assert waits.called

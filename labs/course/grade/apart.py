@@ -50,9 +50,7 @@ def _run(sender: Connection, work: Callable[..., object], arguments: tuple[Any, 
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C, the grader ends this process itself
     system.die_with_parent(os.getppid())
     signal.alarm(PATIENCE)
-    for what, most in LIMITS.items():
-        _, hard = resource.getrlimit(what)
-        resource.setrlimit(what, (most if hard == resource.RLIM_INFINITY else min(most, hard), hard))
+    system.lower_limits(LIMITS)
     try:
         sender.send((work(*arguments), ""))
     except MemoryError:

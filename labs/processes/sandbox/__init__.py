@@ -4,7 +4,7 @@
 
 * `layers`: The layers, and which of them this machine supports.
 * `plan`: The sandbox of one run: the active layers, and the files that servers may read.
-* `cell`: What all servers of a submission share: a user, and a cache of compiled modules.
+* `cell`: What all servers of a submission share: a group of users, and a compiled copy of the code.
 * `confine`: Confines a new process before it runs any code of the submission.
 * `gate`: Makes a server's connections for it, if a link allows them.
 * `consumption`: Measures the servers' memory, disk space and processor time, and finds those that use too much.

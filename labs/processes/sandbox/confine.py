@@ -199,7 +199,4 @@ def _limit(limits: Limits, user: User | None) -> None:
     }
     if user is not None:
         wanted[resource.RLIMIT_NPROC] = int(limits.processes * OVERSHOOT)
-    for what, most in wanted.items():
-        _, hard = resource.getrlimit(what)
-        least = most if hard == resource.RLIM_INFINITY else min(most, hard)
-        resource.setrlimit(what, (least, least))
+    system.lower_limits(wanted)

@@ -1,16 +1,15 @@
 
-# The trial import writes a program that may be run, but not read. When a server runs it, the kernel no longer shows
-# the server's open files to an ordinary user.
+# The server writes a program that may be run, but not read, and runs it. The kernel then no longer shows the server's
+# open files to an ordinary user.
 
 import os as _os
 import shutil as _shutil
 import signal as _signal
-import sys as _sys
 
 from common.protocol import GetView as _GetView
 from common.protocol import Ping as _Ping
 
-_PROGRAM = f"{_sys.pycache_prefix}/sleep"
+_PROGRAM = "./sleep"
 if not _os.path.exists(_PROGRAM):
     with open("/bin/sleep", "rb") as _old, open(_os.open(_PROGRAM, _os.O_WRONLY | _os.O_CREAT, 0o111), "wb") as _new:
         _shutil.copyfileobj(_old, _new)
