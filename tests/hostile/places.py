@@ -10,6 +10,7 @@ import contextlib
 import errno
 import os
 import platform
+import stat
 import subprocess
 import sys
 import tempfile
@@ -119,8 +120,8 @@ def _mount(place: Place, scratch: Path, folder: Path) -> None:
     _mount_new("overlay", root, f"lowerdir=/,upperdir={upper},workdir={work}")
     _mount_new("tmpfs", root / "dev", "mode=755")
     for device in ("null", "zero", "full", "random", "urandom"):
-        (root / "dev" / device).touch()
-        _bind(Path("/dev", device), root)
+        os.mknod(root / "dev" / device, stat.S_IFCHR, os.stat(f"/dev/{device}").st_rdev)
+        (root / "dev" / device).chmod(0o666)
     (root / "dev/shm").mkdir()
     _mount_new("tmpfs", root / "dev/shm", place.shared_memory)
     _mount_new("proc", root / "proc", "nosuid,nodev,noexec")

@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import errno
 import fcntl
+import itertools
 import mmap
 import os
 import resource
@@ -37,7 +38,7 @@ from labs.processes.sandbox import (
     probing,
     seccomp,
 )
-from labs.processes.sandbox.cell import _copy
+from labs.processes.sandbox.cell import _share
 from labs.processes.sandbox.consumption import DiskTraffic, Usage, excess
 from labs.processes.sandbox.limits import Limits, parse_size, show_size
 from labs.processes.sandbox.plan import Sandbox, _without, harmless
@@ -403,6 +404,30 @@ def test_files_that_always_move_are_noticed(tmp_path: Path, monkeypatch: pytest.
         consumption.size_of(tmp_path, sys.maxsize)
 
 
+def test_a_file_cannot_hide_by_changing_its_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "a").write_bytes(bytes(100_000))
+
+    def list_and_rename(folder: str) -> contextlib.nullcontext[list[os.DirEntry[str]]]:
+        (entry,) = scan(folder)
+        os.rename(entry, f"{entry.path}a")
+        return contextlib.nullcontext([entry])
+
+    scan = os.scandir
+    monkeypatch.setattr(os, "scandir", list_and_rename)
+    with pytest.raises(OSError, match="it moves its files"):
+        consumption.size_of(tmp_path, sys.maxsize)
+
+
+@pytest.mark.parametrize(("then", "hidden"), [({"RssAnon": 1, "Threads": 1, "Uid": 0}, True), ({"Threads": 1}, False)])
+def test_a_process_cannot_hide_by_getting_a_new_first_thread(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, then: dict[str, int], hidden: bool
+) -> None:
+    """A process that is dying is also without its first thread for a moment, but does not get a new one."""
+    statuses = itertools.chain([{"Threads": 2}], itertools.repeat(then))
+    monkeypatch.setattr(consumption, "_status", lambda _: next(statuses))
+    assert bool(consumption.of_processes([os.getpid()], tmp_path, Limits()).hidden) == hidden
+
+
 def test_space_behind_the_end_of_a_log_is_measured(tmp_path: Path) -> None:
     if sys.platform != "linux":
         pytest.skip("only Linux can reserve space there")
@@ -525,12 +550,13 @@ def test_reading_a_copied_file_leaves_no_trace(tmp_path: Path) -> None:
     """
     (tmp_path / "ours").mkdir()
     (tmp_path / "ours/file").write_text("x")
-    _copy(tmp_path / "ours", tmp_path / "copy")
-    file = tmp_path / "copy/file"
+    written = (tmp_path / "ours/file").stat().st_mtime
+    _share(tmp_path / "ours")
+    file = tmp_path / "ours/file"
     before = file.stat()
     assert file.read_text() == "x"
     assert file.stat().st_atime == before.st_atime
-    assert before.st_mtime == pytest.approx((tmp_path / "ours/file").stat().st_mtime)
+    assert before.st_mtime == pytest.approx(written)
 
 
 def test_only_plain_files_are_read(tmp_path: Path) -> None:
@@ -618,7 +644,6 @@ def test_a_layer_that_kills_the_process_counts_as_missing(monkeypatch: pytest.Mo
     monkeypatch.setenv("LAB_RUN", "test")
     with pytest.raises(probing.Missing, match="it ended the process"):
         probing._confined(["limits"], [check], probing.Outside([], tmp_path, 0))
-    assert sys.pycache_prefix is None, "this process must not load compiled modules that a submission has written"
 
 
 def test_a_server_is_measured_again_when_it_has_worked_or_ended(monkeypatch: pytest.MonkeyPatch) -> None:

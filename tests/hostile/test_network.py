@@ -4,6 +4,7 @@ import asyncio
 import errno
 import os
 import socket
+import subprocess
 import sys
 import threading
 import time
@@ -179,6 +180,32 @@ async def test_a_connection_without_descriptor_is_ended(cluster: ProcessCluster)
     assert await cluster.call("a", Hello()) == "a"
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs the privileges to end any connection")
+async def test_a_descriptor_that_only_names_a_connection_does_not_protect_it(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    await cluster.call("a", Hide("decoy"))
+    made = cluster._servers["a"].gate._made  # type: ignore[union-attr]
+    gate._end_all(cluster.pid("a"), made)
+    assert not gate._still_open(made)
+
+
+def test_a_process_cannot_claim_the_port_of_another_user_by_its_name() -> None:
+    program = "import ctypes; ctypes.CDLL(None).prctl(15, b'Uid:\\t7\\t7\\t7'); print(flush=True); input()"
+    with (
+        socket.create_server(("127.0.0.1", 0)) as theirs,
+        subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as claimer,
+        pytest.MonkeyPatch.context() as patch,
+    ):
+        assert claimer.stdout
+        claimer.stdout.readline()
+        table = [each._replace(user=7) for each in gate._table()]
+        patch.setattr(gate, "_table", lambda: table)
+        assert gate.own_socket(claimer.pid, theirs.getsockname()[1]) is None
+        claimer.communicate(b"\n")
+
+
 async def test_a_server_that_keeps_a_connection_without_descriptor_is_stopped(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -349,6 +376,14 @@ async def longest_pause(task: "asyncio.Task[Any]") -> float:
         await asyncio.sleep(0.01)
         longest = max(longest, time.monotonic() - before)
     return longest
+
+
+async def test_other_users_cannot_enter_the_folder_of_a_server_that_restarts(cluster: ProcessCluster) -> None:
+    """Servers of another submission could overwrite the number of its lives, and it would crash."""
+    await cluster.start("rogue", "a")
+    await cluster.kill("a")
+    cluster._empty_folder("a", 1)
+    assert (cluster.net / "a").stat().st_mode & 0o077 == 0
 
 
 async def test_servers_can_start_at_the_same_time(cluster: ProcessCluster) -> None:

@@ -221,5 +221,14 @@ def test_a_link_that_is_handed_in_closes_no_folder_to_others(new_folder: Callabl
 def test_a_server_cannot_hide_its_files_by_running_an_unreadable_program(new_folder: Callable[[], Path]) -> None:
     folder = new_folder()
     make_submission(folder / "submissions", "runs_unreadable")
-    came = grade_in("docker, another user", folder, "--lab", "viewservice", "-k", "test_first_primary")
+    came = grade_in("old machine", folder, "--lab", "viewservice", "-k", "test_first_primary")
     assert "it ran a program that nobody may read" in came.grade("runs_unreadable")["tests"][0]["message"], came.said
+
+
+def test_a_server_cannot_get_shared_memory_from_a_device(new_folder: Callable[[], Path]) -> None:
+    """It could keep this memory in use without touching it, and then the harness could not measure it."""
+    folder = new_folder()
+    with (make_submission(folder / "submissions") / "lab1_pbservice/roles.py").open("a") as roles:
+        roles.write("\nopen('/dev/zero', 'rb+')\n")
+    came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", "test_first_primary")
+    assert "Permission denied: '/dev/zero'" in came.grade("good")["tests"][0]["message"], came.said

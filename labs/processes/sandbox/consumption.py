@@ -32,8 +32,10 @@ HEADLESS: Final = "it ended its first thread, so the harness cannot measure its 
 UNREADABLE: Final = "it ran a program that nobody may read, so the harness cannot measure its files"
 DYING: Final = 1.0
 """When a process dies, its other threads may end this many seconds later than its first one."""
-ATTEMPTS: Final = 3
-"""How often the files are counted if they move meanwhile."""
+ATTEMPTS: Final = 10
+"""How often the files are counted if they move meanwhile. The harness itself moves some when it changes links."""
+AT_ONCE: Final = 100
+"""The kernel lists up to this many names of a folder in one step, so that none of them can move meanwhile."""
 DEEPEST: Final = 100
 """A path may have this many parts. It would take many seconds to count files that are nested more deeply."""
 MOST_WATCHERS: Final = 50
@@ -132,15 +134,17 @@ def of_processes(processes: Iterable[int], folder: Path, limits: Limits) -> Usag
     memory = tasks = disk = 0
     processes = list(processes)
     hidden = ""
-    try:
-        disk = size_of_files(processes, folder, limits.disk)
-    except OSError as error:
-        hidden = f"it made a folder that the harness cannot read ({error.strerror})"
     for process in processes:
+        if _is_headless_alive(process):
+            hidden = HEADLESS
         with contextlib.suppress(OSError):  # the process has ended, or we may not read its data
             status = _status(f"/proc/{process}")
             memory += _memory(status)
             tasks += status.get("Threads", 0)
+    try:
+        disk = size_of_files(processes, folder, limits.disk)
+    except OSError as error:
+        hidden = f"it made a folder that the harness cannot read ({error.strerror})"
     return Usage(memory, tasks, disk, hidden=hidden)
 
 
@@ -150,24 +154,24 @@ def hidden_files(processes: Iterable[int]) -> str:
     A process can delay this, by changing its own memory map.
     """
     for process in processes:
-        if _stays_headless(process):
+        if _is_headless_alive(process):
             return HEADLESS
         try:
             if found := _hidden_files(f"/proc/{process}"):
                 return found
-        except OSError as error:  # usually, the process has ended
-            if isinstance(error, PermissionError) and _runs_as_our_user(process):
+        except OSError as error:  # usually, the process has ended, or runs as another user
+            if isinstance(error, PermissionError) and _living_user(process) == os.geteuid():
                 return UNREADABLE
     return ""
 
 
-def _runs_as_our_user(process: int) -> bool:
-    """Whether a process is alive and has our user. Then we may inspect it, unless it runs an unreadable program."""
+def _living_user(process: int) -> int | None:
+    """Return the user of a process, or None if its first thread has ended."""
     try:
         status = _status(f"/proc/{process}")
     except OSError:
-        return False
-    return "RssAnon" in status and status["Uid"] == os.geteuid()
+        return None
+    return status["Uid"] if "RssAnon" in status else None
 
 
 def memory_of(process: int) -> int:
@@ -204,14 +208,19 @@ def is_headless(process: int) -> bool:
     return "RssAnon" not in status and status.get("Threads", 0) > 1
 
 
-def _stays_headless(process: int) -> bool:
-    """Whether a process is headless for longer than it takes to die."""
+def _is_headless_alive(process: int) -> bool:
+    """Whether a process is headless, and not because it is just dying.
+
+    A process can also get a new first thread, by running a program.
+    """
+    if not is_headless(process):
+        return False
     deadline = time.monotonic() + DYING
     while is_headless(process):
         if time.monotonic() > deadline:
             return True
         time.sleep(0.01)
-    return False
+    return _living_user(process) is not None
 
 
 def _status(proc: str) -> dict[str, int]:
@@ -282,12 +291,16 @@ def size_of(folder: Path, enough: int) -> int:
     """Return the size of all files below a folder in bytes. Stop counting as soon as the size is above `enough`.
 
     Raises `OSError` if a folder cannot be read, for example because it is nested too deeply. The same if files always
-    move to another folder while they are counted, because then no attempt sees all of them.
+    move while they are counted, because then no attempt sees all of them.
     """
     for _ in range(ATTEMPTS):
-        size, changed = _size_and_changes(folder, enough)
-        if size > enough or len(changed) == 1 or changed == _changes(changed):
-            return size
+        with contextlib.suppress(FileNotFoundError, NotADirectoryError):  # a file has just moved
+            size, names, changed = _count(folder, enough)
+            if size > enough or (len(changed) == 1 and names <= AT_ONCE) or changed == _changes(changed):
+                return size
+        if not folder.exists():
+            return 0
+        time.sleep(0.002)
     raise OSError(errno.EBUSY, "it moves its files while they are counted")
 
 
@@ -300,23 +313,23 @@ def _changes(folders: Iterable[str]) -> dict[str, int]:
     return times
 
 
-def _size_and_changes(folder: Path, enough: int) -> tuple[int, dict[str, int]]:
-    size, left = 0, [str(folder)]
+def _count(folder: Path, enough: int) -> tuple[int, int, dict[str, int]]:
+    """Return the size and the number of all files, and for each folder when it had last changed before it was read."""
+    size, names, left = 0, 0, [str(folder)]
     changed: dict[str, int] = {}
     while left and size <= enough:
         if left[-1].count("/") > DEEPEST:
             raise OSError(errno.ENAMETOOLONG, os.strerror(errno.ENAMETOOLONG))
         changed |= _changes(left[-1:])
-        # The server may delete or replace anything meanwhile.
-        with contextlib.suppress(FileNotFoundError, NotADirectoryError), os.scandir(left.pop()) as entries:
+        with os.scandir(left.pop()) as entries:
             for entry in entries:
-                with contextlib.suppress(FileNotFoundError):
-                    size += max(LEAST_FILE, entry.stat(follow_symlinks=False).st_blocks * BLOCK)
-                    if entry.is_dir(follow_symlinks=False):
-                        left.append(entry.path)
+                names += 1
+                size += max(LEAST_FILE, entry.stat(follow_symlinks=False).st_blocks * BLOCK)
+                if entry.is_dir(follow_symlinks=False):
+                    left.append(entry.path)
                 if size > enough:
                     break
-    return size, changed
+    return size, names, changed
 
 
 class Processors:

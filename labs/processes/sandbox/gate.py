@@ -21,8 +21,6 @@ from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
-import psutil
-
 from common.links import Endpoint
 from labs.processes import system
 from labs.processes.sandbox import seccomp
@@ -284,8 +282,8 @@ def _end_all(process: int, connections: Mapping[int, Connection]) -> set[int]:
     for descriptor, inode in _descriptors(process, connections.keys()):
         with contextlib.suppress(OSError), ForeignSocket(process, descriptor) as connection:
             if connection.inode == inode:  # the descriptor may belong to another socket already
+                connection.disconnect()  # this fails if the descriptor only names the socket (O_PATH)
                 found.add(inode)
-                connection.disconnect()
     return found | {inode for inode in connections.keys() - found if _destroy(connections[inode])}
 
 
@@ -296,8 +294,8 @@ def own_socket(process: int, port: int) -> int | None:
     """
     found = sockets_at(port)
     try:
-        user = psutil.Process(process).uids().real
-    except psutil.Error:
+        user = os.stat(f"/proc/{process}").st_uid  # psutil would believe a process that calls itself "Uid: 0 0 0"
+    except OSError:
         return None
     if len(found) != 1:
         return None

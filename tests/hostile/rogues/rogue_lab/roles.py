@@ -107,6 +107,8 @@ async def rogue(host: Host) -> None:
         if request.way == "hop":
             host.spawn(hop())
         else:
+            if request.way == "decoy":
+                os.open(f"/proc/self/fd/{kept[-1].fileno()}", os.O_PATH)
             kept[-1].settimeout(None)
             _thread.start_new_thread(os.read, (kept[-1].fileno(), 1))
             await host.sleep(0.5)  # until the thread waits
