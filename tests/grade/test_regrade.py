@@ -343,3 +343,15 @@ def test_other_users_cannot_read_the_file_for_gradescope(tmp_path: Path) -> None
     """It is written while servers run, and contains the seed."""
     result_files.write_gradescope(tmp_path / "out", grade(entry("a", 0)), tmp_path / "results.json")
     assert (tmp_path / "results.json").stat().st_mode & 0o077 == 0
+
+
+def test_a_link_that_a_student_makes_after_the_grading_is_not_followed(tmp_path: Path) -> None:
+    """Otherwise, the grader would close its target to all servers, or refuse to grade."""
+    (tmp_path / "ann/lab1/lib").mkdir(parents=True)
+    (tmp_path / "eve").mkdir()
+    (tmp_path / "eve/lab1").symlink_to("/usr")
+    grader = new_grader(tmp_path)
+    for name in ("ann", "eve"):
+        old = msgspec.structs.replace(grade(entry("a", 0)), id=name, source=str(tmp_path / name / "lab1/lib"))
+        grader._journal.add(Graded(old, 0.0))
+    assert list(grader._handed_in()) == [tmp_path / "ann/lab1/lib"]

@@ -164,3 +164,13 @@ def test_a_name_in_moodle_does_not_change_the_entries_of_others(tmp_path: Path, 
     ann, bo, *_ = intake.find([tmp_path / "class"], written(tmp_path / "class.csv", WORKSHEET))
     assert (ann.id, ann.only, ann.refused) == ("101", ("Ann Lee_101_assignsubmission_file_/",), "")
     assert (bo.id, bo.source) == ("102", None)
+
+
+@pytest.mark.parametrize("cell", ["x;id;;;;;;;;;;", "x" * 200_000, "Points Possible"], ids=["head", "long", "points"])
+def test_a_cell_that_a_student_has_written_changes_nothing(tmp_path: Path, cell: str) -> None:
+    (tmp_path / "class.csv").write_text(f"name,id\nAnn,101\n{cell},102\n")
+    table = roster.read(tmp_path / "class.csv")
+    assert rows(roster.with_points(table, result(**{"101": 90, "102": 0})))[1:] == [
+        ["Ann", "101", "90"],
+        [cell, "102", "0"],
+    ]

@@ -5,7 +5,7 @@ import os
 import stat
 import tarfile
 import zipfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -350,3 +350,24 @@ def test_no_name_of_a_folder_leads_out_of_the_submission(tmp_path: Path, name: s
     assert [*tmp_path.glob("planted"), *tmp_path.glob("out/**/planted")] == [
         tmp_path / "out" / tmp_path.relative_to("/") / "planted"
     ]
+
+
+@pytest.mark.parametrize("part", ["eve", "eve/mine"])
+def test_a_student_cannot_replace_the_submission_by_a_link_after_it_was_checked(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, part: str
+) -> None:
+    for name in ("ann", "eve"):
+        (tmp_path / name / "mine").mkdir(parents=True)
+        (tmp_path / name / "mine" / f"{name}.txt").touch()
+    items = unpacking.items
+
+    def swap_first(source: Path, only: tuple[str, ...]) -> Iterator[unpacking.Item]:
+        (tmp_path / part).rename(tmp_path / "old")
+        (tmp_path / part).symlink_to(tmp_path / part.replace("eve", "ann"))
+        return items(source, only)
+
+    monkeypatch.setattr(unpacking, "items", swap_first)
+    unpacking.take(tmp_path / "eve/mine", tmp_path / "out", trusted=tmp_path)
+    assert [file.name for file in (tmp_path / "out").iterdir()] == ["eve.txt"]
+    with pytest.raises(SubmissionRefused, match="is a symbolic link"):
+        unpacking.take(tmp_path / "eve/mine", tmp_path / "again", trusted=tmp_path)

@@ -2,8 +2,9 @@
 
 import sys
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass
-from os.path import exists, islink
+from os.path import exists
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final, Self
@@ -24,7 +25,7 @@ from labs.course.grade.grades import (
     merged,
     test_grades,
 )
-from labs.course.grade.intake import StudentEntry
+from labs.course.grade.intake import StudentEntry, common_folder, link_in
 from labs.course.grade.job import GradingJob, GradingResult, Running
 from labs.course.grade.journal import Graded, GradingStarted, GradingTime, Journal, JournalHeader, now
 from labs.course.grade.progress import ProgressTable
@@ -195,17 +196,23 @@ class Grader:
         """Prepare the sandbox. Return whether submissions can run at the same time without reaching each other."""
         if self._plan.limits is None or self._plan.cluster:  # trusted, or checked in dask_cluster.py
             return True
-        sources = (each.entry.source for each in self._submissions.values())
-        earlier = [*self._opened.sources, *(grade.source for grade in self._journal.grades.values() if grade.source)]
-        # A student's link can lead anywhere. If we closed its target, such as /tmp, no server could start any more.
-        paths = (*filter(None, sources), *map(Path, earlier))
-        handed_in = [path for path in paths if exists(path) and not islink(path)]
-        secret = [self._out, *self._hidden, *handed_in]
+        secret = [self._out, *self._hidden, *self._handed_in()]
         sandbox = Sandbox.prepare(self._plan.limits, self._out)
         sandbox.check_secret(*secret)
         sandbox.close_files(*secret)
         self._layers = sandbox.layers
         return sandbox.keeps_apart
+
+    def _handed_in(self) -> Iterator[Path]:
+        """Yield the folders and archives from which submissions were taken, now or earlier.
+
+        A student's link can lead anywhere. If we closed its target, such as /tmp, no server could start any more.
+        """
+        current = [each.entry.source for each in self._submissions.values() if each.entry.source]
+        earlier = [Path(grade.source) for grade in self._journal.grades.values() if grade.source]
+        for paths in (current, earlier, *([Path(source)] for source in self._opened.sources)):
+            trusted = common_folder(paths)
+            yield from (path for path in paths if exists(path) and not link_in(path.absolute(), trusted))
 
     def _measure(self, runnable: list[Submission], shared: budget.Parallelism) -> None:
         """Run the jobs, and record how long they took, even if they are interrupted.

@@ -91,7 +91,7 @@ def _take_in(entry: StudentEntry, out: Path) -> Submission:
     unpacking.discard(scratch)
     fresh = scratch / "files"
     try:
-        remark = apart(unpacking.take, entry.source, fresh, entry.only)
+        remark = apart(unpacking.take, entry.source, fresh, entry.only, entry.trusted)
         digest = unpacking.digest(fresh)
         if not kept.is_dir() or unpacking.digest(kept) != digest:
             unpacking.discard(kept)

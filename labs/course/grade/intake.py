@@ -57,6 +57,8 @@ class StudentEntry:
     """Whether Canvas marks the submission as late."""
     refused: str = ""
     """Why it is not graded, although something was handed in."""
+    trusted: Path | None = None
+    """The beginning of `source` that the staff have made, so that it may contain links."""
 
     @property
     def folder(self) -> str:
@@ -251,18 +253,28 @@ def _without_links(entries: list[StudentEntry]) -> Iterator[StudentEntry]:
     """Refuse each submission whose path leads through a symbolic link that a student may have made.
 
     In `repos/eve/mine/lab1_pbservice`, the folder `mine` could be a link to the work of another student. The staff have
-    made the folders that all paths have in common, so these may be links. `unpacking.take` checks the last part.
+    made the folders that all paths have in common, so these may be links. `unpacking.take` checks the path again,
+    with its last part, because the student may change it until then.
     """
-    paths = {entry.id: Path(abspath(entry.source)) for entry in entries if entry.source}
-    shared = commonpath(paths.values()) if paths else ""
+    trusted = common_folder(entry.source for entry in entries if entry.source)
     for entry in entries:
-        folders = paths[entry.id].parents if entry.source else []
-        link = next((each for each in folders if each.parent.is_relative_to(shared) and islink(each)), None)
+        link = link_in(Path(abspath(entry.source)).parent, trusted) if entry.source else None
         if link is None:
-            yield entry
+            yield replace(entry, trusted=trusted)
         else:
             reason = f"{readable(link.name)} is a symbolic link: hand in the folder itself"
             yield replace(entry, source=None, refused=reason)
+
+
+def common_folder(paths: Iterable[Path]) -> Path:
+    """Return the folder that contains all these submissions. The staff have made it, and not a student."""
+    folders = [Path(abspath(path)).parent for path in paths]
+    return Path(commonpath(folders or [Path("/")]))
+
+
+def link_in(path: Path, trusted: Path) -> Path | None:
+    """Return a part of this absolute path that is a symbolic link and lies below `trusted`, or None."""
+    return next((each for each in (path, *path.parents) if trusted in each.parents and islink(each)), None)
 
 
 # --- the roster ------------------------------------------------------------------------------------------------------

@@ -3,6 +3,7 @@
 import codecs
 import csv
 import io
+import math
 import re
 import unicodedata
 from collections.abc import Iterable, Iterator
@@ -82,7 +83,8 @@ class Roster(NamedTuple):
 
 
 def _has_points_possible(row: Row) -> bool:
-    return any(POINTS_POSSIBLE in cell for cell in row.cells)
+    """Whether this is the row that Canvas adds. A student could choose the same name, but would also have an id."""
+    return row.cells[0].strip() == POINTS_POSSIBLE and not any(cell.strip() for cell in row.cells[1:2])
 
 
 def same(name: str) -> str:
@@ -99,7 +101,7 @@ def read(file: Path) -> Roster:
     try:
         text, encoding = _decoded(file.read_bytes())
         told = re.match(r"sep=(.)\r?\n", text)  # Excel names the separator in the first line
-        separator = max(told[1] if told else ",;\t", key=lambda each: len(_table(text, each, strict=False)[0].cells))
+        separator = max(told[1] if told else ",;\t", key=lambda each: _fit(_table(text, each, strict=False)[0]))
         head, *rows = _table(text, separator, strict=True)
     except (OSError, csv.Error) as error:
         raise BadUsage(f"cannot read the roster {file}: {error}") from None
@@ -110,6 +112,11 @@ def read(file: Path) -> Roster:
             columns = ", ".join(head.cells)
             raise BadUsage(f"{file}, line {line}: expected {len(head.cells)} cells ({columns}), got {len(cells)}")
     return Roster(head.cells, rows, separator, encoding)
+
+
+def _fit(head: Row) -> tuple[float, int]:
+    """Rate a separator by the column names that it leads to. Students write later lines, so the earliest wins."""
+    return -(head.line or math.inf), len(head.cells)
 
 
 def _decoded(raw: bytes) -> tuple[str, str]:
@@ -125,6 +132,7 @@ def _decoded(raw: bytes) -> tuple[str, str]:
 
 def _table(text: str, separator: str, strict: bool) -> list[Row]:
     """Return the line with the column names, and all lines below it. If there is no such line, return an empty one."""
+    csv.field_size_limit(max(csv.field_size_limit(), len(text)))  # Moodle adds texts that students have written
     reader = csv.reader(io.StringIO(text, newline=""), delimiter=separator, strict=strict)
     rows = [Row(reader.line_num, cells) for cells in reader if any(cell.strip() for cell in cells)]
     for number, row in enumerate(rows):

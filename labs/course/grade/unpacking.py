@@ -9,9 +9,11 @@ import itertools
 import os
 import re
 import stat
+import sys
 import tarfile
 import zipfile
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from shutil import rmtree
@@ -41,6 +43,8 @@ LEFT_OUT: Final = re.compile(
     r"|runs/(latest|\d{8}-\d{6}-\w{4}))(/|$)"
 )
 """Paths that are not part of a student's work."""
+ONLY_THE_PLACE: Final = getattr(os, "O_PATH", os.O_NONBLOCK)
+"""With this flag, opening a file neither waits nor needs the right to read it."""
 _OWN_IMPORT: Final = re.compile(rf"^[ \t]*(?:from|import) ({'|'.join(PACKAGES)})\b", re.MULTILINE)
 
 
@@ -65,15 +69,16 @@ def stem(file: Path) -> str:
     return file.name[: -len(max(endings, key=len))] if is_archive(file) else file.name
 
 
-def take(source: Path, target: Path, only: tuple[str, ...] = ()) -> str:
+def take(source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path | None = None) -> str:
     """Copy or unpack `source` into the new folder `target`. If `only` is not empty, take only these parts.
+
+    The staff have made the path `trusted`, which is by default the folder of `source`. Links below it are refused.
 
     Return a text about files that were left out. It is empty if there were none. Raises `SubmissionRefused`.
     """
-    if source.is_symlink() and not only:  # in a student's repository, it could lead to the work of another student
-        raise SubmissionRefused("the submission is a symbolic link: hand in the folder or the archive itself")
-    tree = _Tree(target.with_name(f"{target.name}.tree"))
-    tree.add(items(source, only))
+    with _opened(source, source if only else trusted or source.parent) as opened:
+        tree = _Tree(target.with_name(f"{target.name}.tree"))
+        tree.add(items(opened, only))
     for _ in range(MOST_NESTED):
         archives = [file for file in tree.folder.rglob("*") if is_archive(file)]
         if not archives or _labs_in(tree.folder):
@@ -109,6 +114,23 @@ def discard(folder: Path) -> None:
 
 
 # --- reading ---------------------------------------------------------------------------------------------------------
+
+
+@contextmanager
+def _opened(source: Path, trusted: Path) -> Iterator[Path]:
+    """Open `source` without following links below `trusted`. Yield a path that keeps leading to the same file.
+
+    A student could replace a part of the path by a link to the work of another student, even while we read.
+    """
+    with ExitStack() as stack:
+        descriptor = None
+        for part in (str(trusted), *Path(os.path.relpath(source, trusted)).parts):
+            flags = ONLY_THE_PLACE | (0 if descriptor is None else os.O_NOFOLLOW)
+            descriptor = os.open(part, flags, dir_fd=descriptor)
+            stack.callback(os.close, descriptor)
+            if stat.S_ISLNK(os.fstat(descriptor).st_mode):
+                raise SubmissionRefused("the submission is a symbolic link: hand in the folder or the archive itself")
+        yield Path(f"/proc/self/fd/{descriptor}") if sys.platform == "linux" else source
 
 
 def items(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
