@@ -127,8 +127,9 @@ def test_the_workflow_is_in_the_students_repository(tmp_path: Path) -> None:
     done = lab("handout", tmp_path / "course", "--github", "--lab", "lab1", "--lab", "paxos")
     assert done.returncode == 0, done.stderr
     text = (tmp_path / "course" / ".github" / "workflows" / "classroom.yml").read_text()
-    (command,) = [line.partition("run: ")[2] for line in text.splitlines() if "./lab grade" in line]
+    (command,) = [line.strip() for line in text.splitlines() if "./lab grade" in line]
     assert command == './lab grade mine --out "$RUNNER_TEMP/graded" --lab lab1 --lab paxos --seconds 3000 --github'
+    assert text.index("::stop-commands::") < text.index("./lab grade")
     assert "@" not in text.replace("@v", "")
     yaml = pytest.importorskip("yaml")
     steps = yaml.safe_load(text)["jobs"]["grade"]["steps"]

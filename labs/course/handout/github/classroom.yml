@@ -22,7 +22,12 @@ jobs:
         with:
           python-version: "3.12"
       - id: lab
-        run: ./lab grade mine --out "$RUNNER_TEMP/graded" @OPTIONS@ --seconds @SECONDS@ --github
+        # The output contains names that the student has chosen. GitHub must not take them for commands.
+        run: |
+          token=$(od -An -N16 -tx1 /dev/urandom | tr -d ' ')
+          echo "::stop-commands::$token"
+          trap 'echo "::$token::"' EXIT
+          ./lab grade mine --out "$RUNNER_TEMP/graded" @OPTIONS@ --seconds @SECONDS@ --github
       - if: always()
         uses: actions/upload-artifact@v4
         with:
