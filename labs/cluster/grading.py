@@ -4,6 +4,7 @@ A graded test is `async def test_x(cluster: Cluster) -> None` under `@graded(...
 the title that a student sees. The rest says what the test does and which mistake it is meant to catch.
 """
 
+import hashlib
 import re
 from collections import Counter
 from collections.abc import Callable, Coroutine, Mapping, Sequence
@@ -93,8 +94,11 @@ _TOKEN: Final = re.compile(r"x (\d+) (\d+) y")
 
 
 def random_text(cluster: Cluster, length: int) -> str:
-    """Return text for a test of memory. A server that should forget it cannot hide a leak by compressing the text."""
-    return cluster.random.randbytes(length // 2).hex()
+    """Return text for a test of memory. A server that should forget it cannot hide a leak by compressing the text.
+
+    The text is not taken directly from `cluster.random`, because a server could then compute the rest from its start.
+    """
+    return hashlib.shake_128(cluster.random.randbytes(16)).hexdigest(length // 2)
 
 
 def growth(before: int, after: int) -> int:
