@@ -12,6 +12,8 @@ from labs.services.majorities import HUNG
 
 RECOVERY: Final = 2.0
 """Seconds that a server which lost its disk has to recover, if the other servers still have their disks."""
+SLOW_SYNC: Final = 0.05
+"""Seconds that a slow disk needs for a sync."""
 SPACE_WITHIN: Final = 5.0
 """Servers must free the disk space that they no longer need within this many seconds after the last request."""
 
@@ -61,11 +63,13 @@ class DurableService(Service):
 async def check_synced(service: Asking, ck: Clerk, key: str, servers: Sequence[str]) -> None:
     """Check that an answered Put is on the disks of a majority of these servers.
 
-    At first, all disks are very slow, and a Put may be answered only when they have synced it. Then only the leader has
-    a fast disk, if there is a leader. As soon as the next Put is answered, all these servers die. The others restart
-    first, and must have the value.
+    At first, each disk in turn is the only fast one. Next, all disks are very slow, and a Put may be answered only when
+    they have synced it. Then only the leader has a fast disk, if there is a leader. As soon as the next Put is
+    answered, all these servers die. The others restart first, and must have the value.
     """
     cluster = service.cluster
+    if len(servers) > 1:
+        await _check_one_disk_is_not_enough(service, ck, key, servers)
     for name in servers:
         cluster.disturb_disk(name, DiskFaults(delay=HUNG))
     put = cluster.spawn(service.put(ck, key, "hung"))
@@ -77,7 +81,7 @@ async def check_synced(service: Asking, ck: Clerk, key: str, servers: Sequence[s
         pass
     others = [name for name in servers if name != leader] or [leader]
     for name in others:
-        cluster.disturb_disk(name, DiskFaults(delay=0.05, loses_unsynced=True))
+        cluster.disturb_disk(name, DiskFaults(delay=SLOW_SYNC, loses_unsynced=True))
     async with cluster.slowly(service.put(ck, key, "synced"), servers):
         await cluster.gather(*map(cluster.kill, [*servers, ck.name]))
     for name in others:
@@ -87,6 +91,23 @@ async def check_synced(service: Asking, ck: Clerk, key: str, servers: Sequence[s
     await service.check(ck, key, "synced", hint)
     if leader not in others:
         await cluster.restart(leader)
+
+
+async def _check_one_disk_is_not_enough(service: Asking, ck: Clerk, key: str, servers: Sequence[str]) -> None:
+    """Let each server in turn have the only fast disk. A Put must wait for one of the slow disks.
+
+    Unlike the rest of `check_synced`, this does not depend on finding the leader. A server can pose as the leader.
+    """
+    cluster = service.cluster
+    await service.put(ck, key, "first")
+    for fast in servers:
+        for name in servers:
+            cluster.disturb_disk(name, DiskFaults(delay=0.0 if name == fast else SLOW_SYNC))
+        await cluster.sleep(1.5 * SLOW_SYNC)  # until the fast disk has finished its last slow sync
+        began = cluster.now()
+        await service.put(ck, key, fast)
+        if cluster.now() - began < 0.9 * SLOW_SYNC:
+            raise AssertionError(f'Put("{key}", "{fast}") by {ck.name} was answered, though only {fast} had synced it')
 
 
 class Notebook:

@@ -57,6 +57,7 @@ DESIGNS: Final = [
     Avoided("silence_is_a_vote", "kvpaxos", "test_basic", 14),
     Avoided("silence_is_a_vote", "shardkv", "test_nobody_serves_at_first", 7),
     Avoided("syncs_after_answering", "durability", "test_server_alone", 12),
+    Avoided("followers_vote_before_syncing", "durability", "test_server_alone", 12),
     Avoided("slow_sync_is_done", "durability", "test_server_alone", 16),
     Avoided("syncs_after_answering", "sharddurability", "test_attack_on_shards_and_disks", 4),
     Avoided("answers_before_votes", "kvpaxos", "test_memory_grows_with_clients_only", 11),
