@@ -63,7 +63,7 @@ class DiskServer:
         await self._host.serve(
             {
                 ListFiles: lambda _: self._read(disk.names),
-                ReadFile: lambda request: self._read(partial(disk.read, request.name)),
+                ReadFile: lambda request: self._read(partial(disk.read, _valid(request.name))),
                 WriteFile: lambda request: _done(disk.write(request.name, request.data)),
                 AppendToFile: lambda request: _done(disk.append(request.name, request.data)),
                 RenameFile: lambda request: _done(disk.rename(request.old, request.new)),
@@ -93,6 +93,14 @@ class DiskServer:
     async def close(self) -> None:
         """Close all connections."""
         await self._host.close()
+
+
+def _valid(name: str) -> str:
+    """Check a file's name before the request waits. Waiting requests with huge names would fill our memory."""
+    try:
+        return links.check_name(name)
+    except ValueError as error:
+        raise BadRequest(str(error)) from None
 
 
 async def _checked(access: Coroutine[Any, Any, Any]) -> Any:

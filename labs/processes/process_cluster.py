@@ -502,8 +502,11 @@ class ProcessCluster(Cluster):
         if any(consumption.is_headless(each.pid) for each in family):
             self._stop(name, consumption.HEADLESS)
             self.check()
-        # A server could keep its data in files instead, for example in a file in memory.
-        return sum(map(_memory, family)) + consumption.size_of_files([each.pid for each in family], self.net / name)
+        try:  # a server could keep its data in files instead, for example in a file in memory
+            in_files = consumption.size_of_files([each.pid for each in family], self.net / name)
+        except OSError as error:
+            raise AssertionError(f"the files of {name} cannot be measured: {error.strerror}") from None
+        return sum(map(_memory, family)) + in_files
 
     async def snapshot(self, name: str) -> Snapshot:
         if not self.running(name):

@@ -214,6 +214,20 @@ async def test_unread_answers_do_not_fill_the_memory_of_the_harness(
         await place.close()
 
 
+async def test_a_read_with_a_huge_name_does_not_wait_in_the_harness(tmp_path: Path) -> None:
+    place = OverTheWire(tmp_path)
+    await place.open()
+    assert place.server is not None
+    reader, writer = await asyncio.open_connection(*place.server.endpoint)
+    try:
+        async with asyncio.timeout(60), place.server._reading:  # as if other reads were waiting
+            writer.write(encode_request(1, ReadFile("a" * 1000)))
+            assert b"invalid name" in await reader.readexactly(100)
+    finally:
+        writer.close()
+        await place.close()
+
+
 async def test_real_files_are_synced_with_their_names(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Catches: a power failure loses a renamed file, or a change of an earlier server that died before its sync."""
     synced: set[int] = set()

@@ -92,7 +92,7 @@ def test_submissions_with_the_same_name_get_different_ids(tmp_path: Path) -> Non
     submission(tmp_path / "alice")
     (tmp_path / "alice.zip").touch()
     found = {entry.id: entry.name for entry in intake.find([tmp_path], None)}
-    assert found == {"alice": str(tmp_path / "alice"), "alice.zip": str(tmp_path / "alice.zip")}
+    assert found == {"alice (folder)": str(tmp_path / "alice"), "alice.zip": str(tmp_path / "alice.zip")}
 
 
 def test_names_that_differ_only_in_case_lead_to_different_folders(tmp_path: Path) -> None:
@@ -107,7 +107,7 @@ def test_names_that_differ_only_in_case_lead_to_different_folders(tmp_path: Path
 def test_names_in_other_encodings_are_accepted(tmp_path: Path) -> None:
     for name in (b"Jos\xe9", "Jos\u00e9".encode(), b"\x1b[2J\n"):
         (tmp_path / os.fsdecode(name)).mkdir()
-    assert ids(tmp_path) == ["Jos\u00e9", "Jos\u00e9 (2)", r"\x1b[2J"]
+    assert ids(tmp_path) == ["Jos\u00e9 (folder)", "Jos\u00e9 (folder) (2)", r"\x1b[2J"]
 
 
 # --- downloads from learning platforms -------------------------------------------------------------------------------

@@ -6,8 +6,10 @@ import json
 import re
 import shutil
 import signal
+import site
 from pathlib import Path
 from typing import Any, Final
+from unittest.mock import Mock
 
 import msgspec
 import pytest
@@ -21,6 +23,8 @@ from labs.course.grade.job import GradingJob, GradingResult
 from labs.course.grade.journal import Graded, Journal, JournalHeader, Settings
 from labs.course.grade.regrade import _as_it_is, _ids
 from labs.course.version import version
+from labs.processes.sandbox.limits import Limits
+from labs.processes.sandbox.plan import Sandbox
 from labs.runner.one_test import PROOF
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, lab
@@ -355,3 +359,14 @@ def test_a_link_that_a_student_makes_after_the_grading_is_not_followed(tmp_path:
         old = msgspec.structs.replace(grade(entry("a", 0)), id=name, source=str(tmp_path / name / "lab1/lib"))
         grader._journal.add(Graded(old, 0.0))
     assert list(grader._handed_in()) == [tmp_path / "ann/lab1/lib"]
+
+
+def test_a_second_installation_of_the_reference_is_secret(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "lab1_pbservice").mkdir()
+    monkeypatch.setattr(site, "getsitepackages", lambda _: [str(tmp_path)])
+    sandbox = Mock()
+    monkeypatch.setattr(Sandbox, "prepare", lambda *_: sandbox)
+    grader = new_grader(tmp_path)
+    grader._plan = GradingResources(limits=Limits())
+    grader._can_keep_apart()
+    assert tmp_path / "lab1_pbservice" in sandbox.check_secret.call_args.args

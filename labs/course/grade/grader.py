@@ -1,5 +1,6 @@
 """Run the jobs of one `lab grade` or `lab regrade`, and save the grades."""
 
+import site
 import sys
 import time
 from collections.abc import Iterator
@@ -37,6 +38,7 @@ from labs.runner.display import Terminal
 from labs.runner.one_test import PROOF
 from labs.scoring.results import Attempt
 from labs.support.paths import command, short
+from labs.support.submission import PACKAGES
 from labs.support.suites import find_suites
 from labs.support.text import printable, readable, shortened
 from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible
@@ -196,7 +198,7 @@ class Grader:
         """Prepare the sandbox. Return whether submissions can run at the same time without reaching each other."""
         if self._plan.limits is None or self._plan.cluster:  # trusted, or checked in dask_cluster.py
             return True
-        secret = [self._out, *self._hidden, *self._handed_in()]
+        secret = [self._out, *self._hidden, *self._handed_in(), *_installed_solutions()]
         sandbox = Sandbox.prepare(self._plan.limits, self._out)
         sandbox.check_secret(*secret)
         sandbox.close_files(*secret)
@@ -409,6 +411,12 @@ class Grader:
             efforts=self._journal.efforts,
             submissions=[self._journal.grades[name] for name in sorted(self._journal.grades)],
         )
+
+
+def _installed_solutions() -> list[Path]:
+    """Return the reference solutions that somebody has installed into this machine's Python with pip."""
+    folders = map(Path, site.getsitepackages([sys.base_prefix]))
+    return [folder / package for folder in folders for package in PACKAGES if exists(folder / package)]
 
 
 def _labs(tests: list[Attempt]) -> str:

@@ -240,7 +240,7 @@ def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
         if entry.source is None or keeps_id(entry):
             yield entry
             continue
-        name = first = readable(entry.source.name)
+        name = first = readable(entry.source.name) + (" (folder)" if isdir(entry.source) and not entry.only else "")
         number = 1
         while name.casefold() in seen:
             number += 1

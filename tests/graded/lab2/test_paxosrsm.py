@@ -642,6 +642,7 @@ async def test_attack_on_replicas(cluster: Cluster) -> None:
     else:
         await cluster.sleep(A_WHILE / 2)
     for task in busy.values():
-        task.cancel()
+        if not task.cancel():
+            task.result()  # it may have seen a wrong index
     for name in replicas.names:
         await replicas.applied(name)
