@@ -36,7 +36,7 @@ The identity changes when the server restarts, and when a tap is put on the link
 def check_name(name: str) -> str:
     """Return `name` if it is a valid name for a server. Raises `ValueError` otherwise."""
     if not NAME.fullmatch(name):
-        raise ValueError(f"invalid name {name!r}: use only letters, digits, '_', '.' and '-'")
+        raise ValueError(f"invalid name {name[:200]!r}: use up to 100 letters, digits, '_', '.' and '-'")
     return name
 
 

@@ -290,6 +290,8 @@ class Runner:
         """Start the cluster, run the test, judge the result, and stop the cluster."""
         watch = Watch(cluster.processors.seconds, cluster.traffic.total)
         complaint = ""
+        if self.options.sandbox:  # pytest would keep all these errors in a file, and a server could cause very many
+            _forget_tasks()
         try:
             async with cluster:
                 watch.start()
@@ -448,7 +450,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
 
 
 def _forget_tasks() -> None:
-    """Do not print errors of tasks that are still running after the test. These errors no longer matter."""
+    """Do not print the errors of tasks that nobody waits for. After the test, for example, they no longer matter."""
     asyncio.get_running_loop().set_exception_handler(lambda *_: None)
 
 

@@ -20,7 +20,7 @@ from tests.common.real_server import ROOT, command
             ["lab1_pbservice", "king", "vs", "NET"],
             "lab1_pbservice has no role 'king'. Choose one of clerk, load, pbserver, viewserver.",
         ),
-        (["lab1_pbservice", "viewserver", "../vs", "NET"], "invalid name '../vs': use only letters"),
+        (["lab1_pbservice", "viewserver", "../vs", "NET"], "invalid name '../vs': use up to 100 letters"),
         (["lab1_pbservice", "pbserver", "pb-1", "NET"], "missing a required argument: 'viewserver'"),
         (["lab1_pbservice", "pbserver", "pb-1", "NET", "viewserver=vs"], "text needs quotes"),
         (["lab1_pbservice", "pbserver", "pb-1", "NET", "viewserver"], "Write key=json"),

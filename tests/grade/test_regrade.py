@@ -370,3 +370,11 @@ def test_a_second_installation_of_the_reference_is_secret(tmp_path: Path, monkey
     grader._plan = GradingResources(limits=Limits())
     grader._can_keep_apart()
     assert tmp_path / "lab1_pbservice" in sandbox.check_secret.call_args.args
+
+
+def test_students_see_no_details_of_a_test_that_was_repeated_after_the_hidden_ones(tmp_path: Path) -> None:
+    grader = new_grader(tmp_path)
+    grader._hidden, grader._clearing_up = {tmp_path / "hidden"}, True
+    failed = msgspec.structs.replace(entry("a", 0), status="failed", message="a secret", logs={"vs": "a secret"})
+    new = grader._put_down(Submission(StudentEntry("x", "x", None)), GradingResult("graded", "", [failed], 1.0), 0)
+    assert b"secret" not in msgspec.json.encode(new.for_student())

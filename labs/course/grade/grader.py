@@ -51,6 +51,7 @@ ONE_BY_ONE: Final = (
     "The submissions run one after the other, because they could reach each other's servers here. In Docker, "
     "--cap-add SYS_PTRACE prevents that."
 )
+NO_DETAILS: Final = "The machine was busy, so this test was repeated after the hidden tests. Its details are not shown."
 
 
 @dataclass(frozen=True, slots=True)
@@ -278,9 +279,9 @@ class Grader:
     def _job(self, submission: Submission, workers: int, spent: float = 0.0) -> GradingJob:
         settings = self._opened.settings
         name = submission.entry.id
-        repeat = settings.repeat
-        if self._had_no_verdict(name) and not settings.until_confident:
-            repeat = max(PROOF, repeat or 1)
+        repeat, policy = settings.repeat, settings.policy
+        if self._had_no_verdict(name) and not settings.until_confident and (repeat or 1) < PROOF:
+            repeat, policy = PROOF, "all"
         return GradingJob(
             id=name,
             tests=[test for test in self._meant(name) if not (self._only_public and is_hidden(test.test))],
@@ -289,7 +290,7 @@ class Grader:
             seconds=self._plan.seconds - spent,
             repeat=repeat,
             until_confident=settings.until_confident,
-            policy=settings.policy,
+            policy=policy,
             patience=settings.patience,
             reference=settings.reference,
             layers=self._layers,
@@ -367,6 +368,11 @@ class Grader:
         return False
 
     def _put_down(self, submission: Submission, came: GradingResult, slot: int) -> Grade:
+        if self._clearing_up and self._hidden:  # the servers of the hidden tests may have left a message for these
+            came.tests = [
+                test if test.hidden else test.without_details("" if test.status == "passed" else NO_DETAILS)
+                for test in came.tests
+            ]
         grade = self._grade(submission, came, slot)
         old = self.done.get(grade.id) or self._journal.grades.get(grade.id)
         if self._wanted is not None and old is not None:

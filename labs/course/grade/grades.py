@@ -51,10 +51,12 @@ class TestGrade(TestResult, kw_only=True):
 
     def for_student(self) -> "TestGrade":
         """Return what students may see. If a test is hidden, they see only its title and its result."""
-        if not self.hidden:
-            return self
+        return self.without_details() if self.hidden else self
+
+    def without_details(self, message: str = "") -> "TestGrade":
+        """Return only the title and the result, with this message."""
         # The time is left out, too: a server could wait for as many seconds as it has received of something secret.
-        return msgspec.structs.replace(self, message="", where="", logs={}, replay="", seconds=0.0)
+        return msgspec.structs.replace(self, message=message, where="", logs={}, replay="", seconds=0.0)
 
 
 class Correction(msgspec.Struct):
