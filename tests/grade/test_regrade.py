@@ -356,9 +356,9 @@ def test_a_link_that_a_student_makes_after_the_grading_is_not_followed(tmp_path:
     (tmp_path / "eve/lab1").symlink_to("/usr")
     grader = new_grader(tmp_path)
     for name in ("ann", "eve"):
-        old = msgspec.structs.replace(grade(entry("a", 0)), id=name, source=str(tmp_path / name / "lab1/lib"))
+        old = msgspec.structs.replace(grade(entry("a", 0)), id=name, source=f"{tmp_path}/ann/../{name}/lab1/lib")
         grader._journal.add(Graded(old, 0.0))
-    assert list(grader._handed_in()) == [tmp_path / "ann/lab1/lib"]
+    assert list(grader._handed_in()) == [tmp_path / "ann/../ann/lab1/lib"]
 
 
 def test_a_second_installation_of_the_reference_is_secret(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

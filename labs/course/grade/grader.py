@@ -215,7 +215,7 @@ class Grader:
         earlier = [Path(grade.source) for grade in self._journal.grades.values() if grade.source]
         for paths in (current, earlier, *([Path(source)] for source in self._opened.sources)):
             trusted = common_folder(paths)
-            yield from (path for path in paths if exists(path) and not link_in(path.absolute(), trusted))
+            yield from (path for path in paths if exists(path) and not link_in(path, trusted))
 
     def _measure(self, runnable: list[Submission], shared: budget.Parallelism) -> None:
         """Run the jobs, and record how long they took, even if they are interrupted.

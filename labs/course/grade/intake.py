@@ -273,7 +273,8 @@ def common_folder(paths: Iterable[Path]) -> Path:
 
 
 def link_in(path: Path, trusted: Path) -> Path | None:
-    """Return a part of this absolute path that is a symbolic link and lies below `trusted`, or None."""
+    """Return a part of this path that is a symbolic link and lies below `trusted`, or None."""
+    path = Path(abspath(path))
     return next((each for each in (path, *path.parents) if trusted in each.parents and islink(each)), None)
 
 
