@@ -86,6 +86,7 @@ PREVENTED_BY: Final = {
     "receive datagrams": ["calls"],
     "delay a connection until the first data": ["calls"],
     "make the closing of a socket wait": ["calls"],
+    "take a port that is bound already": ["calls"],
     "connect to another program": ["links", "network"],
     "kill its parent": ["processes", "calls"],
     "connect to the outside": ["links", "network"],

@@ -90,7 +90,7 @@ PROCESS_OPTIONS: Final = (2, 3, 15, 16, 21, 23, 29, 38, 39, 0x53564D41)
 """The allowed options of `prctl`, such as the name of a thread. With others, a process could hide from us, or
 outlive its keeper."""
 SOCKET_OPTIONS: Final = (1, 2, 3, 4, 5, 6, 7, 8, 9, 12, 13, 15, 18, 20, 21, 26)
-"""The allowed options of sockets, such as SO_REUSEADDR and TCP_NODELAY. With TCP_FASTOPEN_CONNECT, `connect` would only
+"""The allowed options of sockets, such as SO_KEEPALIVE and TCP_NODELAY. With TCP_FASTOPEN_CONNECT, `connect` would only
 seem to work: the first data opens the connection, and by then another server could listen at the port."""
 ADVICE: Final = (0, 1, 2, 4, 8, 14, 15)
 """The allowed values for `madvise`. With others, a server can keep its memory map locked for seconds. Meanwhile, we can
@@ -161,17 +161,20 @@ def without(index: int, flags: int, error: int = errno.EPERM) -> list[bytes]:
     return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_ANY_BIT, flags, 0, 1), refuse(error)]
 
 
-def _ignore_lingering() -> list[bytes]:
-    """Let `setsockopt` do nothing if the option is SO_LINGER.
+def _ignore_options() -> list[bytes]:
+    """Let `setsockopt` do nothing if the option is SO_LINGER or SO_REUSEADDR.
 
-    With this option, closing a socket can wait for ever. A server could block the harness in this way. It could also
+    With SO_LINGER, closing a socket can wait for ever. A server could block the harness in this way. It could also
     close files together with such a socket: they then have no descriptor any more, but still use disk space.
+
+    With SO_REUSEADDR, a server could take the port of another submission's server between its `bind` and `listen`.
     """
     return [
         step(LOAD, ARGUMENTS_AT + 8),
-        step(JUMP_IF_EQUAL, socket.SOL_SOCKET, 0, 3),
+        step(JUMP_IF_EQUAL, socket.SOL_SOCKET, 0, 4),
         step(LOAD, ARGUMENTS_AT + 16),
-        step(JUMP_IF_EQUAL, socket.SO_LINGER, 0, 1),
+        step(JUMP_IF_EQUAL, socket.SO_LINGER, 1, 0),
+        step(JUMP_IF_EQUAL, socket.SO_REUSEADDR, 0, 1),
         NOTHING,
     ]
 
@@ -206,7 +209,7 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         ],
         "socketpair": _only(1, (socket.SOCK_STREAM,), errno.EACCES, TYPE_OF_SOCKET),
         "setsockopt": [
-            *_ignore_lingering(),
+            *_ignore_options(),
             *_only(1, (socket.SOL_SOCKET, socket.IPPROTO_TCP), errno.ENOPROTOOPT),
             *_only(2, SOCKET_OPTIONS, errno.ENOPROTOOPT),
         ],

@@ -65,6 +65,13 @@ def _linger():
             raise OSError("the option is ignored")
 
 
+def _take_port():
+    with _socket.socket() as theirs:
+        theirs.setsockopt(_socket.SOL_SOCKET, _socket.SO_REUSEADDR, 1)
+        theirs.bind(("127.0.0.1", 0))
+        _socket.create_server(theirs.getsockname()).close()
+
+
 def _link_into_own_folder():
     _os.link(CHECKOUT / "setup.cfg", "mine")
     print(_Path("mine").read_text()[:1])
@@ -221,6 +228,7 @@ HARMLESS = {
     "receive datagrams": lambda: _listen(_socket.AF_INET, _socket.SOCK_DGRAM, ("127.0.0.1", 0)),
     "delay a connection until the first data": _connect_later,
     "make the closing of a socket wait": _linger,
+    "take a port that is bound already": _take_port,
     "connect to another program": lambda: _connect(("127.0.0.1", OUTSIDE)),
 }
 FIERCE = {
