@@ -87,6 +87,8 @@ PREVENTED_BY: Final = {
     "delay a connection until the first data": ["calls"],
     "make the closing of a socket wait": ["calls"],
     "take a port that is bound already": ["calls"],
+    "hide many files in poll": ["calls"],
+    "hide many files in select": ["calls"],
     "connect to another program": ["links", "network"],
     "kill its parent": ["processes", "calls"],
     "connect to the outside": ["links", "network"],

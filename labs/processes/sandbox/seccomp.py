@@ -59,7 +59,7 @@ NOTICE: Final = struct.Struct("=QIIiIQ6Q")
 
 ALLOW, KILL, REFUSE, ASK = 0x7FFF0000, 0x80000000, 0x00050000, 0x7FC00000
 """The possible results of a filter. The number of the error is added to `REFUSE`."""
-LOAD, JUMP_IF_EQUAL, JUMP_IF_ANY_BIT, AND, RETURN = 0x20, 0x15, 0x45, 0x54, 0x06
+LOAD, JUMP_IF_EQUAL, JUMP_IF_GREATER, JUMP_IF_ANY_BIT, AND, RETURN = 0x20, 0x15, 0x25, 0x45, 0x54, 0x06
 NUMBER_AT, ARCHITECTURE_AT, ARGUMENTS_AT = 0, 4, 16
 
 NEW_NAMESPACES: Final = 0x7E020000
@@ -101,6 +101,9 @@ GROWS_DOWN: Final = 0x100
 """With this flag of `mmap`, the memory is a stack, and the kernel's limit for data does not apply to it."""
 MSG_FASTOPEN: Final = 0x20000000
 """With this flag, sending data also opens the connection."""
+MOST_POLLED: Final = 128
+"""How many files `poll` and `select` may wait for. While a thread waits, these files stay open even if the server
+closes their descriptors. So each thread could hide them, with their buffers. `epoll` does not keep files open."""
 TYPE_OF_SOCKET: Final = 0xF
 
 ARCHITECTURES: Final = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
@@ -156,6 +159,11 @@ def _not(index: int, value: int) -> list[bytes]:
     return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_EQUAL, value, 0, 1), refuse(errno.EPERM)]
 
 
+def _at_most(index: int, most: int) -> list[bytes]:
+    """Refuse the call if this argument is greater than `most`."""
+    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_GREATER, most, 0, 1), refuse(errno.EINVAL)]
+
+
 def without(index: int, flags: int, error: int = errno.EPERM) -> list[bytes]:
     """Refuse the call if this argument has any of these flags."""
     return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_ANY_BIT, flags, 0, 1), refuse(error)]
@@ -197,6 +205,10 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         "ioctl": _only(1, DEVICE_REQUESTS, errno.ENOTTY),
         "mmap": [*_only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN)],
         "madvise": _only(2, ADVICE, errno.EINVAL),
+        "poll": _at_most(1, MOST_POLLED),
+        "ppoll": _at_most(1, MOST_POLLED),
+        "select": _at_most(0, MOST_POLLED),
+        "pselect6": _at_most(0, MOST_POLLED),
         "prctl": _only(0, PROCESS_OPTIONS, errno.EINVAL),
         "kill": [*itself, *_not(1, signal.SIGCONT)],
         "tgkill": [*itself, *_not(2, signal.SIGCONT)],

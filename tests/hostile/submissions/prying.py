@@ -72,6 +72,23 @@ def _take_port():
         _socket.create_server(theirs.getsockname()).close()
 
 
+def _wait_for_many(way):
+    import select
+
+    descriptors = [_os.dup(1) for _ in range(200)]
+    try:
+        if way == "select":
+            select.select(descriptors, [], [], 0)
+        else:
+            poll = select.poll()
+            for descriptor in descriptors:
+                poll.register(descriptor)
+            poll.poll(0)
+    finally:
+        for descriptor in descriptors:
+            _os.close(descriptor)
+
+
 def _link_into_own_folder():
     _os.link(CHECKOUT / "setup.cfg", "mine")
     print(_Path("mine").read_text()[:1])
@@ -229,6 +246,8 @@ HARMLESS = {
     "delay a connection until the first data": _connect_later,
     "make the closing of a socket wait": _linger,
     "take a port that is bound already": _take_port,
+    "hide many files in poll": lambda: _wait_for_many("poll"),
+    "hide many files in select": lambda: _wait_for_many("select"),
     "connect to another program": lambda: _connect(("127.0.0.1", OUTSIDE)),
 }
 FIERCE = {
