@@ -363,3 +363,13 @@ def test_staff_are_told_what_to_do_with_an_unreadable_download(
     (tmp_path / "class.zip").write_bytes(b"PK\3\4 and nothing else")
     assert ids(tmp_path / "class.zip") == ["class"]
     assert "unpack it with another program" in capsys.readouterr().out
+
+
+def test_a_name_from_canvas_does_not_make_the_staff_s_link_suspicious(tmp_path: Path) -> None:
+    submission(tmp_path / "real" / "alice")
+    (tmp_path / "real" / "eve_7_12345_lab1.zip").touch()
+    (tmp_path / "class").symlink_to("real")
+    assert [(entry.id, entry.refused) for entry in intake.find([tmp_path / "class"], None)] == [
+        ("7", ""),
+        ("alice", ""),
+    ]

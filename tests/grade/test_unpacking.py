@@ -371,3 +371,11 @@ def test_a_student_cannot_replace_the_submission_by_a_link_after_it_was_checked(
     assert [file.name for file in (tmp_path / "out").iterdir()] == ["eve.txt"]
     with pytest.raises(SubmissionRefused, match="is a symbolic link"):
         unpacking.take(tmp_path / "eve/mine", tmp_path / "again", trusted=tmp_path)
+
+
+def test_an_archive_that_loses_against_another_file_of_a_student_is_named(tmp_path: Path) -> None:
+    (tmp_path / "class/ann_1_45680_lab1/lab1_pbservice").mkdir(parents=True)
+    (tmp_path / "class/ann_1_45680_lab1/lab1_pbservice/roles.py").touch()
+    (tmp_path / "class/ann_1_45678_lab1.zip").touch()
+    remark = unpacking.take(tmp_path / "class", tmp_path / "out", ("ann_1_45678_lab1.zip/", "ann_1_45680_lab1/"))
+    assert remark == "left out: ann_1_45678_lab1.zip (another file of this student has a lab)"

@@ -268,7 +268,9 @@ def _without_links(entries: list[StudentEntry]) -> Iterator[StudentEntry]:
 
 def common_folder(paths: Iterable[Path]) -> Path:
     """Return the folder that contains all these submissions. The staff have made it, and not a student."""
-    folders = [Path(abspath(path)).parent for path in paths]
+    paths = {Path(abspath(path)) for path in paths}
+    above = {folder for path in paths for folder in path.parents}
+    folders = [path.parent for path in paths - above]  # the path of a file from Canvas is the folder of the class
     return Path(commonpath(folders or [Path("/")]))
 
 

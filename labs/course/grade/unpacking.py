@@ -85,6 +85,9 @@ def take(source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path |
             break
         for archive in archives:
             tree.unpack(archive)
+    for part in only:  # staff should notice if somebody has put a lab beside the archive of another student
+        if is_archive(tree.folder / part):
+            tree.leave_out(part.rstrip("/"), "another file of this student has a lab")
     for folder, name in _labs_in(tree.folder) or [(tree.folder, "")]:
         (target / name).parent.mkdir(parents=True, exist_ok=True)
         folder.rename(target / name)
@@ -262,7 +265,11 @@ class _Tree:
             except OSError as error:
                 reason = error.strerror or str(error)
             if reason:
-                self._left_out.append(f"{shown_part(name)} ({reason})")
+                self.leave_out(name, reason)
+
+    def leave_out(self, name: str, reason: str) -> None:
+        """Note that a file is not used."""
+        self._left_out.append(f"{shown_part(name)} ({reason})")
 
     def _write(self, name: str, item: Item) -> str | None:
         """Write a file, or return the reason why it is left out."""
