@@ -147,6 +147,13 @@ async def closed(cluster: ProcessCluster, name: str) -> None:
     await cluster.until(is_closed, SOON, f"the connection of {name} to close")
 
 
+async def test_a_server_cannot_listen_at_many_ports(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    answers = [await cluster.call("a", Listen(0)) for _ in range(gate.MOST_LISTENS + 1)]
+    assert answers[0] == "listens"
+    assert "not permitted" in answers[-1]
+
+
 async def test_a_server_cannot_choose_the_port_from_which_it_connects(cluster: ProcessCluster) -> None:
     """Otherwise, two servers could connect to themselves, each from the port of the other, and so to each other."""
     await cluster.start("rogue", "a")

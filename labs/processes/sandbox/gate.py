@@ -28,6 +28,8 @@ from labs.processes.sandbox.foreign import ForeignSocket, disconnect
 
 MOST_WAITING: Final = 64
 """How many connections of a server may be in progress at once."""
+MOST_LISTENS: Final = 20
+"""How often a server may call `listen`. Each listening socket on the machine slows down the checks of all tests."""
 CONNECT_WITHIN: Final = 0.5
 """Seconds within which a connection must be established."""
 UNFINISHED: Final = (3, 10, 12)
@@ -95,6 +97,8 @@ class Gate:
         self._process = process
         self._links = links
         self._waiting = threading.Semaphore(MOST_WAITING)
+        self._listens = 0
+        """How often the server has called `listen`."""
         self._made: dict[int, Connection] = {}
         """The connections that we have made, by the inode of the server's socket."""
         self._outlived: dict[int, float] = {}
@@ -123,12 +127,21 @@ class Gate:
             attempt = seccomp.receive(self._listener)
             if attempt is None:
                 return
-            if self._waiting.acquire(blocking=False):
+            if attempt.is_call("listen"):
+                self._listen(attempt)
+            elif self._waiting.acquire(blocking=False):
                 _in_thread(self._perform, os.dup(self._listener), attempt)
             else:
                 seccomp.answer(self._listener, attempt, errno.EAGAIN)
         elif events:
             self.close()
+
+    def _listen(self, attempt: seccomp.Attempt) -> None:
+        self._listens += 1
+        if self._listens > MOST_LISTENS:
+            seccomp.answer(self._listener, attempt, errno.EPERM)
+        else:
+            seccomp.perform(self._listener, attempt, self._connection)
 
     def _perform(self, listener: int, attempt: seccomp.Attempt) -> None:
         try:

@@ -31,7 +31,7 @@ SYSTEM: Final = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32",
 """Folders with programs and their libraries."""
 SETTINGS: Final = (
     *("ld.so.cache", "ld.so.conf", "ld.so.conf.d", "localtime", "timezone", "hosts", "host.conf", "nsswitch.conf"),
-    *("resolv.conf", "ssl", "passwd", "group", "alternatives", "locale.alias"),
+    *("resolv.conf", "ssl/certs", "ssl/openssl.cnf", "passwd", "group", "alternatives", "locale.alias"),
 )
 """Files in /etc that programs read, and that contain no secrets."""
 LIBRARIES: Final = ("lib", "lib64", "libexec", "conf")

@@ -22,6 +22,8 @@ never connects the server's own socket, because the server could use or change t
 
 The same with each `socketpair`: many programs need it, for example asyncio. But it makes local sockets, and a server
 could hide open files from us in messages between them. So the harness makes two TCP sockets instead.
+
+Each `listen` waits for the harness, too, but only so that the harness can count these calls.
 """
 
 import contextlib
@@ -54,6 +56,8 @@ ADDED: Final = struct.Struct("=QIIII")
 """The request that gives the process an open file: id, flags, our descriptor, the new one, and the new one's flags."""
 REPLACE: Final = 1
 """With this flag, the process gets the file in the place of another one."""
+GO_ON: Final = 1
+"""With this flag in the answer, the kernel carries out the call itself."""
 NOTICE: Final = struct.Struct("=QIIiIQ6Q")
 """The message about a system call: id, pid, flags, number of the call, architecture, instruction pointer, arguments."""
 
@@ -89,7 +93,7 @@ Others reserve disk space, or send signals to other processes."""
 PROCESS_OPTIONS: Final = (2, 3, 15, 16, 21, 23, 29, 38, 39, 0x53564D41)
 """The allowed options of `prctl`, such as the name of a thread. With others, a process could hide from us, or
 outlive its keeper."""
-SOCKET_OPTIONS: Final = (1, 2, 3, 4, 5, 6, 7, 8, 9, 12, 13, 15, 18, 20, 21, 26)
+SOCKET_OPTIONS: Final = (1, 2, 3, 4, 5, 6, 7, 8, 9, 12, 13, 15, 18, 20, 21)
 """The allowed options of sockets, such as SO_KEEPALIVE and TCP_NODELAY. With TCP_FASTOPEN_CONNECT, `connect` would only
 seem to work: the first data opens the connection, and by then another server could listen at the port."""
 ADVICE: Final = (0, 1, 2, 4, 8, 14, 15)
@@ -237,7 +241,7 @@ def program(ask: bool, process: int) -> bytes:
     conditions = _conditions(process)
     steps = begin()
     for name, number in calls.items():
-        last = step(RETURN, ASK) if ask and name in ("connect", "socketpair") else ALLOWED
+        last = step(RETURN, ASK) if ask and name in ("connect", "socketpair", "listen") else ALLOWED
         steps.append(on(number, *conditions.get(name, ()), last))
     return b"".join([*steps, refuse(errno.ENOSYS)])
 
@@ -254,8 +258,8 @@ def load(code: bytes, flags: int = 0) -> int:
 def install(ask: bool = False) -> int | None:
     """Apply our filter to this process and its descendants. The process must have `PR_SET_NO_NEW_PRIVS`.
 
-    If `ask` is true, return a file descriptor. Another process must use it to answer each `connect` and
-    `socketpair`. Raises `OSError`.
+    If `ask` is true, return a file descriptor. Another process must use it to answer each `connect`,
+    `socketpair` and `listen`. Raises `OSError`.
     """
     listener = load(program(ask, os.getpid()), NEW_LISTENER | WAIT_KILLABLE if ask else 0)
     return listener if ask else None
@@ -271,6 +275,10 @@ class Attempt(NamedTuple):
     """The number of the system call."""
     arguments: tuple[int, ...]
 
+    def is_call(self, name: str) -> bool:
+        """Whether this is the system call with this name."""
+        return self.call == system_calls.numbers(platform.machine())[name]
+
 
 def receive(listener: int) -> Attempt | None:
     """Return the next attempt, or None if the process has ended."""
@@ -284,9 +292,12 @@ def receive(listener: int) -> Attempt | None:
 
 
 def perform(listener: int, attempt: Attempt, connect: Connect) -> None:
-    """Make the connection or the pair of sockets that the server wants, and answer the attempt."""
+    """Make the connection or the pair of sockets that the server wants, or let it listen. Answer the attempt."""
+    if attempt.is_call("listen"):
+        answer(listener, attempt, 0, GO_ON)
+        return
     try:
-        if attempt.call == system_calls.numbers(platform.machine())["socketpair"]:
+        if attempt.is_call("socketpair"):
             _make_pair(listener, attempt)
         else:
             _connect(listener, attempt, connect)
@@ -339,10 +350,10 @@ def _give(listener: int, attempt: Attempt, ours: socket.socket, in_place_of: int
     return descriptor
 
 
-def answer(listener: int, attempt: Attempt, error: int) -> None:
+def answer(listener: int, attempt: Attempt, error: int, flags: int = 0) -> None:
     """Let the server's call return, with this error or with 0 for success."""
     with contextlib.suppress(OSError):  # the process may have ended
-        fcntl.ioctl(listener, ANSWER, struct.pack("=QqiI", attempt.number, 0, -error, 0))
+        fcntl.ioctl(listener, ANSWER, struct.pack("=QqiI", attempt.number, 0, -error, flags))
 
 
 def _process_of(task: int) -> int:
