@@ -247,3 +247,10 @@ def test_two_graders_cannot_use_the_same_folder(tmp_path: Path) -> None:
         done = lab("grade", tmp_path / "alice", "--out", tmp_path / "out", *QUICK)
     assert done.returncode == 2
     assert "another lab grade works in" in done.stderr
+
+
+def test_a_submission_cannot_pose_as_an_option(tmp_path: Path) -> None:
+    right(tmp_path / "alice")
+    (tmp_path / "--no-sandbox").touch()
+    done = lab("grade", "--no-sandbox", "alice", "--out", "out", "-k", "test_first_primary", folder=tmp_path)
+    assert (done.returncode, "is both an option and a file" in done.stderr) == (2, True), done.stdout + done.stderr

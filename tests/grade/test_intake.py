@@ -373,3 +373,11 @@ def test_a_name_from_canvas_does_not_make_the_staff_s_link_suspicious(tmp_path: 
         ("7", ""),
         ("alice", ""),
     ]
+
+
+def test_an_unclear_name_neither_hides_lateness_nor_replaces_another_one(tmp_path: Path) -> None:
+    for name in ("eve_103_55555_LATE_103_70003", "aaa_101_55555_107_70004", "leeann_101_70001_20231234"):
+        (tmp_path / f"{name}_lab1.zip").touch()
+    ann, eve = intake.find([tmp_path], None)
+    assert ann.refused.startswith("it is not clear whose files aaa_101_55555_107_70004_lab1.zip and leeann_")
+    assert (eve.late, eve.refused) == (True, "")

@@ -1,6 +1,8 @@
 """`lab grade`: grade submissions, and write all results to an output folder."""
 
+import os
 import re
+import sys
 from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass
@@ -46,6 +48,9 @@ class GradeOptions:
 
 def grade(request: GradeOptions) -> int:
     """Grade all submissions that have no grade yet or have changed. Return the exit status. Raises `BadUsage`."""
+    for word in sys.argv[1:]:  # `lab grade *` would take a submission with the name --no-sandbox for that option
+        if word.startswith("-") and os.path.lexists(word):
+            raise BadUsage(f"{word} is both an option and a file. Name the folder of the submissions, not each of them")
     if request.github:
         classroom.check()
     single = request.gradescope is not None or request.github

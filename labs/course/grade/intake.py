@@ -187,14 +187,20 @@ def _in_download(archive: Path) -> list[StudentEntry]:
 def _by_student(source: Path, matches: Iterable[re.Match[str]]) -> list[StudentEntry]:
     """Return an entry for each student in a download. `matches` are its file names, matched by `DOWNLOADED`."""
     students: dict[tuple[str, str], StudentEntry] = {}
+    clear: set[str] = set()  # the ids that have a file with a clear name
     for match in sorted(matches, key=lambda match: UNCLEAR.search(match["path"]) is not None):
         is_unclear = UNCLEAR.search(match["path"]) is not None
         name = "" if is_unclear else match["name"]  # it could be the name of another student in the roster
         key, part = (match["id"], name or match["id"]), f"{match['path']}/"
-        if is_unclear and any(match["id"] == number for number, _ in students):
+        if is_unclear and match["id"] in clear:
             print(f"Left out, because it is not clear whose file this is: {visible(match.string)}")
             continue
-        entry = students.setdefault(key, StudentEntry(*key, source, late=bool(match["late"])))
+        if not is_unclear:
+            clear.add(match["id"])
+        is_late = bool(match["late"]) or (is_unclear and "_LATE_" in match["path"])
+        entry = students.setdefault(key, StudentEntry(*key, source, late=is_late))
+        if is_unclear and entry.only and part not in entry.only:
+            entry = replace(entry, refused=f"it is not clear whose files {entry.only[0][:-1]} and {part[:-1]} are")
         if part not in entry.only:
             students[key] = replace(entry, only=(*entry.only, part))
     return list(students.values())
