@@ -668,3 +668,8 @@ def test_a_secret_that_cannot_be_closed_stops_the_grading(monkeypatch: pytest.Mo
     monkeypatch.setattr(Path, "chmod", read_only)
     with pytest.raises(BadUsage, match="Every submission could read /usr"):
         permissions.close([Path("/usr")])
+
+
+def test_a_socket_cannot_hide_in_a_mapping() -> None:
+    with socket.socket() as hidden, mmap.mmap(hidden.fileno(), mmap.PAGESIZE, prot=mmap.PROT_READ):
+        assert "it mapped a socket" in consumption.hidden_files([os.getpid()])

@@ -25,6 +25,8 @@ BLOCK: Final = 512
 """The unit in which the system reports the size of files, in bytes."""
 ZERO: Final = "/dev/zero"
 """The kernel shows this name for shared memory."""
+SOCKET: Final = " socket:["
+"""The name of a socket begins like this."""
 MOST_MAPS: Final = 4_000_000
 """At most this many bytes of the kernel's list of mapped files are read. A longer list would take seconds."""
 TOO_MANY: Final = "too many"
@@ -253,6 +255,8 @@ def _hidden_files(proc: str) -> str:
         return f"it watched more than {MOST_WATCHES} files with epoll"
     if TOO_MANY in mapped:
         return "it mapped more files than the harness can check"
+    if SOCKET in mapped:
+        return "it mapped a socket, which then stays open without a descriptor"
     mapped -= opened
     # Ignore the libraries that this process has mapped, too: an update of the machine may have deleted them.
     if mapped and (mapped & _deleted_maps(proc)) - _deleted_maps("/proc/self"):
@@ -270,12 +274,15 @@ def _watches(proc: str, descriptor: str) -> int:
 def _deleted_maps(proc: str) -> set[str]:
     """Return the inodes of the deleted files that a process has mapped.
 
-    The result also contains `ZERO` if it has mapped shared memory, and `TOO_MANY` if the list of its files is too long.
+    The result also contains `ZERO` if it has mapped shared memory, `SOCKET` if it has mapped a socket, and
+    `TOO_MANY` if the list of its files is too long.
     """
     with open(f"{proc}/maps", "rb") as file:
         text = file.read(MOST_MAPS)
     if len(text) == MOST_MAPS:
         return {TOO_MANY}
+    if SOCKET.encode() in text:
+        return {SOCKET}
     if b"(deleted)" not in text:
         return set()
     lines = [line.decode("latin-1") for line in text.split(b"\n") if b"(deleted)" in line]
