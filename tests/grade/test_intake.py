@@ -381,3 +381,10 @@ def test_an_unclear_name_neither_hides_lateness_nor_replaces_another_one(tmp_pat
     ann, eve = intake.find([tmp_path], None)
     assert ann.refused.startswith("it is not clear whose files aaa_101_55555_107_70004_lab1.zip and leeann_")
     assert (eve.late, eve.refused) == (True, "")
+
+
+def test_a_plain_file_among_several_submissions_does_not_stop_the_others(tmp_path: Path) -> None:
+    (tmp_path / "eve").touch()
+    ann, eve = intake.find([submission(tmp_path / "ann"), tmp_path / "eve"], None)
+    assert not ann.refused
+    assert eve.refused.startswith("expected a folder or an archive")

@@ -174,3 +174,17 @@ def test_a_cell_that_a_student_has_written_changes_nothing(tmp_path: Path, cell:
         ["Ann", "101", "90"],
         [cell, "102", "0"],
     ]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Identifier,Full name\nParticipant 101,Ann Lee\nParticipant 103,Eve 101\n",
+        "Identifier,Full name\nParticipant 101,Ann Lee\nParticipant 103,101\n",
+        "First name,Last name,Email address\nAnn,Lee,ann@example.org\nEve,101,eve@example.org\n",
+    ],
+)
+def test_a_student_cannot_get_a_submission_by_putting_its_number_into_her_name(tmp_path: Path, text: str) -> None:
+    (tmp_path / "class/Ann Lee_101_assignsubmission_file_").mkdir(parents=True)
+    found = intake.find([tmp_path / "class"], written(tmp_path / "class.csv", text))
+    assert [entry.name for entry in found if entry.source] == ["Ann Lee"]

@@ -93,7 +93,7 @@ def find(sources: Sequence[Path], class_list: Path | None, single: bool = False)
     return entries
 
 
-def _found(sources: Iterable[Path], one_each: bool) -> Iterator[StudentEntry]:
+def _found(sources: Sequence[Path], one_each: bool) -> Iterator[StudentEntry]:
     """Yield the submissions in these files and folders. If `one_each` is true, each file or folder is one submission.
 
     `lab grade *.zip` needs `one_each`. Otherwise, a student could hand in an archive that looks like a download of the
@@ -103,7 +103,11 @@ def _found(sources: Iterable[Path], one_each: bool) -> Iterator[StudentEntry]:
         if not lexists(source):
             raise BadUsage(f"expected a submission, but there is no {source}")
         if not isdir(source) and not unpacking.is_archive(source) and not (one_each and islink(source)):
-            raise BadUsage(f"expected a folder or an archive ({', '.join(unpacking.ENDINGS)}), got {source}")
+            mistake = f"expected a folder or an archive ({', '.join(unpacking.ENDINGS)}), got {source}"
+            if len(sources) == 1:
+                raise BadUsage(mistake)
+            yield replace(_entry(source.absolute()), refused=readable(mistake))  # a student may have put it there
+            continue
         inside = [] if one_each else _in_folder(source) if isdir(source) else _in_download(source)
         yield from inside or [_entry(source.absolute())]
 
@@ -323,7 +327,7 @@ def _rows(file: Path, handed_in: Iterable[StudentEntry]) -> Iterator[StudentEntr
     table = roster.read(file)
     lines: dict[str, int] = {}
     mistakes, found = [], 0
-    for row, name in table.students(name for entry in handed_in for name in (entry.id, entry.name)):
+    for row, name in table.students((entry.id, entry.name) for entry in handed_in):
         where = f"{file}, line {row.line}"
         if not name:
             raise BadUsage(f"{where}: expected an id, got none")

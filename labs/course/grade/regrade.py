@@ -74,7 +74,7 @@ def _ids(students: Iterable[str], grades: dict[str, Grade], out: Path) -> tuple[
     names = {name: {name, grade.name} for name, grade in sorted(grades.items())}
     if (out / ROSTER).is_file():
         table = roster.read(out / ROSTER)
-        for row, name in table.students(grades):
+        for row, name in table.students([name] for name in grades):
             names.get(name, set()).update(filter(None, (table.cell(row, column) for column in roster.IDS)))
     found: list[str] = []
     for student in students:

@@ -7,6 +7,7 @@ import math
 import re
 import unicodedata
 from collections.abc import Iterable, Iterator
+from itertools import chain
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -60,21 +61,34 @@ class Roster(NamedTuple):
         parts = (" ".join(self.cell(row, part) for part in both).strip() for both in FIRST_AND_LAST)
         return self.cell(row, *NAMES) or next(filter(None, parts), "")
 
-    def students(self, known: Iterable[str]) -> Iterator[tuple[Row, str]]:
-        """Yield the row and the id of each student.
+    def students(self, known: Iterable[Iterable[str]]) -> Iterator[tuple[Row, str]]:
+        """Yield the row and the id of each student. `known` has the names of each submission, such as id and full name.
 
-        The ids are in the column that contains the most `known` ids. So submissions may be named by number, login,
-        email address or name. If no column contains a known id, use the column whose name comes first in `IDS`.
+        The ids are in the column that contains the most submissions. So these may be named by number, login, email
+        address or name. If several columns are equally good, use the one whose name comes first in `IDS`.
         """
         rows = [row for row in self.rows if self._is_student(row)]
-        known = {same(each) for each in known}
+        submissions = [set(map(same, names)) for names in known]
         preferred = [column for name in IDS if (column := self.column(name)) is not None]
-        columns = [[row.cells[number] for row in rows] for number in [*preferred, *range(len(self.head))]]
-        columns.append([self.name(row) for row in rows])
-        ids = max(columns, key=lambda column: len(known.intersection(map(same, column))))
-        for row, name in zip(rows, map(same, ids), strict=True):
-            if name in known or self.name(row) != TEST_STUDENT:
+        columns = [[self._id(row, number) for row in rows] for number in [*preferred, *range(len(self.head)), None]]
+
+        def found_in(column: list[str]) -> int:
+            cells = set(column)
+            return sum(not names.isdisjoint(cells) for names in submissions)
+
+        ids = max(columns, key=found_in)
+        for row, name in zip(rows, ids, strict=True):
+            if self.name(row) != TEST_STUDENT or any(name in names for names in submissions):
                 yield row, name
+
+    def _id(self, row: Row, column: int | None) -> str:
+        """Return a student's id if the ids are in this column. None stands for the whole name.
+
+        Students choose their names, so "Eve 101" does not stand for participant 101.
+        """
+        cell = same(self.name(row) if column is None else row.cells[column])
+        is_name = column is None or self.head[column].strip().lower() in (*NAMES, *chain(*FIRST_AND_LAST))
+        return self.name(row) if is_name and cell.isdigit() else cell
 
     def _is_student(self, row: Row) -> bool:
         """Whether a row is about a student, and not about the assignments."""
@@ -155,7 +169,7 @@ def with_points(roster: Roster, result: ClassResult) -> bytes:
     # There may be a student 101 and an old submission "copy 101". The exact ids come last, and so replace the others.
     grades = sorted(result.submissions, key=lambda grade: grade.id == same(grade.id))
     graded = {same(grade.id): f"{grade.points:g}" for grade in grades}
-    points = {row.line: graded[name] for row, name in roster.students(graded) if name in graded}
+    points = {row.line: graded[name] for row, name in roster.students([name] for name in graded) if name in graded}
     column = _points_column(roster.head, result.lab)
     shown = range((roster.column("section") or 0) + 1) if is_canvas else range(len(roster.head))
     text = io.StringIO()
