@@ -255,9 +255,10 @@ class ProcessCluster(Cluster):
             await self._change_log(name, logs.put_back)
             await self._change_log(name, partial(logs.shorten, most=most))
         if self._live_logs != self.logs:
+            # Moving files to another folder needs a lock of the whole file system, which any server can keep busy.
             for log in self._live_logs.iterdir():
-                shutil.move(log, self.logs / log.name)
-            self._live_logs.rmdir()
+                shutil.copyfile(log, self.logs / log.name)
+            shutil.rmtree(self._live_logs)
             self._live_logs = self.logs
 
     # --- recording ---------------------------------------------------------------------------------------------------
