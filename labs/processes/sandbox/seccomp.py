@@ -158,19 +158,14 @@ def _only(index: int, values: Sequence[int], error: int = errno.EPERM, mask: int
     return [step(LOAD, ARGUMENTS_AT + 8 * index), step(AND, mask), *skips, refuse(error)]
 
 
-def _not(index: int, value: int) -> list[bytes]:
-    """Refuse the call if this argument has this value."""
-    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_EQUAL, value, 0, 1), refuse(errno.EPERM)]
-
-
-def _at_most(index: int, most: int) -> list[bytes]:
-    """Refuse the call if this argument is greater than `most`."""
-    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_GREATER, most, 0, 1), refuse(errno.EINVAL)]
+def _refuse_if(index: int, comparison: int, value: int, error: int = errno.EPERM) -> list[bytes]:
+    """Refuse the call if the comparison of this argument with `value` is true. `comparison` is one of the jumps."""
+    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(comparison, value, 0, 1), refuse(error)]
 
 
 def without(index: int, flags: int, error: int = errno.EPERM) -> list[bytes]:
     """Refuse the call if this argument has any of these flags."""
-    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_ANY_BIT, flags, 0, 1), refuse(error)]
+    return _refuse_if(index, JUMP_IF_ANY_BIT, flags, error)
 
 
 def _ignore_options() -> list[bytes]:
@@ -209,13 +204,13 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         "ioctl": _only(1, DEVICE_REQUESTS, errno.ENOTTY),
         "mmap": [*_only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN)],
         "madvise": _only(2, ADVICE, errno.EINVAL),
-        "poll": _at_most(1, MOST_POLLED),
-        "ppoll": _at_most(1, MOST_POLLED),
-        "select": _at_most(0, MOST_POLLED),
-        "pselect6": _at_most(0, MOST_POLLED),
+        "poll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
+        "ppoll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
+        "select": _refuse_if(0, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
+        "pselect6": _refuse_if(0, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
         "prctl": _only(0, PROCESS_OPTIONS, errno.EINVAL),
-        "kill": [*itself, *_not(1, signal.SIGCONT)],
-        "tgkill": [*itself, *_not(2, signal.SIGCONT)],
+        "kill": [*itself, *_refuse_if(1, JUMP_IF_EQUAL, signal.SIGCONT)],
+        "tgkill": [*itself, *_refuse_if(2, JUMP_IF_EQUAL, signal.SIGCONT)],
         "prlimit64": itself,
         "socket": [
             *_only(0, (socket.AF_INET, socket.AF_INET6), errno.EACCES),
