@@ -161,11 +161,16 @@ async def test_a_server_cannot_choose_the_port_from_which_it_connects(cluster: P
     assert await cluster.call("a", Dial(port(cluster, "b"), from_own_port=True)) == "answered"
 
 
-async def test_a_hidden_connection_does_not_outlive_its_link(cluster: ProcessCluster) -> None:
+async def hide_a_connection(cluster: ProcessCluster, way: str) -> None:
+    """Start the servers a and b. Let a connect to b, and hide this connection in this way (see `Hide`)."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
-    await cluster.call("a", Hide("hop"))
+    await cluster.call("a", Hide(way))
+
+
+async def test_a_hidden_connection_does_not_outlive_its_link(cluster: ProcessCluster) -> None:
+    await hide_a_connection(cluster, "hop")
     assert await cluster.call("a", Redial()) == "answered"
     cluster.cut("a", "b")
     cut = time.monotonic()
@@ -176,10 +181,7 @@ async def test_a_hidden_connection_does_not_outlive_its_link(cluster: ProcessClu
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs the privileges to end any connection")
 async def test_a_connection_without_descriptor_is_ended(cluster: ProcessCluster) -> None:
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
-    await cluster.call("a", Hide("thread"))
+    await hide_a_connection(cluster, "thread")
     (inode,) = cluster._servers["a"].gate._made  # type: ignore[union-attr]
     assert inode in {each.inode for each in gate._table()}  # not its port, which other connections may have, too
     cluster.cut("a", "b")
@@ -189,10 +191,7 @@ async def test_a_connection_without_descriptor_is_ended(cluster: ProcessCluster)
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs the privileges to end any connection")
 async def test_a_descriptor_that_only_names_a_connection_does_not_protect_it(cluster: ProcessCluster) -> None:
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
-    await cluster.call("a", Hide("decoy"))
+    await hide_a_connection(cluster, "decoy")
     made = cluster._servers["a"].gate._made  # type: ignore[union-attr]
     gate._end_all(cluster.pid("a"), made)
     assert not gate._still_open(made)
@@ -218,10 +217,7 @@ async def test_a_server_that_keeps_a_connection_without_descriptor_is_stopped(
 ) -> None:
     """Without the privileges to end any connection, the harness cannot end this one."""
     monkeypatch.setattr(gate, "_destroy", lambda _: False)
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
-    await cluster.call("a", Hide("thread"))
+    await hide_a_connection(cluster, "thread")
     cluster.cut("a", "b")
     with pytest.raises(ServerSuspected, match="it kept a connection after the link was cut"):
         await talk_to(cluster, "a")
