@@ -23,7 +23,7 @@ _locked: list[IO[bytes]] = []
 
 
 class Run(NamedTuple):
-    """One run: its name, which all its processes know, and its folder."""
+    """One run: its id, which all its processes know, and its folder."""
 
     id: str
     folder: Path
@@ -34,7 +34,9 @@ class Run(NamedTuple):
     def begin(cls, out: str | None) -> "Run":
         """Return a new run. Its folder is created by the first test that needs it."""
         name = f"{datetime.now().astimezone():%Y%m%d-%H%M%S}-{secrets.token_hex(2)}"
-        return cls(name, Path(out).absolute()) if out else cls(name, runs_folder() / name, prunable=True)
+        # `lab grade` starts many runs in the same second. At its end, a run kills all processes that have its id.
+        id_ = f"{name}{secrets.token_hex(6)}"
+        return cls(id_, Path(out).absolute()) if out else cls(id_, runs_folder() / name, prunable=True)
 
     def make_folder(self) -> None:
         """Create the folder. If it is in `runs`, also set the link `runs/latest`, and delete old runs."""

@@ -34,6 +34,11 @@ def wait_for_lock(gate: Path) -> None:
     raise AssertionError("no thread has locked the gate")
 
 
+def test_runs_that_begin_at_the_same_time_have_different_ids() -> None:
+    """At its end, a run kills all processes with its id."""
+    assert len({Run.begin("out").id for _ in range(5000)}) == 5000
+
+
 def test_the_newest_runs_are_kept(tmp_path: Path) -> None:
     runs = make_runs(tmp_path, KEPT + 3)
     (tmp_path / "latest").symlink_to(runs[-1].name)
