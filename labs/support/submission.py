@@ -72,6 +72,8 @@ def commands(folder: Path) -> dict[str, SubmissionCommand]:
     """Return the labs that a submission starts with a command. Raises `BadUsage` if its `lab.toml` is invalid."""
     file = folder / FILE
     try:
+        if file.exists() and not file.is_file():  # a pipe or a device may never end
+            raise ValueError("it is not a regular file")
         text = file.read_text(encoding="utf-8-sig")
         if len(text) > LARGEST:
             raise ValueError(f"it has more than {LARGEST:,} characters")

@@ -115,6 +115,12 @@ def test_any_lab_toml_is_a_command_or_bad_usage(text: bytes) -> None:
             assert not any("\0" in word for command in found.values() for word in command.words)
 
 
+def test_a_lab_toml_that_is_a_device_is_not_read(tmp_path: Path) -> None:
+    (tmp_path / "lab.toml").symlink_to("/dev/null")
+    with pytest.raises(BadUsage, match="it is not a regular file"):
+        commands(tmp_path)
+
+
 def test_a_lab_toml_written_on_windows_is_read(write: Callable[[str, str], None], tmp_path: Path) -> None:
     write("lab.toml", '\ufeff[lab1_pbservice]\r\ncommand = ["sh"]\r\n')
     assert packages(tmp_path) == ["lab1_pbservice"]
