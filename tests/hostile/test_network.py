@@ -149,7 +149,7 @@ async def closed(cluster: ProcessCluster, name: str) -> None:
 
 async def test_a_server_cannot_listen_at_many_ports(cluster: ProcessCluster) -> None:
     await cluster.start("rogue", "a")
-    answers = [await cluster.call("a", Listen(0)) for _ in range(gate.MOST_LISTENS + 1)]
+    answers = [await cluster.call("a", Listen(0)) for _ in range(gate.MOST_CALLS + 1)]
     assert answers[0] == "listens"
     assert "not permitted" in answers[-1]
 

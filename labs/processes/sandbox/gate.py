@@ -16,6 +16,7 @@ import socket
 import struct
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Set
 from functools import cache
 from pathlib import Path
@@ -28,8 +29,8 @@ from labs.processes.sandbox.foreign import ForeignSocket, disconnect
 
 MOST_WAITING: Final = 64
 """How many connections of a server may be in progress at once."""
-MOST_LISTENS: Final = 20
-"""How often a server may call `listen`. Each listening socket on the machine slows down the checks of all tests."""
+MOST_CALLS: Final = 20
+"""How often a server may make each of the calls in `seccomp.COUNTED`."""
 CONNECT_WITHIN: Final = 0.5
 """Seconds within which a connection must be established."""
 UNFINISHED: Final = (3, 10, 12)
@@ -97,8 +98,8 @@ class Gate:
         self._process = process
         self._links = links
         self._waiting = threading.Semaphore(MOST_WAITING)
-        self._listens = 0
-        """How often the server has called `listen`."""
+        self._calls: Counter[str] = Counter()
+        """How often the server has made each of the calls in `seccomp.COUNTED`."""
         self._made: dict[int, Connection] = {}
         """The connections that we have made, by the inode of the server's socket."""
         self._outlived: dict[int, float] = {}
@@ -127,8 +128,8 @@ class Gate:
             attempt = seccomp.receive(self._listener)
             if attempt is None:
                 return
-            if attempt.is_call("listen"):
-                self._listen(attempt)
+            if attempt.name in seccomp.COUNTED:
+                self._count(attempt)
             elif self._waiting.acquire(blocking=False):
                 _in_thread(self._perform, os.dup(self._listener), attempt)
             else:
@@ -136,9 +137,9 @@ class Gate:
         elif events:
             self.close()
 
-    def _listen(self, attempt: seccomp.Attempt) -> None:
-        self._listens += 1
-        if self._listens > MOST_LISTENS:
+    def _count(self, attempt: seccomp.Attempt) -> None:
+        self._calls[attempt.name] += 1
+        if self._calls[attempt.name] > MOST_CALLS:
             seccomp.answer(self._listener, attempt, errno.EPERM)
         else:
             seccomp.perform(self._listener, attempt, self._connection)

@@ -23,7 +23,7 @@ never connects the server's own socket, because the server could use or change t
 The same with each `socketpair`: many programs need it, for example asyncio. But it makes local sockets, and a server
 could hide open files from us in messages between them. So the harness makes two TCP sockets instead.
 
-Each `listen` waits for the harness, too, but only so that the harness can count these calls.
+The calls in `COUNTED` wait for the harness, too, but only so that the harness can count them.
 """
 
 import contextlib
@@ -109,6 +109,9 @@ MOST_POLLED: Final = 128
 """How many files `poll` and `select` may wait for. While a thread waits, these files stay open even if the server
 closes their descriptors. So each thread could hide them, with their buffers. `epoll` does not keep files open."""
 TYPE_OF_SOCKET: Final = 0xF
+COUNTED: Final = ("listen", "mkdir", "mkdirat")
+"""A server may make these calls only a few times. Each listening socket on the machine slows down the checks of all
+tests. A deleted folder keeps its disk space as long as a file below it is open, and we cannot measure that space."""
 
 ARCHITECTURES: Final = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
 
@@ -236,7 +239,7 @@ def program(ask: bool, process: int) -> bytes:
     conditions = _conditions(process)
     steps = begin()
     for name, number in calls.items():
-        last = step(RETURN, ASK) if ask and name in ("connect", "socketpair", "listen") else ALLOWED
+        last = step(RETURN, ASK) if ask and name in ("connect", "socketpair", *COUNTED) else ALLOWED
         steps.append(on(number, *conditions.get(name, ()), last))
     return b"".join([*steps, refuse(errno.ENOSYS)])
 
@@ -254,7 +257,7 @@ def install(ask: bool = False) -> int | None:
     """Apply our filter to this process and its descendants. The process must have `PR_SET_NO_NEW_PRIVS`.
 
     If `ask` is true, return a file descriptor. Another process must use it to answer each `connect`,
-    `socketpair` and `listen`. Raises `OSError`.
+    `socketpair` and call in `COUNTED`. Raises `OSError`.
     """
     listener = load(program(ask, os.getpid()), NEW_LISTENER | WAIT_KILLABLE if ask else 0)
     return listener if ask else None
@@ -270,9 +273,10 @@ class Attempt(NamedTuple):
     """The number of the system call."""
     arguments: tuple[int, ...]
 
-    def is_call(self, name: str) -> bool:
-        """Whether this is the system call with this name."""
-        return self.call == system_calls.numbers(platform.machine())[name]
+    @property
+    def name(self) -> str:
+        """The name of the system call."""
+        return next(name for name, number in system_calls.numbers(platform.machine()).items() if number == self.call)
 
 
 def receive(listener: int) -> Attempt | None:
@@ -287,12 +291,12 @@ def receive(listener: int) -> Attempt | None:
 
 
 def perform(listener: int, attempt: Attempt, connect: Connect) -> None:
-    """Make the connection or the pair of sockets that the server wants, or let it listen. Answer the attempt."""
-    if attempt.is_call("listen"):
+    """Make the connection or the pair of sockets that the server wants, or let its call go on. Answer it."""
+    if attempt.name in COUNTED:
         answer(listener, attempt, 0, GO_ON)
         return
     try:
-        if attempt.is_call("socketpair"):
+        if attempt.name == "socketpair":
             _make_pair(listener, attempt)
         else:
             _connect(listener, attempt, connect)
