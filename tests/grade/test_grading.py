@@ -195,6 +195,21 @@ def test_only_a_changed_submission_is_graded_again(tmp_path: Path) -> None:
     assert [each["points"] for each in results(tmp_path / "out").values()] == [2, 0]
 
 
+def test_late_work_in_a_folder_of_its_own_changes_no_other_grade_unnoticed(tmp_path: Path) -> None:
+    (tmp_path / "class.csv").write_text("id\nalice\nbob\ncarol\n")
+    options = ("--roster", tmp_path / "class.csv", "--out", tmp_path / "out", "--lab", "viewservice")
+    for place in ("class/alice", "class/bob", "late/carol"):
+        right(tmp_path / place)
+    broken(tmp_path / "late/bob")
+    assert lab("grade", tmp_path / "class", *options, "-k", "first_primary").returncode == 0
+    said = lab("grade", tmp_path / "late", *options, "-k", "first_primary").stdout
+    assert [each["points"] for each in results(tmp_path / "out").values()] == [2, 0, 2]
+    assert re.findall(r"(\w+): .*/late/\w+ replaces .*/class/\w+, which got 2 points", said) == ["bob"]
+    shutil.rmtree(tmp_path / "class/alice")
+    lab("grade", tmp_path / "class", *options, "-k", "first_primary")
+    assert results(tmp_path / "out")["alice"]["outcome"] == "missing"
+
+
 # --- interrupted -----------------------------------------------------------------------------------------------------
 
 

@@ -18,7 +18,7 @@ from labs.scoring.confidence import Policy
 from labs.support.paths import root
 from labs.support.submission import packages
 from labs.support.suites import SUITES
-from labs.support.text import readable
+from labs.support.text import readable, visible
 from labs.support.usage import BadUsage
 
 
@@ -58,12 +58,14 @@ def grade(request: GradeOptions) -> int:
     _make_folder(request.out)
     with locked(request.out):
         journal = Journal(request.out)
+        entries = [entry for entry in entries if not _was_handed_in_elsewhere(entry, journal, request.sources)]
         there = [_take_in(entry, request.out) for entry in entries]
         opened = open_folder(journal, request, there)
         if request.roster is not None:
             result_files.write_roster(request.out, request.roster)
         grader = Grader(request.out, journal, opened, request.plan, request.gradescope)
         todo = [each for each in there if grader.wants(each)]
+        _report_replaced(todo, journal)
         status = grader.run(todo, len(there) - len(todo))
     if request.github and entries[0].id in journal.grades:
         classroom.write(journal.grades[entries[0].id].for_student())
@@ -85,6 +87,25 @@ def _make_folder(out: Path) -> None:
             (out / ".gitignore").write_text("*\n")  # grades must not get into a repository by mistake
     except OSError as error:
         raise BadUsage(f"cannot make the output folder: {error}") from None
+
+
+def _was_handed_in_elsewhere(entry: StudentEntry, journal: Journal, sources: tuple[Path, ...]) -> bool:
+    """Whether a student has no submission in `sources`, but a grade for one in another place. This grade stays.
+
+    This happens if staff grade a folder of late work with the roster of the whole class.
+    """
+    grade = journal.grades.get(entry.id)
+    if entry.source is not None or entry.refused or grade is None or not grade.digest or not sources:
+        return False
+    return not any(Path(grade.source).is_relative_to(readable(str(each.absolute()))) for each in sources)
+
+
+def _report_replaced(todo: list[Submission], journal: Journal) -> None:
+    """Name each submission that replaces one from another place. Late work could have the name of another student."""
+    for each in todo:
+        grade, source = journal.grades.get(each.entry.id), readable(str(each.entry.source or ""))
+        if grade is not None and grade.digest and source not in ("", grade.source):
+            print(visible(f"{each.entry.id}: {source} replaces {grade.source}, which got {grade.points:g} points"))
 
 
 def _take_in(entry: StudentEntry, out: Path) -> Submission:
