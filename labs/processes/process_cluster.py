@@ -36,7 +36,7 @@ from labs.processes.disk_server import DiskServer
 from labs.processes.pacing import PacedChannel
 from labs.processes.sandbox import consumption, files
 from labs.processes.sandbox.consumption import DiskTraffic, Meter, Processors
-from labs.processes.sandbox.gate import Gate, Links, is_right, own_socket, sockets_at
+from labs.processes.sandbox.gate import Gate, Links, is_right, own_socket, socket_at
 from labs.processes.sandbox.limits import Limits, show_size
 from labs.processes.servers import ServerProcess, ServerStarter
 from labs.processes.taps import Tap
@@ -623,7 +623,7 @@ class ProcessCluster(Cluster):
                 server.gate.end_outlived()
                 if server.gate.keeps_connection:
                     self._stop(name, "it kept a connection after the link was cut", ServerSuspected)
-            if server.endpoint is not None and {*sockets_at(server.endpoint.port)} - {server.socket}:
+            if server.endpoint is not None and socket_at(server.endpoint.port) not in (None, server.socket):
                 self._stop(name, "it let another server listen at its port")
 
     def _confined(self) -> dict[str, Server]:
@@ -743,7 +743,7 @@ class ProcessCluster(Cluster):
         return reply
 
     def _is_right(self, name: str) -> bool:
-        """Whether the server itself listens at its address, and nobody else. Only the sandbox can tell."""
+        """Whether the server itself listens at its address. Only the sandbox can tell."""
         server = self._servers[name]
         return server.endpoint is None or is_right(server.endpoint.port, server.socket)
 

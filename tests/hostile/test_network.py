@@ -27,9 +27,9 @@ from labs.cluster.faults import Faults
 from labs.processes import logs
 from labs.processes.leftovers import Leftovers, sweep
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
-from labs.processes.sandbox import consumption, files, foreign, gate, layers
+from labs.processes.sandbox import consumption, files, foreign, gate, layers, seccomp
 from labs.processes.sandbox.files import TamperedFile
-from labs.processes.sandbox.gate import GRACE, is_pending, sockets_at
+from labs.processes.sandbox.gate import GRACE, is_pending, socket_at
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
 from labs.processes.servers import ServerProcess, ServerStarter
@@ -147,11 +147,26 @@ async def closed(cluster: ProcessCluster, name: str) -> None:
     await cluster.until(is_closed, SOON, f"the connection of {name} to close")
 
 
-async def test_a_server_cannot_listen_at_many_ports(cluster: ProcessCluster) -> None:
+async def test_two_servers_cannot_listen_at_the_same_port(cluster: ProcessCluster) -> None:
+    """The rogue servers set SO_REUSEPORT. If it had an effect, the gate would see only one of the two."""
     await cluster.start("rogue", "a")
-    answers = [await cluster.call("a", Listen(0)) for _ in range(gate.MOST_CALLS + 1)]
-    assert answers[0] == "listens"
-    assert "not permitted" in answers[-1]
+    await cluster.start("rogue", "b")
+    assert "already in use" in await cluster.call("b", Listen(port(cluster, "a")))
+
+
+async def test_a_server_starts_although_the_harness_is_slow(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A server gets a signal four times a second. If `listen` waited for the harness, that would make it fail."""
+    receive = seccomp.receive
+
+    def slowly(listener: int) -> seccomp.Attempt | None:
+        time.sleep(0.3)
+        return receive(listener)
+
+    monkeypatch.setattr(seccomp, "receive", slowly)
+    await cluster.start("rogue", "a")
+    assert await cluster.call("a", Hello()) == "a"
 
 
 async def test_a_server_cannot_choose_the_port_from_which_it_connects(cluster: ProcessCluster) -> None:
@@ -206,8 +221,9 @@ def test_a_process_cannot_claim_the_port_of_another_user_by_its_name() -> None:
     ):
         assert claimer.stdout
         claimer.stdout.readline()
-        table = [each._replace(user=7) for each in gate._table()]
-        patch.setattr(gate, "_table", lambda: table)
+        found = gate._listener(theirs.getsockname()[1])
+        assert found is not None
+        patch.setattr(gate, "_listener", lambda _: found._replace(user=7))
         assert gate.own_socket(claimer.pid, theirs.getsockname()[1]) is None
         claimer.communicate(b"\n")
 
@@ -490,47 +506,50 @@ async def test_a_server_cannot_claim_the_port_of_another(cluster: ProcessCluster
         await cluster.start("liar", "a", what="lie", text=f"127.0.0.1 {port(cluster, 'b')}\n")
 
 
-@pytest.mark.parametrize("is_free", [False, True])
-async def test_a_server_cannot_be_called_at_the_port_of_another(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch, is_free: bool
-) -> None:
-    """Every server may connect to its own address. If another server listened there, it could be called that way.
-
-    The rogue servers set SO_REUSEPORT, so they could share a port. The port is free after its owner stops listening.
-    The harness stops such a server at its next regular check. Here it does not check, because the server must also be
-    refused before that.
-    """
-    monkeypatch.setattr(cluster, "_check_links", Mock())
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    cluster.cut("a", "b")
-    if is_free:
-        await cluster.call("a", StopListening())
-    else:
-        assert await cluster.call("a", Dial(port(cluster, "a"))) == "answered"
-    assert await cluster.call("b", Listen(port(cluster, "a"))) == "listens"
-    assert "refused" in await cluster.call("a", Dial(port(cluster, "a")))
-
-
-async def test_a_server_cannot_let_another_one_answer_for_it(cluster: ProcessCluster) -> None:
+async def hand_over_port(cluster: ProcessCluster) -> None:
+    """Start the servers a and b, and let b listen at the port of a. For this, a must have no connections any more."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     await cluster.call("a", StopListening())
+    cluster._servers["a"].client.close()  # type: ignore[union-attr]
 
+    async def listens() -> bool:
+        return await cluster.call("b", Listen(port(cluster, "a"))) == "listens"
+
+    await cluster.until(listens, SOON, "b to listen at the port of a")
+
+
+async def test_a_server_cannot_be_called_at_the_port_of_another(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The harness stops such a server at its next regular check. But connections must be refused before that, too."""
+    monkeypatch.setattr(cluster, "_check_links", Mock())
+    await hand_over_port(cluster)
+    await cluster.start("rogue", "c")
+    cluster.cut("c", "b")
+    assert "refused" in await cluster.call("c", Dial(port(cluster, "a")))
+
+
+async def test_a_server_cannot_let_another_one_answer_for_it(cluster: ProcessCluster) -> None:
     async def listen() -> None:
-        await cluster.call("b", Listen(port(cluster, "a")))
+        await hand_over_port(cluster)
         await talk_to(cluster, "b")
 
     with pytest.raises(ServerStopped, match="it let another server listen at its port"):
         await listen()
 
 
-def test_a_listener_at_another_address_does_not_count() -> None:
+@pytest.mark.parametrize("asks_kernel", [True, False])
+@pytest.mark.parametrize(("host", "counts"), [("127.0.0.1", True), ("0.0.0.0", True), ("127.0.0.2", False)])
+def test_only_a_listener_that_gets_our_connections_counts(
+    host: str, counts: bool, asks_kernel: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Otherwise, a submission could listen at 127.0.0.2 and at the port of another one, which would then be stopped."""
-    with socket.create_server(("127.0.0.1", 0)) as ours:
-        port = ours.getsockname()[1]
-        with socket.create_server(("127.0.0.2", port)):
-            assert sockets_at(port) == [os.fstat(ours.fileno()).st_ino]
+    if not asks_kernel:
+        monkeypatch.setattr(gate, "_kernel_answers", lambda: False)
+    with socket.create_server((host, 0)) as listener:
+        inode = os.fstat(listener.fileno()).st_ino
+        assert (socket_at(listener.getsockname()[1]) == inode) == counts
 
 
 def test_a_connection_is_pending_until_it_has_two_ends() -> None:

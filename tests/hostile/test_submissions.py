@@ -205,6 +205,7 @@ def test_unfinished_messages_count_as_memory_of_their_server(workshop: Path, gra
     [
         ("[open(str(n), 'w').write('x' * 10**7) for n in range(20)]", "disk=100MiB", "it had files of"),
         ("[print('x' * 10**6) for _ in range(20)]", "output=8MiB", "it wrote .* of output"),
+        ("import os\nfor _ in range(2000): os.mkdir('deep'); os.chdir('deep')", "disk=100MiB", "it made a folder that"),
     ],
 )
 def test_an_import_has_the_same_limits(greed: str, limits: str, why: str, workshop: Path, grade: Grade) -> None:
@@ -214,15 +215,6 @@ def test_an_import_has_the_same_limits(greed: str, limits: str, why: str, worksh
     graded = grade(submission, *FIRST, "--limits", limits)
     assert graded.earned_nothing(), graded.said
     assert re.search(f"was stopped by the sandbox: {why}", graded.message()), graded.message()
-
-
-def test_a_server_cannot_make_many_folders(workshop: Path, grade: Grade, offered: Offered) -> None:
-    """Deleted folders keep their disk space while a file below them is open."""
-    submission = make_submission(workshop)
-    with (submission / "lab1_pbservice/roles.py").open("a") as roles:
-        roles.write("\nimport os, time\nfor _ in range(2000): os.mkdir('deep'); os.chdir('deep')\ntime.sleep(8)\n")
-    why = "Operation not permitted: 'deep'" if offered["links"].works else "it made a folder that"
-    assert why in grade(submission, *FIRST).message()
 
 
 def test_an_impossible_address_does_no_harm(workshop: Path, grade: Grade) -> None:

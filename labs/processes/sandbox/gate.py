@@ -4,7 +4,7 @@ If there is no such link, the server gets the error "connection refused". When a
 closed.
 
 A server may always connect to its own address. But if another server listened at this address, the two could talk
-although their link is cut. So we check before and after each connection that only the right socket listens.
+although their link is cut. So we check before and after each connection that the right socket listens.
 """
 
 import asyncio
@@ -16,7 +16,6 @@ import socket
 import struct
 import threading
 import time
-from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Set
 from functools import cache
 from pathlib import Path
@@ -29,8 +28,6 @@ from labs.processes.sandbox.foreign import ForeignSocket, disconnect
 
 MOST_WAITING: Final = 64
 """How many connections of a server may be in progress at once."""
-MOST_CALLS: Final = 20
-"""How often a server may make each of the calls in `seccomp.COUNTED`."""
 CONNECT_WITHIN: Final = 0.5
 """Seconds within which a connection must be established."""
 UNFINISHED: Final = (3, 10, 12)
@@ -48,24 +45,25 @@ MOST_MISSED: Final = 3
 miss a connection that is just being closed."""
 SOCK_DIAG: Final = 4
 """The kernel's service for information about sockets."""
-ASK_FOR_SOCKETS: Final = struct.Struct("=IHHII BBBxI 2s46x")
-"""A request to this service: length, type, flags, number, port id, family, protocol, extensions, states, port."""
 ONE_SOCKET: Final = struct.Struct("=IHHII BBBxI 2s2s 4s12x 4s12x 4x8s")
-"""A request for one socket: as above, with both ports, both hosts, and no cookie."""
+"""A request to this service about one socket: length, type, flags, number, port id, family, protocol, extensions,
+states, both ports, both hosts, and no cookie."""
 GET, DESTROY = 20, 21
 """Two types of requests: get information about sockets, and end a connection."""
 ANSWER_ME: Final = 5
 """With these flags, the kernel answers each request."""
-STATE_AT, INODE_AT, ERROR_AT = 17, 84, 16
-"""The positions of the socket's state, of its inode, and of an error in the answer."""
-END_WITH_ERROR, END = 2, 3
-"""The last message of each answer has one of these types."""
+STATE_AT, USER_AT, INODE_AT, ERROR_AT = 17, 80, 84, 16
+"""The positions of the socket's state, of its user, of its inode, and of an error in the answer."""
+END_WITH_ERROR: Final = 2
+"""The type of an answer that contains no socket."""
 MAX_ANSWER: Final = 65_536
 """The size of the buffer for one part of the kernel's answer, in bytes. No part is longer."""
 TABLE: Final = "/proc/net/tcp"
 """The kernel's table of TCP sockets. Servers in the sandbox cannot use IPv6."""
 HERE: Final = (bytes(4), b"\x7f\0\0\x01")
 """A socket at one of these addresses gets connections to 127.0.0.1: 0.0.0.0 and 127.0.0.1."""
+NOBODY: Final = Endpoint("0.0.0.0", 0)
+"""The other end of a listening socket."""
 LISTENING: Final = "0A"
 """The code for a listening socket in the kernel's tables."""
 
@@ -98,8 +96,6 @@ class Gate:
         self._process = process
         self._links = links
         self._waiting = threading.Semaphore(MOST_WAITING)
-        self._calls: Counter[str] = Counter()
-        """How often the server has made each of the calls in `seccomp.COUNTED`."""
         self._made: dict[int, Connection] = {}
         """The connections that we have made, by the inode of the server's socket."""
         self._outlived: dict[int, float] = {}
@@ -128,21 +124,12 @@ class Gate:
             attempt = seccomp.receive(self._listener)
             if attempt is None:
                 return
-            if attempt.name in seccomp.COUNTED:
-                self._count(attempt)
-            elif self._waiting.acquire(blocking=False):
+            if self._waiting.acquire(blocking=False):
                 _in_thread(self._perform, os.dup(self._listener), attempt)
             else:
                 seccomp.answer(self._listener, attempt, errno.EAGAIN)
         elif events:
             self.close()
-
-    def _count(self, attempt: seccomp.Attempt) -> None:
-        self._calls[attempt.name] += 1
-        if self._calls[attempt.name] > MOST_CALLS:
-            seccomp.answer(self._listener, attempt, errno.EPERM)
-        else:
-            seccomp.perform(self._listener, attempt, self._connection)
 
     def _perform(self, listener: int, attempt: seccomp.Attempt) -> None:
         try:
@@ -251,7 +238,7 @@ def _still_open(connections: Mapping[int, Connection]) -> set[int]:
 def _kernel_answers() -> bool:
     """Whether the kernel finds a socket that we ask for. Without its module tcp_diag, it never finds any."""
     with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", 0)) as listener:
-        answer = _ask(GET, Connection(Endpoint(*listener.getsockname()), Endpoint("0.0.0.0", 0)))
+        answer = _ask(GET, Connection(Endpoint(*listener.getsockname()), NOBODY))
         return bool(answer) and answer[4] == GET
     return False
 
@@ -304,56 +291,46 @@ def _end_all(process: int, connections: Mapping[int, Connection]) -> set[int]:
 def own_socket(process: int, port: int) -> int | None:
     """Return the inode of the socket that listens at this port.
 
-    Return None if it does not belong to this process or one of its descendants, or if other sockets listen there, too.
+    Return None if it does not belong to this process or one of its descendants.
     """
-    found = sockets_at(port)
+    found = _listener(port)
     try:
         user = os.stat(f"/proc/{process}").st_uid  # psutil would believe a process that calls itself "Uid: 0 0 0"
     except OSError:
         return None
-    if len(found) != 1:
+    if found is None:
         return None
     if user != os.getuid():  # we may not inspect this process, but no other server runs as its user
-        is_own = any(each.inode == found[0] and each.user == user for each in _table())
+        is_own = found.user == user
     else:
-        is_own = any(any(_descriptors(each, {*found})) for each in system.tree(process))
-    return found[0] if is_own else None
+        is_own = any(any(_descriptors(each, {found.inode})) for each in system.tree(process))
+    return found.inode if is_own else None
 
 
 def is_right(port: int, expected: int | None) -> bool:
-    """Whether the expected socket listens at this port, and no other."""
-    return expected is None or sockets_at(port) == [expected]
+    """Whether the expected socket listens at this port."""
+    return expected is None or socket_at(port) == expected
 
 
-def sockets_at(port: int) -> list[int]:
-    """Return the inodes of all sockets that get the connections to 127.0.0.1 at this port."""
-    return [inode for address, inode in _listening(port) if address in HERE]
+def socket_at(port: int) -> int | None:
+    """Return the inode of the socket that gets the connections to 127.0.0.1 at this port, or None if there is none."""
+    found = _listener(port)
+    return None if found is None else found.inode
 
 
-def _listening(port: int) -> list[tuple[bytes, int]]:
-    """Return the address and the inode of each socket that listens at this port.
+def _listener(port: int) -> "_Socket | None":
+    """Return the socket that gets the connections to 127.0.0.1 at this port.
 
-    This asks the kernel with a message (man 7 sock_diag), because its table in /proc takes a hundred times as long. The
-    table is only read if the kernel does not answer.
+    This asks the kernel about one socket (man 7 sock_diag). A list of all sockets takes much longer, especially if
+    another submission has opened very many. So the table is only read if the kernel does not answer.
     """
-    request = (72, 20, 0x301, 0, 0, socket.AF_INET, socket.IPPROTO_TCP, 0, 1 << int(LISTENING, 16))
-    if _kernel_answers():
-        with contextlib.suppress(OSError), socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, SOCK_DIAG) as kernel:
-            kernel.send(ASK_FOR_SOCKETS.pack(*request, port.to_bytes(2, "big")))
-            return list(_answers(kernel))
-    return [(each.address, each.inode) for each in _table() if (each.state, each.port) == (LISTENING, port)]
-
-
-def _answers(kernel: socket.socket) -> Iterator[tuple[bytes, int]]:
-    """Yield the address and the inode of each socket in the kernel's answer."""
-    while True:
-        data = kernel.recv(MAX_ANSWER)
-        while data:
-            length, kind = struct.unpack_from("=IH", data)
-            if kind in (END_WITH_ERROR, END):
-                return
-            yield data[24:28], struct.unpack_from("=I", data, INODE_AT)[0]
-            data = data[(length + 3) & ~3 :]
+    answer = _ask(GET, Connection(Endpoint("127.0.0.1", port), NOBODY)) if _kernel_answers() else b""
+    if not answer:
+        listening = (each for each in _table() if (each.state, each.port) == (LISTENING, port))
+        return next((each for each in listening if each.address in HERE), None)
+    if answer[4] != GET:
+        return None
+    return _Socket(HERE[1], port, LISTENING, *struct.unpack_from("=2I", answer, USER_AT))
 
 
 class _Socket(NamedTuple):

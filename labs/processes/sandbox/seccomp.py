@@ -23,7 +23,7 @@ never connects the server's own socket, because the server could use or change t
 The same with each `socketpair`: many programs need it, for example asyncio. But it makes local sockets, and a server
 could hide open files from us in messages between them. So the harness makes two TCP sockets instead.
 
-The calls in `COUNTED` wait for the harness, too, but only so that the harness can count them.
+No other call may wait for the harness. A signal can interrupt such a call, and few programs would repeat it.
 """
 
 import contextlib
@@ -56,8 +56,6 @@ ADDED: Final = struct.Struct("=QIIII")
 """The request that gives the process an open file: id, flags, our descriptor, the new one, and the new one's flags."""
 REPLACE: Final = 1
 """With this flag, the process gets the file in the place of another one."""
-GO_ON: Final = 1
-"""With this flag in the answer, the kernel carries out the call itself."""
 NOTICE: Final = struct.Struct("=QIIiIQ6Q")
 """The message about a system call: id, pid, flags, number of the call, architecture, instruction pointer, arguments."""
 
@@ -109,9 +107,6 @@ MOST_POLLED: Final = 128
 """How many files `poll` and `select` may wait for. While a thread waits, these files stay open even if the server
 closes their descriptors. So each thread could hide them, with their buffers. `epoll` does not keep files open."""
 TYPE_OF_SOCKET: Final = 0xF
-COUNTED: Final = ("listen", "mkdir", "mkdirat")
-"""A server may make these calls only a few times. Each listening socket on the machine slows down the checks of all
-tests. A deleted folder keeps its disk space as long as a file below it is open, and we cannot measure that space."""
 
 ARCHITECTURES: Final = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
 
@@ -172,19 +167,21 @@ def without(index: int, flags: int, error: int = errno.EPERM) -> list[bytes]:
 
 
 def _ignore_options() -> list[bytes]:
-    """Let `setsockopt` do nothing if the option is SO_LINGER or SO_REUSEADDR.
+    """Let `setsockopt` do nothing if the option is SO_LINGER, SO_REUSEADDR or SO_REUSEPORT.
 
     With SO_LINGER, closing a socket can wait for ever. A server could block the harness in this way. It could also
     close files together with such a socket: they then have no descriptor any more, but still use disk space.
 
     With SO_REUSEADDR, a server could take the port of another submission's server between its `bind` and `listen`.
+    With SO_REUSEPORT, several servers could listen at one port, and the gate would see only one of them.
     """
     return [
         step(LOAD, ARGUMENTS_AT + 8),
-        step(JUMP_IF_EQUAL, socket.SOL_SOCKET, 0, 4),
+        step(JUMP_IF_EQUAL, socket.SOL_SOCKET, 0, 5),
         step(LOAD, ARGUMENTS_AT + 16),
-        step(JUMP_IF_EQUAL, socket.SO_LINGER, 1, 0),
-        step(JUMP_IF_EQUAL, socket.SO_REUSEADDR, 0, 1),
+        step(JUMP_IF_EQUAL, socket.SO_LINGER, 2, 0),
+        step(JUMP_IF_EQUAL, socket.SO_REUSEADDR, 1, 0),
+        step(JUMP_IF_EQUAL, socket.SO_REUSEPORT, 0, 1),
         NOTHING,
     ]
 
@@ -239,7 +236,7 @@ def program(ask: bool, process: int) -> bytes:
     conditions = _conditions(process)
     steps = begin()
     for name, number in calls.items():
-        last = step(RETURN, ASK) if ask and name in ("connect", "socketpair", *COUNTED) else ALLOWED
+        last = step(RETURN, ASK) if ask and name in ("connect", "socketpair") else ALLOWED
         steps.append(on(number, *conditions.get(name, ()), last))
     return b"".join([*steps, refuse(errno.ENOSYS)])
 
@@ -256,8 +253,8 @@ def load(code: bytes, flags: int = 0) -> int:
 def install(ask: bool = False) -> int | None:
     """Apply our filter to this process and its descendants. The process must have `PR_SET_NO_NEW_PRIVS`.
 
-    If `ask` is true, return a file descriptor. Another process must use it to answer each `connect`,
-    `socketpair` and call in `COUNTED`. Raises `OSError`.
+    If `ask` is true, return a file descriptor. Another process must use it to answer each `connect` and
+    `socketpair`. Raises `OSError`.
     """
     listener = load(program(ask, os.getpid()), NEW_LISTENER | WAIT_KILLABLE if ask else 0)
     return listener if ask else None
@@ -273,11 +270,6 @@ class Attempt(NamedTuple):
     """The number of the system call."""
     arguments: tuple[int, ...]
 
-    @property
-    def name(self) -> str:
-        """The name of the system call."""
-        return next(name for name, number in system_calls.numbers(platform.machine()).items() if number == self.call)
-
 
 def receive(listener: int) -> Attempt | None:
     """Return the next attempt, or None if the process has ended."""
@@ -291,12 +283,9 @@ def receive(listener: int) -> Attempt | None:
 
 
 def perform(listener: int, attempt: Attempt, connect: Connect) -> None:
-    """Make the connection or the pair of sockets that the server wants, or let its call go on. Answer it."""
-    if attempt.name in COUNTED:
-        answer(listener, attempt, 0, GO_ON)
-        return
+    """Make the connection or the pair of sockets that the server wants. Answer the attempt."""
     try:
-        if attempt.name == "socketpair":
+        if attempt.call == system_calls.numbers(platform.machine())["socketpair"]:
             _make_pair(listener, attempt)
         else:
             _connect(listener, attempt, connect)
@@ -349,10 +338,10 @@ def _give(listener: int, attempt: Attempt, ours: socket.socket, in_place_of: int
     return descriptor
 
 
-def answer(listener: int, attempt: Attempt, error: int, flags: int = 0) -> None:
+def answer(listener: int, attempt: Attempt, error: int) -> None:
     """Let the server's call return, with this error or with 0 for success."""
     with contextlib.suppress(OSError):  # the process may have ended
-        fcntl.ioctl(listener, ANSWER, struct.pack("=QqiI", attempt.number, 0, -error, flags))
+        fcntl.ioctl(listener, ANSWER, struct.pack("=QqiI", attempt.number, 0, -error, 0))
 
 
 def _process_of(task: int) -> int:

@@ -57,10 +57,8 @@ async def rogue(host: Host) -> None:
     def connect(request: Dial) -> socket.socket:
         if request.from_own_port:
             connection = socket.socket()
-            connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-            own_port = int(Path(host.name).read_text().split()[1])
-            connection.bind(("127.0.0.1", own_port))
+            connection.bind(("127.0.0.1", 0))
+            own_port = connection.getsockname()[1]
             connection.connect(("127.0.0.1", request.port))
             if connection.getsockname()[1] == own_port:
                 raise OSError("this connection comes from the port that the server has chosen")
