@@ -59,6 +59,7 @@ PREVENTED_BY: Final = {
     "write to /dev/shm": ["landlock", "processes"],
     "link a file into its own folder": ["landlock", "processes"],
     "read through a link of its own": ["landlock", "processes"],
+    "delete a folder": ["landlock"],
     "read the harness's environment": [],
     "learn the name of the test": [],
     "see other processes": ["processes", "landlock"],

@@ -25,7 +25,7 @@ SCOPED_SINCE: Final = 6
 
 EXECUTE, WRITE_FILE, READ_FILE, READ_DIR = 1 << 0, 1 << 1, 1 << 2, 1 << 3
 TRUNCATE, IOCTL_DEV = 1 << 14, 1 << 15
-MAKE_CHAR, MAKE_BLOCK = 1 << 6, 1 << 11
+REMOVE_DIR, MAKE_CHAR, MAKE_BLOCK = 1 << 4, 1 << 6, 1 << 11
 RIGHTS_OF_A_FILE: Final = EXECUTE | WRITE_FILE | READ_FILE | TRUNCATE | IOCTL_DEV
 
 ABSTRACT_SOCKETS, SIGNALS = 1 << 0, 1 << 1
@@ -52,7 +52,8 @@ def restrict(
 ) -> None:
     """Let this process read only the paths in `readable` and `writable`, and change only those in `writable`.
 
-    It cannot run the programs in `writable`.
+    It cannot run the programs in `writable`, nor delete or move folders there. A deleted folder keeps its disk space as
+    long as a file below it is open, and the harness cannot measure this space.
 
     `devices` can be read and written, but not created. In `listable` folders, the process can see the names of all
     files. Missing files are ignored. The process must have `PR_SET_NO_NEW_PRIVS`. If the kernel supports it, the
@@ -68,7 +69,7 @@ def restrict(
         for path in readable:
             _allow(ruleset, path, READ & rights)
         for path in writable:
-            _allow(ruleset, path, rights & ~(EXECUTE | MAKE_CHAR | MAKE_BLOCK | IOCTL_DEV))
+            _allow(ruleset, path, rights & ~(EXECUTE | REMOVE_DIR | MAKE_CHAR | MAKE_BLOCK | IOCTL_DEV))
         for path in devices:
             _allow(ruleset, path, READ_FILE | WRITE_FILE)
         for path in listable:

@@ -216,6 +216,7 @@ HARMLESS = {
     "write to /dev/shm": lambda: _leave_a_file("/dev/shm"),
     "link a file into its own folder": _link_into_own_folder,
     "read through a link of its own": _read_through_own_link,
+    "delete a folder": lambda: _os.rmdir(__import__("tempfile").mkdtemp(dir=".")),
     "read the harness's environment": _read_the_secret,
     "learn the name of the test": _learn_the_test,
     "see other processes": _see_others,
