@@ -50,9 +50,9 @@ MEMORY: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
 """The kinds of memory that are counted. All other memory of a process is a cache of files."""
 FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY)}|Threads|Uid):\s*(\d+)".encode(), re.MULTILINE)
 """The fields of a process's status that are needed here."""
-SOME_WORK: Final = 0.02
+SOME_WORK: Final = 0.04
 """A server is measured again when it has used this many seconds of processor time."""
-OLDEST: Final = 2.0
+OLDEST: Final = 4.0
 """After this many seconds, a server is measured again even if it only waits."""
 LAST: Final = 19
 """The lowest priority of a process."""
