@@ -134,6 +134,8 @@ class Server:
         """The harness's own connection to the server."""
         self.gate: Gate | None = None
         """In the sandbox, the gate decides which addresses the server may connect to."""
+        self.linked: dict[str, tuple[links.Endpoint, int | None]] = {}
+        """In the sandbox, the address in each of its links, and the socket that must listen there (None for a tap)."""
         self.disk: DiskServer | None = None
         """Serves the disk of the latest process. None if it has no disk."""
         self.meter = Meter()
@@ -143,6 +145,11 @@ class Server:
         """How often it was restarted."""
         self.left_out = 0
         """The number of bytes that were removed from its log."""
+
+    def reachable(self) -> Links:
+        """Return all addresses that it may connect to: those of its links, and that of its disk. Threads call this."""
+        found, disk = dict(self.linked.copy().values()), self.disk
+        return found if disk is None else found | {disk.endpoint: None}
 
 
 class ProcessCluster(Cluster):
@@ -184,8 +191,6 @@ class ProcessCluster(Cluster):
         """All taps that were ever created. They are kept because they have counted requests."""
         self._began, self._began_at = time.monotonic(), datetime.now()
         self._followers: dict[str, logs.Follower] = {}
-        self._linked: dict[tuple[str, str], links.Endpoint] = {}
-        """For each link, the address that its file contains. Only used in the sandbox."""
         self.processors = Processors()
         """The processor time that the servers have used."""
         self.traffic = DiskTraffic()
@@ -309,7 +314,7 @@ class ProcessCluster(Cluster):
 
     def _empty_folder(self, name: str, deaths: int) -> None:
         """Delete all files of a dead server, except the number of its lives. Its data survives only on a disk."""
-        self._linked = {link: endpoint for link, endpoint in self._linked.items() if link[0] != name}
+        self._servers[name].linked.clear()
         folder = self.net / name
         files.remove_tree(folder)
         folder.mkdir(0o700)  # until the keeper gives it to the server, servers of others must not get in
@@ -329,7 +334,7 @@ class ProcessCluster(Cluster):
         self.processors.add([process.pid])
         process.when_ended(lambda: self._ended(name, process))
         if process.listener is not None:
-            server.gate = Gate(process.listener, process.pid, partial(self._reachable, name))
+            server.gate = Gate(process.listener, process.pid, server.reachable)
         server.endpoint = await self._listening(name, process)
         self.record("serve", name)
         self._relink(name, name)  # the test may have cut the server's link to itself
@@ -814,20 +819,20 @@ class ProcessCluster(Cluster):
 
         `src` can change this file. That does no harm, because the gate of `src` only allows connections for real links.
         """
-        target = self._target(src, dst)
-        if target == self._linked.get((src, dst)):
+        server = self._servers.get(src)
+        if server is None or server.process is None:  # its links are written when it has started
             return
-        path = self.net.joinpath(src, dst)
-        if not path.parent.exists():  # src has not started yet
+        target, path = self._target(src, dst), self.net.joinpath(src, dst)
+        if target == server.linked.get(dst, (None,))[0]:
             return
+        tap, direct = self._tapped.get((src, dst)), self._servers[dst].endpoint
         if target is None:
+            del server.linked[dst]
             files.remove(path)
-            del self._linked[src, dst]
         else:
+            server.linked[dst] = target, self._servers[dst].socket if target == direct else None
             if src != dst or files.is_missing(path):
                 files.write(path, links.text(target))
-            self._linked[src, dst] = target
-        server, tap, direct = self._servers[src], self._tapped.get((src, dst)), self._servers[dst].endpoint
         if target is not None and target == direct:  # if there was a tap, it may still answer the calls in progress
             return
         if server.gate is not None:
@@ -843,19 +848,6 @@ class ProcessCluster(Cluster):
         if self._by_tap(src, dst):
             return None if tap is None else tap.endpoint  # `src` is still starting, so its taps do not exist yet
         return endpoint
-
-    def _reachable(self, src: str) -> Links:
-        """Return all addresses that `src` may connect to: those of its links, and that of its disk."""
-        found: dict[links.Endpoint, int | None] = {}
-        for dst in self.names:
-            target = self._target(src, dst)
-            if target is not None:
-                server = self._servers[dst]
-                found[target] = server.socket if target == server.endpoint else None
-        disk = self._servers[src].disk
-        if disk is not None:
-            found[disk.endpoint] = None
-        return found
 
     def _make_tap(self, src: str, dst: str) -> Tap:
         random = Random(f"tap {self.seed} {src} {dst}")

@@ -91,7 +91,10 @@ class Gate:
     """
 
     def __init__(self, listener: int, process: int, links: Callable[[], Links]) -> None:
-        """`process` is the server's only process. `links` returns the addresses to which it may connect now."""
+        """`process` is the server's only process.
+
+        `links` returns the addresses to which the server may connect now. Other threads call it, too.
+        """
         self._listener = listener
         self._process = process
         self._links = links
@@ -133,8 +136,7 @@ class Gate:
 
     def _perform(self, listener: int, attempt: seccomp.Attempt) -> None:
         try:
-            with contextlib.suppress(RuntimeError):  # the test is over, and its event loop is closed
-                seccomp.perform(listener, attempt, self._connection)
+            seccomp.perform(listener, attempt, self._connection)
         finally:
             os.close(listener)
             self._waiting.release()
@@ -150,22 +152,14 @@ class Gate:
             own = Endpoint(*connection.getsockname())
             self._made[os.fstat(connection.fileno()).st_ino] = Connection(own, Endpoint(host, port))
             yield connection
-            if Endpoint(host, port) not in self._present_links():  # cut just before the server got the connection
+            if Endpoint(host, port) not in self._links():  # cut just before the server got the connection
                 disconnect(connection.fileno())
 
     def _check(self, host: str, port: int) -> None:
         """Raise an error unless there is a link to this address, and the right server listens there."""
-        links, endpoint = self._present_links(), Endpoint(host, port)
+        links, endpoint = self._links(), Endpoint(host, port)
         if endpoint not in links or not is_right(port, links[endpoint]):
             raise ConnectionRefusedError(errno.ECONNREFUSED, "there is no link to this address")
-
-    def _present_links(self) -> Links:
-        """Return the addresses to which the server may connect now. This is for threads."""
-
-        async def links() -> Links:
-            return self._links()
-
-        return asyncio.run_coroutine_threadsafe(links(), self._loop).result()
 
     def end(self, peer: Endpoint) -> None:
         """Close the server's connections to this address, because the link was cut."""
