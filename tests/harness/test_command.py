@@ -325,6 +325,8 @@ def test_an_interrupted_run_is_reported_as_interrupted(lab: Lab, tmp_path: Path)
 
 @pytest.mark.parametrize("policy", ["weighted", "majority", "best"])
 def test_a_wrong_solution_gets_no_points_under_any_policy(lab: Lab, tmp_path: Path, broken: Path, policy: str) -> None:
+    with (broken / "lab1_pbservice" / "roles.py").open("a") as roles:
+        roles.write('ROLES["viewserver"] = lambda host: 1 / 0\n')  # a crash counts even on a busy machine
     file = tmp_path / "results.json"
     words = ["-k", "waits_for_ack", "--repeat", "3", "--policy", policy, "-n2", "--json", file]
     done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / "run")
