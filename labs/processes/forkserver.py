@@ -15,13 +15,19 @@ PLAN says how the sandbox confines the servers (labs/processes/sandbox). It is e
 sandbox, each server imports PACKAGE itself, and the keeper does not. So all code of a submission runs in servers, where
 the harness watches it.
 
+In the sandbox, the keeper also pauses the servers if the harness has not checked their resources for a while. A server
+may find a way to delay this check, or a reply that takes very long to decode. While such a reply is decoded, no thread
+of the harness can run, so only another process can do this. The harness resumes the servers after its next check.
+
     to the keeper     {"id": 1, "do": "start", "role", "name", "net", "log", "arguments"}
                       {"id": 1, "do": "start", "argv", "folder", "name", "net", "log"}      for a command
                       {"id": 2, "do": "kill", "pid": 2345}
                       {"id": 3, "do": "end", "net"}
+                      {"do": "checked"}
     to the harness    {"ready": true} or {"failed": "reason and traceback"}, if the import fails
                       {"id": 1, "pid": 2345, "net"} or {"id": 1, "failed": "reason"}
                       {"id": 2}
+                      {"paused": true}, after "checked", if the servers have to be resumed
                       {"ended": 2345, "how": "exit status 1"}
 
 If the sandbox cannot confine a server, the answer contains "unconfined" instead of "failed". An open file is sent
@@ -38,10 +44,11 @@ import signal
 import socket
 import sys
 import threading
+import time
 import traceback
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 import msgspec
 
@@ -55,6 +62,9 @@ from labs.support.tracebacks import own_traceback
 if TYPE_CHECKING:
     from labs.processes.sandbox.cell import Cell
 
+UNCHECKED: Final = 1.5
+"""In the sandbox, servers are paused after this many seconds without a check of their resources."""
+
 
 class ForkServer:
     """Forks servers on request, and kills them with all processes that they started."""
@@ -67,6 +77,10 @@ class ForkServer:
         self._servers: dict[int, str] = {}
         """The folder of socket files of each server, by process id."""
         self._nets: set[str] = set()
+        self._pause_at = 0.0
+        """When the servers in the sandbox are paused, unless the harness has checked them by then."""
+        self._paused = False
+        """Whether the servers were paused since the last check."""
         self._received = b""
         self._signals, self._wakeup = os.pipe()
         for end in (self._signals, self._wakeup):
@@ -97,7 +111,7 @@ class ForkServer:
             self._cell.remove()
 
     def _turn(self) -> bool:
-        ready, _, _ = select.select([self._control.fileno(), self._signals], [], [])
+        ready, _, _ = select.select([self._control.fileno(), self._signals], [], [], self._pause_if_unchecked())
         if self._signals in ready:
             if signal.SIGTERM in os.read(self._signals, 4096):
                 return False
@@ -110,6 +124,18 @@ class ForkServer:
             for line in lines:
                 self._obey(json.loads(line))
         return True
+
+    def _pause_if_unchecked(self) -> float | None:
+        """Pause the servers if their check is late. Return the seconds until this must be called again, or None."""
+        now = time.monotonic()
+        if self._cell is None or not self._servers:
+            return None
+        if now >= self._pause_at:
+            self._pause_at, self._paused = now + UNCHECKED, True
+            for pid in self._servers:
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(pid, signal.SIGSTOP)
+        return self._pause_at - now
 
     def say(self, descriptor: int | None = None, **message: Any) -> None:
         """Send a message to the harness.
@@ -134,6 +160,11 @@ class ForkServer:
             else:
                 self.say(listener, id=command["id"], pid=pid, net=command["net"])
             return
+        if command["do"] == "checked":
+            if self._paused:
+                self.say(paused=True)
+            self._pause_at, self._paused = time.monotonic() + UNCHECKED, False
+            return
         if command["do"] == "kill":
             self._kill([command["pid"]])
         else:
@@ -152,6 +183,8 @@ class ForkServer:
             pid, listener = os.fork(), None
             if pid == 0:
                 self._become(command)
+        if not self._servers:
+            self._pause_at = time.monotonic() + UNCHECKED
         self._servers[pid] = command["net"]
         return pid, listener
 

@@ -9,9 +9,8 @@ import shutil
 import signal
 import sys
 import tempfile
-import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from functools import partial
@@ -57,8 +56,6 @@ MAX_LINE: Final = 1000
 """The maximum length of each line. Only the end of a longer line is shown."""
 LOOK_EVERY: Final = 0.2
 """Seconds between two checks of the logs' sizes, and of the resources used in the sandbox."""
-BLOCKED_AFTER: Final = 1.5
-"""If no check of the resources has finished for this many seconds, the servers are paused."""
 MAX_SOCKET_FILE: Final = 300
 """The harness reads at most this many bytes of a socket file."""
 MAX_REPLY: Final = 16 * 1024 * 1024
@@ -249,7 +246,7 @@ class ProcessCluster(Cluster):
                 shutil.rmtree(self._root, ignore_errors=True)
         for task in caring:
             if task.done() and not task.cancelled():
-                task.result()  # this task ends by itself only if the harness has a bug: raise the error
+                task.result()  # raises an error if the harness has a bug
         for name in self.names:
             assert not self.running(name), f"{name} is still running after SIGKILL"
 
@@ -586,40 +583,16 @@ class ProcessCluster(Cluster):
             self._check_links()
 
     async def _watch_resources(self) -> None:
-        while True:
-            with self._watchdog():
-                await asyncio.sleep(LOOK_EVERY)
-                await self._guard()
+        while self._sandboxed:
+            await asyncio.sleep(LOOK_EVERY)
+            await self._guard()
+            self._keeper.checked(self._resume_all)
 
-    @contextlib.contextmanager
-    def _watchdog(self) -> Iterator[None]:
-        """Pause the servers in the sandbox if this block takes too long, until it ends.
-
-        A server may find a reply that takes the harness very long, or a way to delay a measurement. Meanwhile, nobody
-        would check its resources.
-        """
-        first = threading.Lock()  # taken by the timer or by the end of the block, whichever comes first
-
-        def send(number: signal.Signals) -> None:
-            for server in list(self._servers.values()):
-                if server.process is not None and server.process.how is None and not server.paused:
-                    with contextlib.suppress(ProcessLookupError):
-                        os.killpg(server.process.pid, number)
-
-        def pause() -> None:
-            if first.acquire(blocking=False):
-                send(signal.SIGSTOP)
-
-        timer = threading.Timer(BLOCKED_AFTER, pause)
-        if self._sandboxed:
-            timer.start()
-        try:
-            yield
-        finally:
-            timer.cancel()
-            if not first.acquire(blocking=False):
-                timer.join()
-                send(signal.SIGCONT)
+    def _resume_all(self) -> None:
+        """Resume the servers that the keeper has paused, because a check came late."""
+        for name, server in self._confined().items():
+            if not server.paused:
+                self._signal(name, signal.SIGCONT)
 
     def _check_links(self) -> None:
         """Close connections whose link was cut. Stop a server that hides one, or lends its port to another server."""

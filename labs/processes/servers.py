@@ -1,6 +1,7 @@
 """The harness's side of the connection to the keeper: start and kill servers, and notice when one has ended."""
 
 import asyncio
+import contextlib
 import itertools
 import json
 import os
@@ -109,6 +110,7 @@ class ServerStarter:
         self._received = b""
         self._descriptors: list[int] = []
         """The open files from messages that were received, but not processed yet."""
+        self._resume: Callable[[], None] = lambda: None
         self._is_ready = False
 
     # --- for the cluster ---------------------------------------------------------------------------------------------
@@ -155,6 +157,16 @@ class ServerStarter:
             process.killed = True
             self._attach()
             await self._ask(do="kill", pid=process.pid)
+
+    def checked(self, resume: Callable[[], None]) -> None:
+        """Tell the keeper that the servers' resources were checked. If it has paused them, `resume` is called soon.
+
+        This does not wait for the keeper, because a server can delay it, and with it the next check.
+        """
+        if self._processes:
+            self._resume = resume
+            with contextlib.suppress(OSError):  # other calls notice if the keeper has ended or does not answer
+                self._socket.send(b'{"do": "checked"}\n')
 
     async def end(self, net: Path) -> None:
         """Kill all servers of a network and delete its folder. Servers whose start was cancelled are killed, too."""
@@ -246,6 +258,8 @@ class ServerStarter:
                 answer.set_result(message)
         elif "ended" in message:
             self._processes.pop(message["ended"]).end(message["how"])
+        elif "paused" in message:
+            self._resume()
         elif "ready" in message:
             self._is_ready = True
             self._ready.set_result(None)

@@ -1,6 +1,7 @@
 """Servers cannot bypass a cut link, and cannot lie about the port on which they listen."""
 
 import asyncio
+import ctypes
 import errno
 import os
 import socket
@@ -349,6 +350,15 @@ async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: P
         assert time.monotonic() < deadline
     assert await cluster.call("a", Hello()) == "a"
     assert is_paused("b")
+
+
+async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster: ProcessCluster) -> None:
+    """A reply whose keys all have the same hash takes minutes to decode, and Python runs no other thread meanwhile."""
+    await cluster.start("rogue", "a")
+    is_paused = f"grep -q '^State:.T' /proc/{cluster.pid('a')}/status"
+    wait = f'timeout {SOON} sh -c "until {is_paused}; do sleep 0.1; done"'
+    assert ctypes.PyDLL(None).system(wait.encode()) == 0  # unlike CDLL, this keeps the interpreter's lock
+    assert await cluster.call("a", Hello()) == "a"
 
 
 async def test_a_locked_log_does_not_delay_the_check_of_resources(
