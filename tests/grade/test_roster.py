@@ -166,6 +166,12 @@ def test_a_name_in_moodle_does_not_change_the_entries_of_others(tmp_path: Path, 
     assert (bo.id, bo.source) == ("102", None)
 
 
+def test_a_long_cell_is_not_normalized() -> None:
+    """With a million of these accents, that would take hours."""
+    cell = "a" + "\u0301" * 1000 + "\u0323" * 1000
+    assert roster.same(cell) == cell
+
+
 @pytest.mark.parametrize("cell", ["x;id;;;;;;;;;;", "x" * 200_000, "Points Possible"], ids=["head", "long", "points"])
 def test_a_cell_that_a_student_has_written_changes_nothing(tmp_path: Path, cell: str) -> None:
     (tmp_path / "class.csv").write_text(f"name,id\nAnn,101\n{cell},102\n")

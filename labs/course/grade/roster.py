@@ -21,6 +21,8 @@ IDS: Final = (
 """The columns that may identify a student: our own, and those of Canvas and Moodle."""
 NAMES: Final = ("name", "full name", "student", "student name")
 FIRST_AND_LAST: Final = (("first name", "last name"), ("firstname", "lastname"))
+LONGEST_ID: Final = 500
+"""Longer cells are not converted. Students write some of them, and the time for this can grow quadratically."""
 POINTS_POSSIBLE: Final = "Points Possible"
 """In a class list from Canvas, the row below the column names begins with this text."""
 TEST_STUDENT: Final = "Student, Test"
@@ -106,6 +108,8 @@ def same(name: str) -> str:
 
     For example, 101 is "Participant 101" in Moodle, and may be 101.0 in a spreadsheet.
     """
+    if len(name) > LONGEST_ID:
+        return name.strip()
     plain = unicodedata.normalize("NFKC", name).strip()
     return re.sub(r"^(\D+ )?(\d+)(\.0)?$", r"\2", plain)
 
