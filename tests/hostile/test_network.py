@@ -170,6 +170,21 @@ async def test_a_server_starts_although_the_harness_is_slow(
     assert await cluster.call("a", Hello()) == "a"
 
 
+async def test_the_harness_writes_to_no_memory_if_the_call_is_over(cluster: ProcessCluster) -> None:
+    """The id of a thread that has ended can belong to any other process. Here it belongs to this one."""
+    await cluster.start("rogue", "a")
+    process = cluster._servers["a"].process
+    assert process is not None
+    assert process.listener is not None
+    pair = (ctypes.c_int * 2)()
+    attempt = seccomp.Attempt(1, os.getpid(), 0, (socket.AF_UNIX, socket.SOCK_STREAM, 0, ctypes.addressof(pair)))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(seccomp, "_give", lambda *_: 7)  # the thread ends after it has got the sockets
+        with suppress(OSError):
+            seccomp._make_pair(process.listener, attempt)
+    assert list(pair) == [0, 0]
+
+
 async def test_a_server_cannot_choose_the_port_from_which_it_connects(cluster: ProcessCluster) -> None:
     """Otherwise, two servers could connect to themselves, each from the port of the other, and so to each other."""
     await cluster.start("rogue", "a")

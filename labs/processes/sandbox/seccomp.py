@@ -35,10 +35,10 @@ import platform
 import signal
 import socket
 import struct
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import BinaryIO, Final, NamedTuple
 
 from labs.processes import system
 from labs.processes.sandbox import kernel, system_calls
@@ -299,9 +299,10 @@ def perform(listener: int, attempt: Attempt, connect: Connect) -> None:
 def _connect(listener: int, attempt: Attempt, connect: Connect) -> None:
     """Replace the server's socket by a connection to the address that the server wants."""
     descriptor, position, length, *_ = attempt.arguments
-    address = _read_address(attempt.task, position, min(length, 128))
+    with _memory_of(listener, attempt) as memory:
+        address = _read_address(memory, position, min(length, 128))
     with ForeignSocket(_process_of(attempt.task), descriptor) as theirs:
-        fcntl.ioctl(listener, IS_VALID, struct.pack("=Q", attempt.number))  # fails if the process has ended
+        _check_waiting(listener, attempt)
         if not theirs.is_unused:
             raise OSError(errno.EISCONN, "this socket is in use")
         options, is_blocking = theirs.options(), theirs.is_blocking
@@ -315,19 +316,32 @@ def _connect(listener: int, attempt: Attempt, connect: Connect) -> None:
 def _make_pair(listener: int, attempt: Attempt) -> None:
     """Give the server two sockets that are connected to each other, and write their descriptors to its memory."""
     _, kind, _, position, *_ = attempt.arguments
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        one = socket.create_connection(server.getsockname())
-        other, peer = server.accept()
-    with one, other:
-        if peer != one.getsockname():
-            raise OSError(errno.EAGAIN, "somebody else has connected to this port")
-        for end in (one, other):
-            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            end.setblocking(not kind & socket.SOCK_NONBLOCK)
-        descriptors = [_give(listener, attempt, end) for end in (one, other)]
-    with open(f"/proc/{attempt.task}/mem", "r+b", buffering=0) as memory:
+    with _memory_of(listener, attempt) as memory, socket.create_server(("127.0.0.1", 0)) as server:
+        with socket.create_connection(server.getsockname()) as one, server.accept()[0] as other:
+            if other.getpeername() != one.getsockname():
+                raise OSError(errno.EAGAIN, "somebody else has connected to this port")
+            for end in (one, other):
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                end.setblocking(not kind & socket.SOCK_NONBLOCK)
+            descriptors = [_give(listener, attempt, end) for end in (one, other)]
         memory.seek(position)
         memory.write(struct.pack("=2i", *descriptors))
+
+
+@contextlib.contextmanager
+def _memory_of(listener: int, attempt: Attempt) -> Iterator[BinaryIO]:
+    """Open the memory of the thread that makes a call. Raises `OSError` if this thread has ended.
+
+    Its id could then belong to any other process, even to the harness. So we first open the file, and then check that
+    the call still waits. An open file keeps leading to the same memory.
+    """
+    with open(f"/proc/{attempt.task}/mem", "r+b", buffering=0) as memory:
+        _check_waiting(listener, attempt)
+        yield memory
+
+
+def _check_waiting(listener: int, attempt: Attempt) -> None:
+    fcntl.ioctl(listener, IS_VALID, struct.pack("=Q", attempt.number))  # fails if the thread has ended
 
 
 def _give(listener: int, attempt: Attempt, ours: socket.socket, in_place_of: int | None = None) -> int:
@@ -350,11 +364,10 @@ def _process_of(task: int) -> int:
     return next(int(line.split()[1]) for line in lines if line.startswith("Tgid:"))
 
 
-def _read_address(task: int, address: int, length: int) -> tuple[str, int]:
+def _read_address(memory: BinaryIO, address: int, length: int) -> tuple[str, int]:
     """Read an address from the memory of a thread. Raises `ValueError` if it is not an IPv4 address."""
-    with open(f"/proc/{task}/mem", "rb", buffering=0) as memory:
-        memory.seek(address)
-        data = memory.read(length)
+    memory.seek(address)
+    data = memory.read(length)
     family, port, host = struct.unpack_from("=H2s4s", data)
     if family != socket.AF_INET:
         raise ValueError("this is not an IPv4 address")
