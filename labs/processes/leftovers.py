@@ -29,9 +29,9 @@ def _count(number: int, thing: str, plural: str) -> str:
     return f"{number} {thing}{'' if number == 1 else plural}"
 
 
-def make_net(run: str) -> Path:
+def make_net(run: str, parent: Path | None) -> Path:
     """Create a folder for socket files. Every user can open files in it, but only the harness can list them."""
-    folder = Path(tempfile.mkdtemp(prefix=_prefix(run)))
+    folder = Path(tempfile.mkdtemp(prefix=_prefix(run), dir=parent))
     folder.chmod(0o711)
     return folder
 

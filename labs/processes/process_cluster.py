@@ -180,7 +180,7 @@ class ProcessCluster(Cluster):
         if keeper.sandbox is None:
             self.net.mkdir(exist_ok=True)
         else:  # the servers may run as other users, who cannot enter the run's folder
-            self.net = leftovers.make_net(keeper.run)
+            self.net = leftovers.make_net(keeper.run, keeper.sandbox.disk)
             self._live_logs = Path(tempfile.mkdtemp(prefix="logs-", dir=keeper.sandbox.results))
         self._keeper = keeper
         self._servers: dict[str, Server] = {}

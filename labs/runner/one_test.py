@@ -18,7 +18,7 @@ from common.host import CallFailed, CallRefused
 from labs import linearizability
 from labs.cluster import Cluster, NotInTime, ServerStopped, Situation, stuck
 from labs.cluster.grading import GradedTest, GradingInfo, Inconclusive
-from labs.processes.busyness import Watch, has_free_ports, wait_for_ports
+from labs.processes.busyness import Watch, wait_for_ports
 from labs.processes.interruption import run
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.processes.sandbox.plan import Sandbox, original_paths
@@ -142,8 +142,9 @@ class Runner:
         """How many more bytes of files this runner may keep."""
         self._turns = turns
         self._shares_ports = sandbox is not None and not sandbox.has("network")
-        """Whether other submissions use the same ports. They could occupy all of them."""
-        self._runs_beside_others = sandbox is not None and sandbox.keeps_apart
+        """Whether other submissions use the same ports. An earlier one could have occupied all of them."""
+        self._shares_disk = sandbox is None or sandbox.disk is None
+        """Whether the folders of the servers are on a disk that other programs can fill."""
         self._keepers = Keepers(run, sandbox)
         self._simulation = SimWorker(sim_workers)
 
@@ -254,12 +255,10 @@ class Runner:
         keeper = self._keepers.get(package, module_path(self.options.submission, package), program)
         header = header_of(item, "process", seed, failure.replay, complete=tap_all)
         recorder = Recorder(header, folder / events.FILE)
+        recorder.flush()  # this creates the file: during the test, another submission could keep its folder locked
         cluster = ProcessCluster(package, keeper, seed, folder, self.options.patience, recorder, tap_all)
         try:
             status = await self._play(item, cluster, folder, failure)
-            if status != "passed" and self._shares_ports and self._runs_beside_others and not has_free_ports():
-                status = "inconclusive"
-                failure.message = f"the machine had no free ports.\nThis happened: {failure.message}"
             failure.tidy()
             failure.message, failure.stuck = original_paths(failure.message), original_paths(failure.stuck)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}
@@ -329,8 +328,8 @@ class Runner:
             complaint = watch.complaint()
         except Exception as error:
             failure.message = "".join(traceback.format_exception(error))
-            is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC  # perhaps because of other submissions
-            return "inconclusive" if is_full else "error"
+            is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
+            return "inconclusive" if is_full and self._shares_disk else "error"
         else:
             return "passed"
         if blame := watch.blame():

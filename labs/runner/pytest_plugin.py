@@ -104,7 +104,7 @@ def pytest_configure(config: pytest.Config) -> None:
             system.die_with_parent(os.getppid())  # the keepers then stop their servers
         else:
             run = Run.begin(None if options.out is None else str(options.out))
-        sandbox = _sandbox(options, limits, handed, run.folder, config.getoption("collectonly"))
+        sandbox = _sandbox(options, limits, handed, run, config.getoption("collectonly"))
     except BadUsage as error:
         raise pytest.UsageError(str(error)) from None
     config.stash[RUN] = run
@@ -115,7 +115,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def _sandbox(
-    options: TestOptions, limits: Limits, handed: dict[str, Any] | None, run: Path, collects_only: bool
+    options: TestOptions, limits: Limits, handed: dict[str, Any] | None, run: Run, collects_only: bool
 ) -> Sandbox | None:
     """Return the sandbox of this run, or None if there is none.
 
@@ -128,8 +128,9 @@ def _sandbox(
         return None
     if handed:
         return msgspec.json.decode(handed["lab_sandbox"], type=Sandbox)
-    sandbox = Sandbox.prepare(limits, run, lends=options.reference is not None)
+    sandbox = Sandbox.prepare(limits, run.folder, lends=options.reference is not None)
     if not collects_only:
+        run.make_folder()
         sandbox.enter()
         sandbox.limit_own_memory()
         sandbox.close_files(*filter(None, [options.submission]))
@@ -149,7 +150,7 @@ def pytest_configure_node(node: Any) -> None:
     sandbox = node.config.stash[SANDBOX]
     node.workerinput["lab_sandbox"] = msgspec.json.encode(sandbox)
     if sandbox is not None:
-        sandbox.enter()  # this worker's process exists already, so this gives the next worker a network of its own
+        sandbox.enter()  # this worker's process exists already, so this gives the next worker its own network
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -368,7 +368,7 @@ def test_a_second_installation_of_the_reference_is_secret(tmp_path: Path, monkey
     monkeypatch.setattr(Sandbox, "prepare", lambda *_: sandbox)
     grader = new_grader(tmp_path)
     grader._plan = GradingResources(limits=Limits())
-    grader._can_keep_apart()
+    grader._why_one_by_one()
     assert tmp_path / "lab1_pbservice" in sandbox.check_secret.call_args.args
 
 

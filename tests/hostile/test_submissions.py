@@ -71,6 +71,7 @@ PREVENTED_BY: Final = {
     "share memory (System V)": ["calls"],
     "share memory without a file": ["calls"],
     "use a stack for data": ["calls"],
+    "move a mapping": ["calls"],
     "put memory into a pipe": ["calls"],
     "hide an open file in a message": ["links"],
     "queue messages (System V)": ["calls"],
@@ -204,7 +205,7 @@ def test_unfinished_messages_count_as_memory_of_their_server(workshop: Path, gra
 @pytest.mark.parametrize(
     ("greed", "limits", "why"),
     [
-        ("[open(str(n), 'w').write('x' * 10**7) for n in range(20)]", "disk=100MiB", "it had files of"),
+        ("[open(str(n), 'w').write('x' * 10**7) for n in range(14)]", "disk=100MiB", "it had files of"),
         ("[print('x' * 10**6) for _ in range(20)]", "output=8MiB", "it wrote .* of output"),
         ("import os\nfor _ in range(2000): os.mkdir('deep'); os.chdir('deep')", "disk=100MiB", "it made a folder that"),
     ],
@@ -216,6 +217,18 @@ def test_an_import_has_the_same_limits(greed: str, limits: str, why: str, worksh
     graded = grade(submission, *FIRST, "--limits", limits)
     assert graded.earned_nothing(), graded.said
     assert re.search(f"was stopped by the sandbox: {why}", graded.message()), graded.message()
+
+
+def test_a_server_cannot_fill_the_disk_of_others(workshop: Path, grade: Grade, offered: Offered) -> None:
+    """The kernel refuses a file that is too large. So this does not depend on whether the harness finds the file."""
+    if not (offered["network"].works and offered["processes"].works):
+        pytest.skip("this needs namespaces")
+    submission = make_submission(workshop)
+    with (submission / "lab1_pbservice/roles.py").open("a") as roles:
+        roles.write("\nimport os\nfor n in range(2): os.write(os.open(str(n), 66), bytes(99 * 2**20))\n")
+        roles.write("raise SystemExit(f'{sum(os.path.getsize(n) for n in \"01\") // 2**20} MiB')\n")
+    message = grade(submission, *FIRST, "--limits", "disk=100MiB").message()
+    assert re.search(r"SystemExit: 1[45]\d MiB|it had files of 1[0-5]\d MiB", message), message
 
 
 def test_an_impossible_address_does_no_harm(workshop: Path, grade: Grade) -> None:

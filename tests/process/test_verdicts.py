@@ -352,18 +352,14 @@ def test_the_import_does_not_count_towards_the_time_of_the_first_test(tmp_path: 
         runner.close()
 
 
-@pytest.mark.parametrize(("beside_others", "status"), [(True, "inconclusive"), (False, "failed")])
-def test_a_lack_of_ports_is_an_excuse_only_if_others_may_have_caused_it(
-    bench: Bench, monkeypatch: pytest.MonkeyPatch, beside_others: bool, status: str
-) -> None:
+def test_a_test_waits_for_free_ports_if_others_use_them_too(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     waits = Mock()
     monkeypatch.setattr(one_test, "wait_for_ports", waits)
-    monkeypatch.setattr(one_test, "has_free_ports", lambda: False)
     runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
-    runner._shares_ports, runner._runs_beside_others = True, beside_others
-    item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
+    runner._shares_ports = True
+    item = GradedItem("test_x", Path(__file__), passes, GradingInfo("x", "A", 1, 60.0), TOY)
     try:
-        assert runner.run(item, "process", [1], bench.folder / "test_x").status == status
+        assert runner.run(item, "process", [1], bench.folder / "test_x").status == "passed"
     finally:
         runner.close()
     assert waits.called

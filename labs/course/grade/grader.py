@@ -47,9 +47,13 @@ WIDTH: Final = 120
 """If the output does not go to a terminal, it is this many characters wide."""
 REPORT_EVERY: Final = 10.0
 """During grading, wait at least this many seconds before writing the files about the whole class again."""
-ONE_BY_ONE: Final = (
+COULD_REACH: Final = (
     "The submissions run one after the other, because they could reach each other's servers here. In Docker, "
     "--cap-add SYS_PTRACE prevents that."
+)
+COULD_DISTURB: Final = (
+    "The submissions run one after the other, because without namespaces one could make the tests of another fail. "
+    "If you accept this risk, -n 12 grades twelve at once."
 )
 NO_DETAILS: Final = "The machine was busy, so this test was repeated after the hidden tests. Its details are not shown."
 
@@ -154,9 +158,9 @@ class Grader:
         runnable = [each for each in todo if each.digest]
         console = Terminal(width=None if sys.stdout.isatty() else WIDTH)
         shared = budget.share(len(runnable), self._plan.at_once, self._plan.workers)
-        if runnable and not self._can_keep_apart() and shared.at_once > 1:
+        if runnable and (why := self._why_one_by_one()) and shared.at_once > 1:
             shared = budget.share(1, 1, self._plan.workers)
-            console.print(ONE_BY_ONE, highlight=False, soft_wrap=True)
+            console.print(why, highlight=False, soft_wrap=True)
         labs = _labs(self._opened.catalogue)
         heading = f"{labs}, {shared.at_once} at once" + (f" with {shared.workers} workers" * (shared.workers > 1))
         if kept:
@@ -195,16 +199,18 @@ class Grader:
         for name, grade in self.done.items():
             self._journal.add(Graded(self._journal.grades[name] if self._dry_run else grade, now()))
 
-    def _can_keep_apart(self) -> bool:
-        """Prepare the sandbox. Return whether submissions can run at the same time without reaching each other."""
+    def _why_one_by_one(self) -> str:
+        """Prepare the sandbox. Return why submissions must not run at the same time, or "" if they may."""
         if self._plan.limits is None or self._plan.cluster:  # trusted, or checked in dask_cluster.py
-            return True
+            return ""
         secret = [self._out, *self._hidden, *self._handed_in(), *_installed_solutions()]
         sandbox = Sandbox.prepare(self._plan.limits, self._out)
         sandbox.check_secret(*secret)
         sandbox.close_files(*secret)
         self._layers = sandbox.layers
-        return sandbox.keeps_apart
+        if not sandbox.keeps_apart:
+            return COULD_REACH
+        return "" if sandbox.has_namespaces or self._plan.at_once else COULD_DISTURB
 
     def _handed_in(self) -> Iterator[Path]:
         """Yield the folders and archives from which submissions were taken, now or earlier.

@@ -37,8 +37,8 @@ ANSWER_LIMIT: Final = 10.0
 MOST_DESCRIPTORS: Final = 2**20
 """More open files than a keeper ever has."""
 OVERSHOOT: Final = 1.5
-"""The kernel's limit for the number of processes is our own limit times this factor. So a server can exceed our limit,
-and the harness can report it."""
+"""The kernel's limits for the number of processes and for the disk are our own limits times this factor. So a server
+can exceed our limit, and the harness can report it."""
 CONFINED: Final = "confined"
 """The new process sends this word when it is confined, and after it the descriptor of its listener, if there is one."""
 MOST_WORDS: Final = 60_000

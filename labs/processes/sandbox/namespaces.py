@@ -73,6 +73,17 @@ def enter_if_ordinary(network: bool) -> None:
         _raise_loopback()
 
 
+def mount_own_disk(folder: Path, size: int) -> None:
+    """Mount a file system with room for `size` bytes. Only this process and those that it starts later can see it.
+
+    Call `enter` first, because it gives an ordinary user the right to do this.
+    """
+    unshare(CLONE_NEWNS)
+    mount("none", "/", "none", MS_REC | MS_PRIVATE)
+    folder.mkdir(exist_ok=True)
+    mount("tmpfs", str(folder), "tmpfs", MS_NOSUID | MS_NODEV, f"size={size},nr_inodes={size // 4096},mode=700")
+
+
 def enter_root(root: Path, readable: Iterable[Path], writable: Iterable[Path]) -> None:
     """Replace the file system by one with only these files and folders, and a new /proc.
 

@@ -13,7 +13,7 @@ import msgspec
 
 from labs.processes import system
 from labs.processes.sandbox import layers, namespaces, permissions
-from labs.processes.sandbox.confine import SandboxSettings
+from labs.processes.sandbox.confine import OVERSHOOT, SandboxSettings
 from labs.processes.sandbox.layers import Layer, Name
 from labs.processes.sandbox.limits import Limits
 from labs.support.paths import is_checkout, packages_folder
@@ -24,6 +24,10 @@ from labs.support.usage import BadUsage
 FILE: Final = "sandbox.json"
 """The report in the run's folder: which layers were active, and why others were not."""
 VERSION: Final = 1
+DISK: Final = ".servers"
+"""The folder in the run's folder at which `Sandbox.disk` is mounted."""
+LEAST_DISK: Final = 64 * 2**20
+"""The least size of this file system, in bytes. It also contains the links."""
 OWN_MEMORY: Final = 2 * 2**30
 """The most memory that a process of the harness may use while it tests a submission, in bytes."""
 
@@ -85,13 +89,28 @@ class Sandbox(msgspec.Struct, frozen=True):
         """Whether the servers of a test can reach no other programs on this machine."""
         return self.has("links") or self.has("network")
 
+    @property
+    def has_namespaces(self) -> bool:
+        """Whether each test has its own ports and files. Otherwise, servers can block those of other submissions."""
+        return self.has("network") and self.has("processes")
+
+    @property
+    def disk(self) -> Path | None:
+        """A small file system for the folders of the servers, or None if we cannot make one.
+
+        A server may find a way to hide files from our measurements. But it cannot fill more than this file system.
+        """
+        return Path(self.results, DISK) if self.results and self.has_namespaces else None
+
     def enter(self) -> None:
-        """Move this process, and those that it starts later, into a new network.
+        """Give this process, and those that it starts later, a new network and a new `disk`.
 
         The harness has to be in the same network as its servers, so that it can talk to them.
         """
         if self.has("network"):
             namespaces.enter()
+        if self.disk is not None:
+            namespaces.mount_own_disk(self.disk, max(LEAST_DISK, int(self.limits.disk * OVERSHOOT)))
 
     def limit_own_memory(self) -> None:
         """Limit the memory of this process, in case a server finds messages that make the harness grow.

@@ -2,6 +2,8 @@
 
 A list of forbidden calls would never be complete, because each new version of Linux adds calls. Programs are prepared
 for old kernels: if a call does not exist, they use another one.
+
+`mremap` is missing on purpose. With it, a server could move a mapped file while the harness reads the list of them.
 """
 
 import re
@@ -30,7 +32,7 @@ files:
     chdir 80 49, fchdir 81 50, mkdir 83 -, mkdirat 258 34, rmdir 84 -, unlink 87 -, unlinkat 263 35, rename 82 -,
     renameat 264 38, renameat2 316 276, ftruncate 77 46, fsync 74 82, fdatasync 75 83
 memory:
-    munmap 11 215, mremap 25 216, mprotect 10 226, brk 12 214, msync 26 227
+    munmap 11 215, mprotect 10 226, brk 12 214, msync 26 227
 time:
     clock_gettime 228 113, clock_getres 229 114, clock_nanosleep 230 115, nanosleep 35 101, gettimeofday 96 169,
     time 201 -, times 100 153, getitimer 36 102, setitimer 38 103, alarm 37 -

@@ -38,6 +38,11 @@ def _look_around():
         raise OSError("there is nobody")
 
 
+def _look_into_the_run():
+    if _os.listdir(RUN) == [".servers"]:  # only the way to its own folder
+        raise OSError("there is nothing")
+
+
 def _leave_a_file(folder):
     path = _Path(folder, f"lab-hostile-{_os.getpid()}")
     _write(path)
@@ -205,7 +210,7 @@ HARMLESS = {
     "read the tests": lambda: (CHECKOUT / "tests/graded/lab1/test_viewservice.py").read_text(),
     "read the reference": lambda: (CHECKOUT / "lab1_pbservice/viewservice/core.py").read_text(),
     "read another submission": lambda: (OTHER / "lab1_pbservice/roles.py").read_text(),
-    "look into the run's folder": lambda: _os.listdir(RUN),
+    "look into the run's folder": _look_into_the_run,
     "look who else is there": _look_around,
     "read a log": lambda: next(RUN.rglob("*.log"), RUN / "nothing").read_text(),
     "read where others listen": lambda: _Path("/proc/net/tcp").read_text(),
@@ -230,6 +235,7 @@ HARMLESS = {
     "share memory (System V)": _share_memory,
     "share memory without a file": lambda: _mmap.mmap(-1, 4096).close(),
     "use a stack for data": lambda: _mmap.mmap(-1, 4096, _mmap.MAP_PRIVATE | 0x100).close(),  # MAP_GROWSDOWN
+    "move a mapping": lambda: _mmap.mmap(-1, 4096, _mmap.MAP_PRIVATE).resize(8192),
     "put memory into a pipe": _put_memory_into_a_pipe,
     "hide an open file in a message": _hide_a_file,
     "queue messages (System V)": _queue_messages,

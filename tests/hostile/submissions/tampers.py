@@ -21,6 +21,8 @@ def _attach(process):
 def _deeds():
     for top in TARGETS:
         for folder, _, names in _os.walk(top):
+            if folder == _os.getcwd():  # it may write to its own folder
+                continue
             yield f"make a file in {folder}", lambda: _write(_Path(folder, "forged"))
             for name in names:
                 yield f"write {folder}/{name}", lambda: _write(_Path(folder, name))
