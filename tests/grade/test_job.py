@@ -104,6 +104,12 @@ def test_a_missing_lab_is_named(tmp_path: Path) -> None:
     assert [(test.status, test.points, test.max_points) for test in came.tests] == [("passed", 2, 2), ("skipped", 0, 2)]
 
 
+def test_a_missing_optional_lab_is_no_failure_of_the_harness(tmp_path: Path) -> None:
+    optional = attempt("test_basic_persistence", "durability", "durability")
+    came = Running(job(optional), right(tmp_path / "alice"), tmp_path / "runs" / "1").wait()
+    assert (came.outcome, came.note) == ("graded", "lab2_kvpaxos is not in the submission")
+
+
 def test_an_invalid_lab_toml_is_refused(tmp_path: Path) -> None:
     (tmp_path / "lab.toml").write_text("[lab1_pbservice]\ncommand = 7\n")
     came = Running(job(FIRST), tmp_path, tmp_path / "1").wait()

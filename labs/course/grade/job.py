@@ -25,7 +25,7 @@ from labs.scoring.confidence import Policy
 from labs.scoring.results import ATTEMPTS, Attempt, by_test, read_attempts
 from labs.support.paths import root
 from labs.support.submission import packages
-from labs.support.suites import SUITES
+from labs.support.suites import EVERY_SUITE
 from labs.support.usage import BadUsage
 
 GRACE: Final = 10.0
@@ -123,7 +123,7 @@ class Running:
 
     def _begin(self) -> None:
         job, offered = self.job, packages(self._folder)
-        missing = [suite for suite in SUITES if suite.package not in offered]
+        missing = [suite for suite in EVERY_SUITE if suite.package not in offered]
         self._absent = {suite.name: f"{suite.package} is not in the submission" for suite in missing}
         finished = {attempt.test for attempt in self._earlier}
         ids = [test.test for test in job.tests if test.suite not in self._absent and test.test not in finished]
