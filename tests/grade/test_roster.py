@@ -166,6 +166,12 @@ def test_a_name_in_moodle_does_not_change_the_entries_of_others(tmp_path: Path, 
     assert (bo.id, bo.source) == ("102", None)
 
 
+def test_files_without_a_name_do_not_match_an_empty_column(tmp_path: Path) -> None:
+    (tmp_path / "class.csv").write_text("id,grade\nann,\n")
+    found = roster.read(tmp_path / "class.csv").students([["ann"], [""], [""]])
+    assert [name for _, name in found] == ["ann"]
+
+
 def test_a_long_cell_is_not_normalized() -> None:
     """With a million of these accents, that would take hours."""
     cell = "a" + "\u0301" * 1000 + "\u0323" * 1000

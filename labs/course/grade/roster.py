@@ -70,7 +70,7 @@ class Roster(NamedTuple):
         address or name. If several columns are equally good, use the one whose name comes first in `IDS`.
         """
         rows = [row for row in self.rows if self._is_student(row)]
-        submissions = [set(map(same, names)) for names in known]
+        submissions = [set(map(same, names)) - {""} for names in known]
         preferred = [column for name in IDS if (column := self.column(name)) is not None]
         columns = [[self._id(row, number) for row in rows] for number in [*preferred, *range(len(self.head)), None]]
 
