@@ -191,6 +191,7 @@ class ServerStarter:
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 (it lives as long as the keeper)
         root = str(Path(__file__).parents[2])
         environment = dict(harmless(os.environ) if self.sandbox else os.environ, LAB_RUN=self.run)
+        environment["TMPDIR"] = tempfile.gettempdir()  # if the keeper is killed, we look for its files there
         if self.sandbox is None:
             environment[links.ADDRESS] = system.own_address()
         environment["PYTHONPATH"] = os.pathsep.join(filter(None, [root, os.environ.get("PYTHONPATH")]))
