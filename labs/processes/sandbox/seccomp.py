@@ -88,7 +88,7 @@ folders, or send signals to other processes."""
 DEVICE_REQUESTS: Final = (0x5401, 0x802C542A, 0x5413, 0x541B, 0x5421, 0x5450, 0x5451)
 """The allowed requests of `ioctl`: is this a terminal, how large is it, how many bytes can be read, and do calls wait.
 Others reserve disk space, or send signals to other processes."""
-PROCESS_OPTIONS: Final = (2, 3, 15, 16, 21, 23, 29, 38, 39, 0x53564D41)
+PROCESS_OPTIONS: Final = (2, 3, 15, 16, 21, 23, 29, 38, 39)
 """The allowed options of `prctl`, such as the name of a thread. With others, a process could hide from us, or
 outlive its keeper."""
 SOCKET_OPTIONS: Final = (1, 2, 3, 4, 5, 6, 7, 8, 9, 12, 13, 15, 18, 20, 21)
