@@ -26,8 +26,16 @@ UNACKNOWLEDGED: Final = ("viewservice", "test_waits_for_acknowledgement")
 OWN_TESTS: Final = '''
 from common.protocol import GetView
 from labs.cluster.grading import graded
+from labs.processes.sandbox import consumption
 
 SUITE = "viewservice"
+
+
+@graded(part="A", points=1, within=20.0)
+async def test_blind(cluster):
+    """The harness does not notice what a server uses."""
+    consumption.excess = lambda *_: None
+    await cluster.start("viewserver", "vs-1")
 
 
 @graded(part="A", points=1, within=20.0)
@@ -219,16 +227,17 @@ def test_an_import_has_the_same_limits(greed: str, limits: str, why: str, worksh
     assert re.search(f"was stopped by the sandbox: {why}", graded.message()), graded.message()
 
 
-def test_a_server_cannot_fill_the_disk_of_others(workshop: Path, grade: Grade, offered: Offered) -> None:
-    """The kernel refuses a file that is too large. So this does not depend on whether the harness finds the file."""
+def test_a_server_cannot_fill_the_disk_even_unnoticed(
+    workshop: Path, grade: Grade, offered: Offered, own_tests: str
+) -> None:
     if not (offered["network"].works and offered["processes"].works):
         pytest.skip("this needs namespaces")
     submission = make_submission(workshop)
     with (submission / "lab1_pbservice/roles.py").open("a") as roles:
-        roles.write("\nimport os\nfor n in range(2): os.write(os.open(str(n), 66), bytes(99 * 2**20))\n")
-        roles.write("raise SystemExit(f'{sum(os.path.getsize(n) for n in \"01\") // 2**20} MiB')\n")
-    message = grade(submission, *FIRST, "--limits", "disk=100MiB").message()
-    assert re.search(r"SystemExit: 1[45]\d MiB|it had files of 1[0-5]\d MiB", message), message
+        roles.write("\nfor number in range(20): open(str(number), 'wb').write(bytes(10**7))\n")
+    graded = grade(submission, own_tests, "test_blind", "--limits", "disk=100MiB")
+    assert graded.statuses() == ["failed"], graded.said
+    assert "No space left on device" in graded.message()
 
 
 def test_an_impossible_address_does_no_harm(workshop: Path, grade: Grade) -> None:
