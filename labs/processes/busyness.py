@@ -20,6 +20,7 @@ import contextlib
 import errno
 import os
 import socket
+import struct
 import threading
 import time
 from collections import deque
@@ -59,6 +60,10 @@ Servers only need the disk for their logs. The reference solution writes 0.3 MiB
 """
 PORTS: Final = 500
 """The number of free ports that a test needs."""
+CONNECT_WITHIN: Final = 1.0
+"""The time limit for a connection that only checks a port, in seconds."""
+RESET: Final = struct.pack("ii", 1, 0)
+"""With this value of SO_LINGER, a closed connection leaves its port free at once."""
 PORTS_WITHIN: Final = 70.0
 """Seconds to wait for free ports. Linux keeps the port of a closed connection occupied for a minute."""
 
@@ -78,7 +83,8 @@ class Watch:
     def __init__(self, used: Callable[[], float] = lambda: 0.0, traffic: Callable[[], int] = lambda: 0) -> None:
         """`used` returns the processor time of the test's own servers so far. Another thread calls it.
 
-        `traffic` returns how many bytes these servers have read from the disk and written to it.
+        `traffic` returns how many bytes these servers have read from the disk and written to it. It is called after
+        the test, when they have ended.
         """
         self.lag = self.own_lag = self.steal = self.pressure = self.stall = 0.0
         """The highest values so far.
@@ -165,13 +171,19 @@ class Watch:
 
 
 def has_free_ports() -> bool:
-    """Whether the network has enough free ports for a test."""
-    with contextlib.ExitStack() as sockets:
-        try:
+    """Whether the network has enough free ports for a test, both to listen at and to connect from."""
+    try:
+        with contextlib.ExitStack() as sockets:
             for _ in range(PORTS):
                 sockets.enter_context(socket.socket()).bind(("127.0.0.1", 0))
-        except OSError as error:
-            return error.errno != errno.EADDRINUSE
+        with contextlib.ExitStack() as sockets:
+            listener = sockets.enter_context(socket.create_server(("127.0.0.1", 0)))
+            for _ in range(PORTS):
+                connection = sockets.enter_context(socket.create_connection(listener.getsockname(), CONNECT_WITHIN))
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET)
+                listener.accept()[0].close()
+    except OSError as error:
+        return error.errno not in (errno.EADDRINUSE, errno.EADDRNOTAVAIL)
     return True
 
 

@@ -120,15 +120,18 @@ def test_work_of_the_harness_s_other_threads_is_no_excuse() -> None:
     assert seen.complaint()
 
 
-def test_a_test_waits_until_ports_are_free(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(("call", "number"), [("bind", errno.EADDRINUSE), ("connect", errno.EADDRNOTAVAIL)])
+def test_a_test_waits_until_ports_are_free(monkeypatch: pytest.MonkeyPatch, call: str, number: int) -> None:
     """The submission before it may have occupied all ports, and they stay so for a minute."""
-    errors = [OSError(errno.EADDRINUSE, "Address already in use")] * 2
+    errors = [OSError(number, "no port")] * 2
+    original = getattr(socket.socket, call)
 
-    def bind(*_: object) -> None:
+    def failing(*arguments: object) -> None:
         if errors:
             raise errors.pop()
+        original(*arguments)
 
-    monkeypatch.setattr(socket.socket, "bind", bind)
+    monkeypatch.setattr(socket.socket, call, failing)
     assert not busyness.has_free_ports()
     busyness.wait_for_ports()
     assert not errors
