@@ -28,7 +28,7 @@ of the harness can run, so only another process can do this. The harness resumes
                       {"id": 1, "pid": 2345, "net"} or {"id": 1, "failed": "reason"}
                       {"id": 2}
                       {"paused": true}, after "checked", if the servers have to be resumed
-                      {"ended": 2345, "how": "exit status 1"}
+                      {"ended": 2345, "how": "exit status 1", "traffic": 4096}
 
 If the sandbox cannot confine a server, the answer contains "unconfined" instead of "failed". An open file is sent
 with each message that contains "listener": true (labs/processes/sandbox/seccomp.py).
@@ -39,6 +39,7 @@ import faulthandler
 import gc
 import json
 import os
+import resource
 import select
 import signal
 import socket
@@ -62,6 +63,8 @@ from labs.support.tracebacks import own_traceback
 if TYPE_CHECKING:
     from labs.processes.sandbox.cell import Cell
 
+BLOCK: Final = 512
+"""The unit in which the system counts what a process reads from the disk and writes to it, in bytes."""
 UNCHECKED: Final = 1.5
 """In the sandbox, servers are paused after this many seconds without a check of their resources."""
 
@@ -239,18 +242,19 @@ class ForkServer:
         ended = False
         with contextlib.suppress(ChildProcessError):
             while True:
-                pid, status = os.waitpid(-1, os.WNOHANG)
+                pid, status, usage = os.wait4(-1, os.WNOHANG)
                 if pid == 0:
                     break
-                ended = self._note(pid, status) or ended
+                ended = self._note(pid, status, usage) or ended
         if ended:
             self._kill_strays()
 
-    def _note(self, pid: int, status: int) -> bool:
+    def _note(self, pid: int, status: int, usage: resource.struct_rusage) -> bool:
         if pid not in self._servers:
             return False
         del self._servers[pid]
-        self.say(ended=pid, how=system.describe_end(os.waitstatus_to_exitcode(status)))
+        how = system.describe_end(os.waitstatus_to_exitcode(status))
+        self.say(ended=pid, how=how, traffic=BLOCK * (usage.ru_inblock + usage.ru_oublock))
         return True
 
     def _kill(self, pids: list[int]) -> None:
@@ -260,10 +264,10 @@ class ForkServer:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(pid, signal.SIGKILL)
             system.kill(pid)  # the server may not have its own process group yet
-        ended = [os.waitpid(pid, 0) for pid in there]
+        ended = [os.wait4(pid, 0) for pid in there]
         self._kill_strays()
-        for pid, status in ended:
-            self._note(pid, status)
+        for pid, status, usage in ended:
+            self._note(pid, status, usage)
 
     def _kill_strays(self) -> None:
         """Kill every child that is not a server, and all its descendants."""

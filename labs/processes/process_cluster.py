@@ -34,7 +34,7 @@ from labs.processes import leftovers, logs, system
 from labs.processes.disk_server import DiskServer
 from labs.processes.pacing import PacedChannel
 from labs.processes.sandbox import consumption, files
-from labs.processes.sandbox.consumption import DiskTraffic, Meter, Processors
+from labs.processes.sandbox.consumption import Meter, Processors
 from labs.processes.sandbox.gate import Gate, Links, is_right, own_socket, socket_at
 from labs.processes.sandbox.limits import Limits, show_size
 from labs.processes.servers import ServerProcess, ServerStarter
@@ -190,8 +190,8 @@ class ProcessCluster(Cluster):
         self._followers: dict[str, logs.Follower] = {}
         self.processors = Processors()
         """The processor time that the servers have used."""
-        self.traffic = DiskTraffic()
-        """What the servers have read from the disk and written to it. Only measured in the sandbox."""
+        self.traffic = 0
+        """In the sandbox, the bytes that the servers that have ended have read from the disk and written to it."""
         self.max_replies: float = MAX_REPLIES
         """The maximum length of all replies to the harness, in bytes. `lab up` has no maximum."""
         self._received = 0
@@ -347,6 +347,7 @@ class ProcessCluster(Cluster):
         files.write(link, links.text(server.disk.endpoint))
 
     def _ended(self, name: str, process: ServerProcess) -> None:
+        self.traffic += process.traffic if self._sandboxed else 0
         if process.killed:
             return
         self._follow(name)
@@ -641,7 +642,6 @@ class ProcessCluster(Cluster):
         due = {name: tree for name, tree in trees.items() if self._servers[name].meter.is_due(tree) or always}
         late = await self._measure(due, sandbox.limits) if due else []
         used = {name: self._usage(name, name in confined) for name in trees}
-        self.traffic.measure(everybody)
         self.processors.add(everybody)
         if self.processors.are_greedy():
             consumption.make_way(everybody)

@@ -55,12 +55,14 @@ class ServerProcess:
         """How the process ended, such as "signal SIGKILL". None while it runs."""
         self.killed = False
         """Whether the harness killed it."""
+        self.traffic = 0
+        """The bytes that it has read from the disk and written to it. They are known when it has ended."""
         self.ended = asyncio.Event()
         self._when_ended: Callable[[], None] = lambda: None
 
-    def end(self, how: str) -> None:
+    def end(self, how: str, traffic: int = 0) -> None:
         """Record that the process has ended."""
-        self.how = how
+        self.how, self.traffic = how, traffic
         self.ended.set()
         self._when_ended()
 
@@ -258,7 +260,7 @@ class ServerStarter:
             if answer is not None and not answer.done():
                 answer.set_result(message)
         elif "ended" in message:
-            self._processes.pop(message["ended"]).end(message["how"])
+            self._processes.pop(message["ended"]).end(message["how"], message["traffic"])
         elif "paused" in message:
             self._resume()
         elif "ready" in message:

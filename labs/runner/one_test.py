@@ -287,7 +287,7 @@ class Runner:
 
     async def _play(self, item: GradedItem, cluster: ProcessCluster, folder: Path, failure: Failure) -> Status:
         """Start the cluster, run the test, judge the result, and stop the cluster."""
-        watch = Watch(cluster.processors.seconds, cluster.traffic.total)
+        watch = Watch(cluster.processors.seconds, lambda: cluster.traffic)
         complaint = ""
         if self.options.sandbox:  # pytest would keep all these errors in a file, and a server could cause very many
             _forget_tasks()

@@ -39,7 +39,7 @@ from labs.processes.sandbox import (
     seccomp,
 )
 from labs.processes.sandbox.cell import _share
-from labs.processes.sandbox.consumption import DiskTraffic, Usage, excess
+from labs.processes.sandbox.consumption import Usage, excess
 from labs.processes.sandbox.limits import Limits, parse_size, show_size
 from labs.processes.sandbox.plan import Sandbox, _without, harmless
 from labs.support.text import printable
@@ -243,19 +243,6 @@ def test_no_server_can_wait_for_the_disk(tmp_path: Path, offered: Offered) -> No
     assert filtered(lambda: os.fdatasync(closed)) == "done"
     with file.open("w") as opened:
         assert filtered(lambda: fcntl.fcntl(opened, fcntl.F_SETFL, os.O_DIRECT)) == "EINVAL"
-
-
-def test_the_traffic_of_servers_with_the_disk_is_measured(tmp_path: Path) -> None:
-    traffic = DiskTraffic()
-    write = "open('file', 'wb').write(bytes(10_000_000)); print(flush=True); input()"
-    with subprocess.Popen(
-        [sys.executable, "-c", write], cwd=tmp_path, stdin=subprocess.PIPE, stdout=subprocess.PIPE
-    ) as writer:
-        assert writer.stdout is not None
-        writer.stdout.readline()
-        traffic.measure([writer.pid])
-    traffic.measure([writer.pid])
-    assert traffic.total() >= 10_000_000, "the traffic of a process counts even after its end"
 
 
 def test_bytes_in_pipes_cannot_keep_more_memory_in_use(offered: Offered) -> None:

@@ -457,6 +457,17 @@ async def test_data_in_files_counts_as_memory(cluster: ProcessCluster, what: str
     assert cluster.memory("a") - before > 90_000_000
 
 
+async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster: ProcessCluster) -> None:
+    """The keeper learns it when it waits for the server. In Docker, the harness may not read it from /proc."""
+    in_memory = [each.mountpoint for each in psutil.disk_partitions(all=True) if each.fstype == "tmpfs"]
+    if any(map(cluster.net.is_relative_to, in_memory)):
+        pytest.skip("the folder for temporary files is not on a disk")
+    await cluster.start("rogue", "a")
+    await cluster.call("a", Tamper("large", "flood"))
+    await cluster.close()
+    assert cluster.traffic >= 100_000_000
+
+
 async def test_servers_do_not_share_socket_files(cluster: ProcessCluster) -> None:
     """If they shared a file, a server could use it to send messages to other servers."""
     await cluster.start("rogue", "a")

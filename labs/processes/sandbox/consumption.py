@@ -17,7 +17,6 @@ from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from labs.processes import system
 from labs.processes.quota import cores
 from labs.processes.sandbox.limits import Limits, show_size
 
@@ -374,25 +373,6 @@ class Processors:
             self._modest = clock
         self._looked, self._before = clock, used
         return clock - self._modest > GREEDY_FOR
-
-
-class DiskTraffic:
-    """Measures how much servers read from the disk and write to it."""
-
-    def __init__(self) -> None:
-        self._moved: dict[int, int] = {}
-        """The bytes that each process has read and written so far. Processes that have ended stay in it."""
-
-    def measure(self, processes: Iterable[int]) -> None:
-        """Look at these processes. Call this regularly while they run."""
-        for process in processes:
-            with contextlib.suppress(OSError):  # the process has ended, or we may not read its data
-                lines = (line.partition(": ") for line in system.read_lines(Path(f"/proc/{process}/io")))
-                self._moved[process] = sum(int(n) for kind, _, n in lines if kind in ("read_bytes", "write_bytes"))
-
-    def total(self) -> int:
-        """Return the bytes that all these processes together have read and written."""
-        return sum(self._moved.values())
 
 
 def _clock_of(process: int) -> int:
