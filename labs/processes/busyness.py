@@ -187,11 +187,14 @@ def has_free_ports() -> bool:
     return True
 
 
-def wait_for_ports() -> None:
-    """Wait until the network has enough free ports for a test, or until `PORTS_WITHIN` is over."""
+def wait_for_ports() -> bool:
+    """Wait until the network has enough free ports for a test. Return False if it has none after `PORTS_WITHIN`."""
     deadline = time.monotonic() + PORTS_WITHIN
-    while not has_free_ports() and time.monotonic() < deadline:
+    while not has_free_ports():
+        if time.monotonic() > deadline:
+            return False
         time.sleep(1)
+    return True
 
 
 def read_counters() -> Counters:

@@ -210,11 +210,13 @@ class Runner:
             if needed == PROOF:
                 time.sleep(PAUSE)
             with self._turn(alone=tried > 0):
-                if self._shares_ports:
-                    wait_for_ports()
                 place = folder / f"again-{tried}" if tried else folder
                 failure = Failure("", seed, self.replay(item, "process", seed), str(place))
-                status = run(self._live(item, seed, place, failure, self.options.record is True))
+                if self._shares_ports and not wait_for_ports():
+                    status: Status = "inconclusive"
+                    failure.message = "the test was not started, because the machine had no free ports."
+                else:
+                    status = run(self._live(item, seed, place, failure, self.options.record is True))
             tried += 1
             if status == "passed":
                 needed -= 1

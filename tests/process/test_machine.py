@@ -133,5 +133,5 @@ def test_a_test_waits_until_ports_are_free(monkeypatch: pytest.MonkeyPatch, call
 
     monkeypatch.setattr(socket.socket, call, failing)
     assert not busyness.has_free_ports()
-    busyness.wait_for_ports()
+    assert busyness.wait_for_ports()
     assert not errors

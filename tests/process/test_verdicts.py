@@ -2,7 +2,6 @@
 
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 from toy_lab.messages import Echo, Send
@@ -352,14 +351,16 @@ def test_the_import_does_not_count_towards_the_time_of_the_first_test(tmp_path: 
         runner.close()
 
 
-def test_a_test_waits_for_free_ports_if_others_use_them_too(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-    waits = Mock()
-    monkeypatch.setattr(one_test, "wait_for_ports", waits)
+@pytest.mark.parametrize(("has_ports", "status"), [(True, "failed"), (False, "inconclusive")])
+def test_a_test_does_not_start_without_free_ports(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch, has_ports: bool, status: str
+) -> None:
+    """An earlier submission may have occupied them for a long time."""
+    monkeypatch.setattr(one_test, "wait_for_ports", lambda: has_ports)
     runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
     runner._shares_ports = True
-    item = GradedItem("test_x", Path(__file__), passes, GradingInfo("x", "A", 1, 60.0), TOY)
+    item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
     try:
-        assert runner.run(item, "process", [1], bench.folder / "test_x").status == "passed"
+        assert runner.run(item, "process", [1], bench.folder / "test_x").status == status
     finally:
         runner.close()
-    assert waits.called
