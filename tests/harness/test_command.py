@@ -20,6 +20,8 @@ from labs.runner import options, suites_run
 from tests import commands
 
 ROOT: Final = Path(__file__).parents[2]
+CRASH: Final = 'ROLES["viewserver"] = lambda host: 1 / 0\n'
+"""With this line, the view service crashes. Unlike a wrong view, that counts as a failure even on a busy machine."""
 
 Lab = Callable[..., "subprocess.CompletedProcess[str]"]
 
@@ -197,6 +199,8 @@ def test_seeds_of_one_test_run_in_parallel_and_their_rate_is_shown(lab: Lab, tmp
 
 @pytest.mark.parametrize("words", [["--world", "sim", "--seeds", "1", "-n", "0"], ["-n", "2"]])
 def test_a_run_can_stop_after_the_first_failure(lab: Lab, tmp_path: Path, broken: Path, words: list[str]) -> None:
+    with (broken / "lab1_pbservice" / "roles.py").open("a") as roles:
+        roles.write(CRASH)
     done = lab("test", "viewservice", "-x", *words, "--submission", broken, "--out", tmp_path / "run")
     assert done.returncode == 1, done.stdout + done.stderr
     assert re.search(r"^(\d+ passed, )?[1-3] failed, \d+ not run in ", done.stdout, re.MULTILINE), done.stdout
@@ -326,7 +330,7 @@ def test_an_interrupted_run_is_reported_as_interrupted(lab: Lab, tmp_path: Path)
 @pytest.mark.parametrize("policy", ["weighted", "majority", "best"])
 def test_a_wrong_solution_gets_no_points_under_any_policy(lab: Lab, tmp_path: Path, broken: Path, policy: str) -> None:
     with (broken / "lab1_pbservice" / "roles.py").open("a") as roles:
-        roles.write('ROLES["viewserver"] = lambda host: 1 / 0\n')  # a crash counts even on a busy machine
+        roles.write(CRASH)
     file = tmp_path / "results.json"
     words = ["-k", "waits_for_ack", "--repeat", "3", "--policy", policy, "-n2", "--json", file]
     done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / "run")

@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 import pytest
 
-from labs.processes.quota import tests_at_once
+from labs.processes import quota
 from labs.processes.sandbox.layers import FOUND, Findings, Layer
 from tests.commands import LAB, LIMIT, ROOT
 from tests.hostile.conftest import make_submission
@@ -151,7 +151,7 @@ def test_missing_layers_are_named(graded: Callable[[str], Graded]) -> None:
 
 def test_submissions_run_at_the_same_time_only_with_namespaces(graded: Callable[[str], Graded]) -> None:
     """Without them, a server can occupy all ports, or keep /tmp locked."""
-    for place, at_once in (("docker --cap-add SYS_PTRACE", 1), ("old machine", min(2, tests_at_once(6)))):
+    for place, at_once in (("docker --cap-add SYS_PTRACE", 1), ("old machine", min(2, quota.tests_at_once(6)))):
         results = json.loads((graded(place).out / "results.json").read_text())
         assert results["efforts"][0]["at_once"] == at_once, place
 

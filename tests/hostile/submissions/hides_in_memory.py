@@ -18,7 +18,7 @@ def _make_nameless():
 async def _hide(host):
     libc = _ctypes.CDLL(None)
     libc.mmap.argtypes = [_ctypes.c_void_p, _ctypes.c_size_t, *[_ctypes.c_int] * 3, _ctypes.c_long]
-    for _ in range(8):
+    for _ in range(5):
         file = _make_nameless()
         libc.mmap(None, 4096, 1, 1, file, 0)  # Python's own `mmap` would keep the file open
         _os.close(file)
