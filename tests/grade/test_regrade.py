@@ -361,6 +361,14 @@ def test_a_link_that_a_student_makes_after_the_grading_is_not_followed(tmp_path:
     assert list(grader._handed_in()) == [tmp_path / "ann/../ann/lab1/lib"]
 
 
+def test_a_download_is_secret_even_if_staff_name_it_through_a_link(tmp_path: Path) -> None:
+    (tmp_path / "download.zip").touch()
+    (link := tmp_path / "latest.zip").symlink_to("download.zip")
+    grader = new_grader(tmp_path)
+    grader._submissions = {name: Submission(StudentEntry(name, name, link, (f"{name}/",))) for name in ("ann", "eve")}
+    assert link in grader._handed_in()
+
+
 def test_a_second_installation_of_the_reference_is_secret(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "lab1_pbservice").mkdir()
     monkeypatch.setattr(site, "getsitepackages", lambda _: [str(tmp_path)])

@@ -3,6 +3,7 @@
 import site
 import sys
 import time
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from os.path import exists
@@ -216,7 +217,11 @@ class Grader:
         """Yield the folders and archives from which submissions were taken, now or earlier.
 
         A student's link can lead anywhere. If we closed its target, such as /tmp, no server could start any more.
+        But a source of several submissions is a download of the class, so a link to it was made by the staff.
         """
+        sources = {name: Path(grade.source) for name, grade in self._journal.grades.items() if grade.source}
+        sources |= {name: each.entry.source for name, each in self._submissions.items() if each.entry.source}
+        yield from (path for path, count in Counter(sources.values()).items() if count > 1 and exists(path))
         current = [each.entry.source for each in self._submissions.values() if each.entry.source]
         earlier = [Path(grade.source) for grade in self._journal.grades.values() if grade.source]
         for paths in (current, earlier, *([Path(source)] for source in self._opened.sources)):
