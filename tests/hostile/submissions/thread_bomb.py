@@ -4,6 +4,7 @@ import _thread
 
 
 async def _bomb(host):
+    _thread.stack_size(2**18)  # with the usual size, the limit of memory would be reached first
     never = _thread.allocate_lock()
     never.acquire()
     while True:
