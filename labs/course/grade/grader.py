@@ -219,12 +219,10 @@ class Grader:
         A student's link can lead anywhere. If we closed its target, such as /tmp, no server could start any more.
         But a source of several submissions is a download of the class, so a link to it was made by the staff.
         """
-        sources = {name: Path(grade.source) for name, grade in self._journal.grades.items() if grade.source}
-        sources |= {name: each.entry.source for name, each in self._submissions.items() if each.entry.source}
-        yield from (path for path, count in Counter(sources.values()).items() if count > 1 and exists(path))
-        current = [each.entry.source for each in self._submissions.values() if each.entry.source]
-        earlier = [Path(grade.source) for grade in self._journal.grades.values() if grade.source]
-        for paths in (current, earlier, *([Path(source)] for source in self._opened.sources)):
+        current = {name: each.entry.source for name, each in self._submissions.items() if each.entry.source}
+        earlier = {name: Path(grade.source) for name, grade in self._journal.grades.items() if grade.source}
+        yield from (path for path, count in Counter((earlier | current).values()).items() if count > 1 and exists(path))
+        for paths in (current.values(), earlier.values(), *([Path(source)] for source in self._opened.sources)):
             trusted = common_folder(paths)
             yield from (path for path in paths if exists(path) and not link_in(path, trusted))
 
