@@ -199,8 +199,9 @@ def test_seeds_of_one_test_run_in_parallel_and_their_rate_is_shown(lab: Lab, tmp
 
 @pytest.mark.parametrize("words", [["--world", "sim", "--seeds", "1", "-n", "0"], ["-n", "2"]])
 def test_a_run_can_stop_after_the_first_failure(lab: Lab, tmp_path: Path, broken: Path, words: list[str]) -> None:
-    with (broken / "lab1_pbservice" / "roles.py").open("a") as roles:
-        roles.write(CRASH)
+    if "sim" not in words:
+        with (broken / "lab1_pbservice" / "roles.py").open("a") as roles:
+            roles.write(CRASH)
     done = lab("test", "viewservice", "-x", *words, "--submission", broken, "--out", tmp_path / "run")
     assert done.returncode == 1, done.stdout + done.stderr
     assert re.search(r"^(\d+ passed, )?[1-3] failed, \d+ not run in ", done.stdout, re.MULTILINE), done.stdout
