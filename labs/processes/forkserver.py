@@ -114,7 +114,9 @@ class ForkServer:
             self._cell.remove()
 
     def _turn(self) -> bool:
-        ready, _, _ = select.select([self._control.fileno(), self._signals], [], [], self._pause_if_unchecked())
+        ready, _, _ = select.select([self._control.fileno(), self._signals], [], [], self._until_pause())
+        if self._control.fileno() not in ready and self._until_pause() == 0:  # else "checked" may be waiting for us
+            self._pause()
         if self._signals in ready:
             if signal.SIGTERM in os.read(self._signals, 4096):
                 return False
@@ -128,17 +130,15 @@ class ForkServer:
                 self._obey(json.loads(line))
         return True
 
-    def _pause_if_unchecked(self) -> float | None:
-        """Pause the servers if their check is late. Return the seconds until this must be called again, or None."""
-        now = time.monotonic()
-        if self._cell is None or not self._servers:
-            return None
-        if now >= self._pause_at:
-            self._pause_at, self._paused = now + UNCHECKED, True
-            for pid in self._servers:
-                with contextlib.suppress(ProcessLookupError):
-                    os.killpg(pid, signal.SIGSTOP)
-        return self._pause_at - now
+    def _until_pause(self) -> float | None:
+        """Return the seconds until the check of the servers is late, or None if no check is needed."""
+        return None if self._cell is None or not self._servers else max(0.0, self._pause_at - time.monotonic())
+
+    def _pause(self) -> None:
+        self._pause_at, self._paused = time.monotonic() + UNCHECKED, True
+        for pid in self._servers:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(pid, signal.SIGSTOP)
 
     def say(self, descriptor: int | None = None, **message: Any) -> None:
         """Send a message to the harness.

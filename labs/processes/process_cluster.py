@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import math
-import os
 import re
 import shutil
 import signal
@@ -137,7 +136,6 @@ class Server:
         """Serves the disk of the latest process. None if it has no disk."""
         self.meter = Meter()
         """In the sandbox, the latest measurement of its resources."""
-        self.paused = False
         self.deaths = 0
         """How often it was restarted."""
         self.left_out = 0
@@ -324,7 +322,6 @@ class ProcessCluster(Cluster):
             await self._serve_disk(name, server)
         await self._mark(name, f"start as {server.role}")
         self.record("start", name, text=server.role)
-        server.paused = False
         server.process = process = await self._keeper.start(
             server.role, name, server.arguments, self.net, self._log_file(name)
         )
@@ -443,24 +440,26 @@ class ProcessCluster(Cluster):
             self._relink(src, name)
 
     def pause(self, name: str) -> None:
-        self._signal(name, signal.SIGSTOP)
-        self._servers[name].paused = True
+        process = self._running(name)
+        process.paused = True
+        process.signal(signal.SIGSTOP)
         self._mark(name, "paused")
         self.record("pause", name)
 
     def resume(self, name: str) -> None:
-        self._signal(name, signal.SIGCONT)
-        self._servers[name].paused = False
+        process = self._running(name)
+        process.paused = False
+        process.signal(signal.SIGCONT)
         self._mark(name, "resumed")
         self.record("resume", name)
 
-    def _signal(self, name: str, number: signal.Signals) -> None:
+    def _running(self, name: str) -> ServerProcess:
+        """Return the process of a server that must be running."""
         process = self._servers[name].process
         if process is None or process.how is not None:
             self.check()
             raise ValueError(f"{name} is not running")
-        with contextlib.suppress(ProcessLookupError):  # the server may have ended just now
-            os.killpg(process.pid, number)
+        return process
 
     def running(self, name: str) -> bool:
         server = self._servers.get(name)
@@ -515,13 +514,13 @@ class ProcessCluster(Cluster):
     async def snapshot(self, name: str) -> Snapshot:
         if not self.running(name):
             return Snapshot("killed")
-        if self._servers[name].paused:
+        if self._running(name).paused:
             return Snapshot("paused")
         if self._keeper.command is not None:
             return Snapshot("running")  # our signals could end a program in another language
         file = self.net / name / snapshot.FILE
         files.remove(file)
-        self._signal(name, signal.SIGUSR1)
+        self._running(name).signal(signal.SIGUSR1)
         if await self._soon(file.exists, SNAPSHOT_WITHIN):
             with contextlib.suppress(ValueError, RecursionError):  # a submission can write anything into this file
                 return msgspec.json.decode(files.read(file, MAX_SNAPSHOT), type=Snapshot)
@@ -533,7 +532,7 @@ class ProcessCluster(Cluster):
                 file_of_log.seek(before)
                 return file_of_log.read(MAX_TAIL).decode(errors="replace")
 
-        self._signal(name, signal.SIGUSR2)
+        self._running(name).signal(signal.SIGUSR2)
         await self._soon(lambda: snapshot.is_whole(trace()), TRACE_WITHIN)
         places = snapshot.read_trace(trace())
         if not self._sandboxed:  # in the sandbox, a server could write the name of any file into its log
@@ -587,13 +586,7 @@ class ProcessCluster(Cluster):
         while self._sandboxed:
             await asyncio.sleep(LOOK_EVERY)
             await self._guard()
-            self._keeper.checked(self._resume_all)
-
-    def _resume_all(self) -> None:
-        """Resume the servers that the keeper has paused, because a check came late."""
-        for name, server in self._confined().items():
-            if not server.paused:
-                self._signal(name, signal.SIGCONT)
+            self._keeper.checked()
 
     def _check_links(self) -> None:
         """Close connections whose link was cut. Stop a server that hides one, or lends its port to another server."""

@@ -11,6 +11,7 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterable
 from pathlib import Path
+from signal import SIGCONT, Signals
 from typing import Any, ClassVar, Final
 
 import msgspec
@@ -55,6 +56,8 @@ class ServerProcess:
         """How the process ended, such as "signal SIGKILL". None while it runs."""
         self.killed = False
         """Whether the harness killed it."""
+        self.paused = False
+        """Whether the test has paused it."""
         self.traffic = 0
         """The bytes that it has read from the disk and written to it. They are known when it has ended."""
         self.ended = asyncio.Event()
@@ -65,6 +68,11 @@ class ServerProcess:
         self.how, self.traffic = how, traffic
         self.ended.set()
         self._when_ended()
+
+    def signal(self, number: Signals) -> None:
+        """Send a signal to the process and to those that it has started."""
+        with contextlib.suppress(ProcessLookupError):  # it may have ended just now
+            os.killpg(self.pid, number)
 
     def when_ended(self, callback: Callable[[], None]) -> None:
         """Call `callback` when the process ends, or at once if it has already ended."""
@@ -112,7 +120,6 @@ class ServerStarter:
         self._received = b""
         self._descriptors: list[int] = []
         """The open files from messages that were received, but not processed yet."""
-        self._resume: Callable[[], None] = lambda: None
         self._is_ready = False
 
     # --- for the cluster ---------------------------------------------------------------------------------------------
@@ -160,13 +167,12 @@ class ServerStarter:
             self._attach()
             await self._ask(do="kill", pid=process.pid)
 
-    def checked(self, resume: Callable[[], None]) -> None:
-        """Tell the keeper that the servers' resources were checked. If it has paused them, `resume` is called soon.
+    def checked(self) -> None:
+        """Tell the keeper that the servers' resources were checked. If it has paused them, they are resumed soon.
 
         This does not wait for the keeper, because a server can delay it, and with it the next check.
         """
         if self._processes:
-            self._resume = resume
             with contextlib.suppress(OSError):  # other calls notice if the keeper has ended or does not answer
                 self._socket.send(b'{"do": "checked"}\n')
 
@@ -262,7 +268,9 @@ class ServerStarter:
         elif "ended" in message:
             self._processes.pop(message["ended"]).end(message["how"], message["traffic"])
         elif "paused" in message:
-            self._resume()
+            for process in self._processes.values():
+                if not process.paused:
+                    process.signal(SIGCONT)
         elif "ready" in message:
             self._is_ready = True
             self._ready.set_result(None)

@@ -353,18 +353,25 @@ async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: ProcessC
         cluster.check()
 
 
-async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: ProcessCluster) -> None:
-    def is_paused(name: str) -> bool:
-        return psutil.Process(cluster.pid(name)).status() == psutil.STATUS_STOPPED
+def is_paused(cluster: ProcessCluster, name: str) -> bool:
+    return psutil.Process(cluster.pid(name)).status() == psutil.STATUS_STOPPED
 
+
+def block_until_paused(cluster: ProcessCluster, name: str) -> None:
+    """Block the event loop until the keeper has paused this server."""
+    deadline = time.monotonic() + SOON
+    while not is_paused(cluster, name):
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+
+
+async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: ProcessCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     cluster.pause("b")
-    deadline = time.monotonic() + SOON
-    while not is_paused("a"):  # this blocks the event loop
-        assert time.monotonic() < deadline
+    block_until_paused(cluster, "a")
     assert await cluster.call("a", Hello()) == "a"
-    assert is_paused("b")
+    assert is_paused(cluster, "b")
 
 
 async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster: ProcessCluster) -> None:
@@ -374,6 +381,19 @@ async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster
     wait = f'timeout {SOON} sh -c "until {is_paused}; do sleep 0.1; done"'
     assert ctypes.PyDLL(None).system(wait.encode()) == 0  # unlike CDLL, this keeps the interpreter's lock
     assert await cluster.call("a", Hello()) == "a"
+
+
+async def test_a_server_that_is_paused_while_it_starts_is_resumed(cluster: ProcessCluster) -> None:
+    """The keeper's two messages, that the server has started and that it was paused, arrive together."""
+    await cluster.start("rogue", "a")
+    start = asyncio.create_task(cluster.start("rogue", "b"))
+    while not cluster._keeper._answers:
+        await asyncio.sleep(0)
+    block_until_paused(cluster, "a")
+    cluster._keeper.checked()
+    time.sleep(0.5)  # noqa: ASYNC251 (meanwhile the second message arrives)
+    await start
+    assert await cluster.call("b", Hello()) == "b"
 
 
 async def test_a_locked_log_does_not_delay_the_check_of_resources(
@@ -405,8 +425,7 @@ async def test_servers_are_paused_while_a_measurement_hangs(
     over = threading.Event()
     monkeypatch.setattr(consumption, "size_of_files", lambda *_: int(over.wait()))
     try:
-        server = psutil.Process(cluster.pid("a"))
-        await cluster.until(lambda: server.status() == psutil.STATUS_STOPPED, SOON, "the server to be paused")
+        await cluster.until(lambda: is_paused(cluster, "a"), SOON, "the server to be paused")
     finally:
         over.set()
     assert await cluster.call("a", Hello()) == "a"
