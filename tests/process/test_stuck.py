@@ -92,11 +92,11 @@ async def test_the_traceback_of_a_busy_server_is_read_when_it_is_complete(
                 log.write(piece)
             await cluster.sleep(0.1)
 
-    def signalled(_: str, number: signal.Signals) -> None:
+    def signalled(number: signal.Signals) -> None:
         if number == signal.SIGUSR2:
             writing.append(cluster.spawn(write()))
 
-    monkeypatch.setattr(cluster, "_signal", signalled)
+    monkeypatch.setattr(cluster._running("a"), "signal", signalled)
     (task,) = (await cluster.snapshot("a")).tasks
     assert [place.function for place in task.places] == ["_run_module_as_main", "work"]
     await asyncio.wait(writing)
@@ -117,7 +117,7 @@ async def test_the_report_contains_no_line_of_a_file_that_only_a_server_has_name
         with (cluster.logs / "a.log").open("a") as log:
             log.write(trace)
 
-    monkeypatch.setattr(cluster, "_signal", write_trace)
+    monkeypatch.setattr(cluster._running("a"), "signal", write_trace)
     busy = await cluster.snapshot("a")
     waiting = Snapshot(tasks=[Task("Add", [Place("tcp.py", 1, "_wait"), Place(str(secret), 1, "handle")])])
     for snapshot in (busy, waiting):
@@ -134,7 +134,7 @@ async def test_a_snapshot_that_cannot_be_read_is_ignored(
     file = cluster.net / "a" / ".snapshot"
     monkeypatch.setattr(process_cluster, "TRACE_WITHIN", 0.0)
     for text in ("", "{}" * 2, '{"x":' + "[" * 100_000):
-        monkeypatch.setattr(cluster, "_signal", lambda *_, text=text: file.write_text(text))
+        monkeypatch.setattr(cluster._running("a"), "signal", lambda *_, text=text: file.write_text(text))
         assert (await cluster.snapshot("a")).state == "busy"
 
 
