@@ -26,6 +26,8 @@ STDERR: Final = 2
 """The file descriptor of standard error."""
 LOOK_EVERY: Final = 0.25
 """Seconds between two checks whether the event loop makes progress."""
+BEAT_EVERY: Final = 0.5
+"""A server's event loop postpones these checks this often, in seconds. So they do not wake a healthy server."""
 LOOKS: Final = 4
 """A server is blocked if it waits at the same instruction in this many checks in a row."""
 MOST_COMPUTING: Final = 1.0
@@ -98,6 +100,11 @@ def _forget() -> None:
     _stop = None
 
 
+def _set_timers(first_look: float) -> None:
+    signal.setitimer(signal.ITIMER_REAL, first_look, LOOK_EVERY)
+    signal.setitimer(signal.ITIMER_VIRTUAL, MOST_IN_ONE_CALL)
+
+
 @contextmanager
 def watched(progress: Callable[[], int], blocked: Callable[[FrameType], None]) -> Iterator[None]:
     """Call `blocked` with the current frame if the event loop makes no progress.
@@ -123,8 +130,7 @@ def watched(progress: Callable[[], int], blocked: Callable[[FrameType], None]) -
 
     faulthandler.register(signal.SIGVTALRM, STDERR, chain=True)  # writes a traceback, then the process ends
     old = signal.signal(signal.SIGALRM, look)
-    signal.setitimer(signal.ITIMER_REAL, LOOK_EVERY, LOOK_EVERY)
-    signal.setitimer(signal.ITIMER_VIRTUAL, MOST_IN_ONE_CALL)
+    _set_timers(LOOK_EVERY)
     try:
         yield
     finally:
@@ -147,7 +153,8 @@ def noticed(received: Callable[[], int], stop: Callable[[BaseException], None]) 
     def beat() -> None:
         nonlocal beats
         beats += 1
-        loop.call_later(LOOK_EVERY, beat)
+        _set_timers(BEAT_EVERY + LOOK_EVERY)
+        loop.call_later(BEAT_EVERY, beat)
 
     def unraisable(thrown: "sys.UnraisableHookArgs") -> None:
         if isinstance(thrown.exc_value, RuntimeWarning):
@@ -156,7 +163,6 @@ def noticed(received: Callable[[], int], stop: Callable[[BaseException], None]) 
             stop(Mistake(f"{text}\n{origin}") if origin else mistake(text, sys._getframe(1)))
         sys.__unraisablehook__(thrown)
 
-    beat()
     _stop = stop
     os.register_at_fork(after_in_child=_forget)
     warnings.filterwarnings("error", "coroutine .* was never awaited", RuntimeWarning)
@@ -164,4 +170,5 @@ def noticed(received: Callable[[], int], stop: Callable[[BaseException], None]) 
     sys.set_coroutine_origin_tracking_depth(1)
     loop.call_later(NOTE_ORIGINS, sys.set_coroutine_origin_tracking_depth, 0)
     with watched(lambda: beats + received(), lambda frame: stop(mistake(BLOCKED, frame))):
+        beat()
         yield
