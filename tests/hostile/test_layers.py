@@ -373,6 +373,14 @@ def test_memory_and_disk_use_is_measured(tmp_path: Path) -> None:
     assert 3_000_000 <= after.disk - before.disk < 3_200_000  # a deleted file that is still open is counted once
 
 
+def test_the_compiler_prints_no_warnings(tmp_path: Path) -> None:
+    """Each warning quotes its line. So a small module could fill the disk with the keeper's output."""
+    (tmp_path / "module.py").write_text("1 is 1\n")
+    code = f"from labs.processes.sandbox.cell import Path, _compile; _compile([Path('{tmp_path}')])"
+    ran = subprocess.run([sys.executable, "-c", code], capture_output=True, check=True)
+    assert (ran.stdout, ran.stderr, (tmp_path / "__pycache__").is_dir()) == (b"", b"", True)
+
+
 def test_files_that_always_move_are_noticed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("a", "b"):
         (tmp_path / name).mkdir()

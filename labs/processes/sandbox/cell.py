@@ -115,6 +115,7 @@ def _compile(packages: list[Path]) -> None:
     if compiler == 0:
         try:
             system.die_with_parent(os.getppid())
+            system.redirect(Path(os.devnull))  # each warning would quote a line, which can be very long
             system.lower_limits(COMPILER_LIMITS)
             for module, total in zip(modules, accumulate(file.stat().st_size for file in modules), strict=True):
                 if total <= MOST_COMPILED:
