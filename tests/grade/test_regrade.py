@@ -3,10 +3,12 @@
 import csv
 import html
 import json
+import os
 import re
 import shutil
 import signal
 import site
+import zipfile
 from pathlib import Path
 from typing import Any, Final
 from unittest.mock import Mock
@@ -15,7 +17,7 @@ import msgspec
 import pytest
 
 from labs.course.grade import grades as shapes
-from labs.course.grade import local, result_files
+from labs.course.grade import intake, local, result_files
 from labs.course.grade.grader import Grader, GradingResources, Submission
 from labs.course.grade.grades import Correction, Grade, corrected, merged
 from labs.course.grade.intake import StudentEntry
@@ -349,24 +351,52 @@ def test_other_users_cannot_read_the_file_for_gradescope(tmp_path: Path) -> None
     assert (tmp_path / "results.json").stat().st_mode & 0o077 == 0
 
 
+def find_again(out: Path, *sources: Path) -> set[Path]:
+    """Find submissions as `lab grade` does. Return the files that a later call would close to the servers."""
+    out.mkdir(exist_ok=True)
+    Journal(out).add_sources(intake.real_paths(sources, intake.find(sources, None)))
+    return set(new_grader(out)._handed_in())
+
+
 def test_a_link_that_a_student_makes_after_the_grading_is_not_followed(tmp_path: Path) -> None:
     """Otherwise, the grader would close its target to all servers, or refuse to grade."""
-    (tmp_path / "ann/lab1/lib").mkdir(parents=True)
-    (tmp_path / "eve").mkdir()
-    (tmp_path / "eve/lab1").symlink_to("/usr")
-    grader = new_grader(tmp_path)
     for name in ("ann", "eve"):
-        old = msgspec.structs.replace(grade(entry("a", 0)), id=name, source=f"{tmp_path}/ann/../{name}/lab1/lib")
-        grader._journal.add(Graded(old, 0.0))
-    assert list(grader._handed_in()) == [tmp_path / "ann/../ann/lab1/lib"]
+        (tmp_path / name / "lab1/lib").mkdir(parents=True)
+    ann, eve = tmp_path / "ann/lab1/lib", tmp_path / "ann/../eve/lab1/lib"
+    assert find_again(tmp_path / "out", ann, eve) == {ann, eve.resolve()}
+    shutil.rmtree(tmp_path / "eve/lab1")
+    (tmp_path / "eve/lab1").symlink_to("/usr")
+    assert new_grader(tmp_path / "out")._handed_in() == [ann]
+    assert find_again(tmp_path / "out", ann, eve) == {ann}
+
+
+def test_a_link_of_a_student_is_not_followed_if_it_gets_a_second_id(tmp_path: Path) -> None:
+    (folder := tmp_path / "class").mkdir()
+    (folder / "eve").symlink_to("/usr")
+    assert find_again(tmp_path / "out", folder) == {folder}
+    (folder / "eve.zip").touch()
+    assert find_again(tmp_path / "out", folder) == {folder, folder / "eve.zip"}
 
 
 def test_a_download_is_secret_even_if_staff_name_it_through_a_link(tmp_path: Path) -> None:
-    (tmp_path / "download.zip").touch()
-    (link := tmp_path / "latest.zip").symlink_to("download.zip")
-    grader = new_grader(tmp_path)
-    grader._submissions = {name: Submission(StudentEntry(name, name, link, (f"{name}/",))) for name in ("ann", "eve")}
-    assert link in grader._handed_in()
+    with zipfile.ZipFile(tmp_path / "download.zip", "w") as download:
+        download.writestr("leeann_123_45678_lab1.zip", "")
+    (tmp_path / "latest.zip").symlink_to("download.zip")
+    assert find_again(tmp_path / "out", tmp_path / "latest.zip") == {tmp_path / "download.zip"}
+
+
+def test_submissions_are_secret_even_if_their_names_are_no_text(tmp_path: Path) -> None:
+    (ann := tmp_path / "class" / os.fsdecode(b"ann\xff")).mkdir(parents=True)
+    (tmp_path / "latest").symlink_to("class")
+    assert find_again(tmp_path / "out", tmp_path / "latest") == {ann, ann.parent}
+
+
+def test_the_folders_of_all_calls_are_secret(tmp_path: Path) -> None:
+    """A later folder can have submissions that are not graded again, and files that are left out."""
+    for name in ("first", "second"):
+        (tmp_path / name / "ann").mkdir(parents=True)
+        secret = find_again(tmp_path / "out", tmp_path / name)
+    assert secret >= {tmp_path / "first", tmp_path / "second"}
 
 
 def test_a_second_installation_of_the_reference_is_secret(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -3,10 +3,8 @@
 import site
 import sys
 import time
-from collections import Counter
-from collections.abc import Iterator
 from dataclasses import dataclass
-from os.path import exists
+from os.path import exists, realpath
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final, Self
@@ -27,7 +25,7 @@ from labs.course.grade.grades import (
     merged,
     test_grades,
 )
-from labs.course.grade.intake import StudentEntry, common_folder, link_in
+from labs.course.grade.intake import StudentEntry
 from labs.course.grade.job import GradingJob, GradingResult, Running
 from labs.course.grade.journal import Graded, GradingStarted, GradingTime, Journal, JournalHeader, now
 from labs.course.grade.progress import ProgressTable
@@ -213,18 +211,13 @@ class Grader:
             return COULD_REACH
         return "" if sandbox.has_namespaces or self._plan.at_once else COULD_DISTURB
 
-    def _handed_in(self) -> Iterator[Path]:
-        """Yield the folders and archives from which submissions were taken, now or earlier.
+    def _handed_in(self) -> list[Path]:
+        """Return the folders and archives from which submissions were taken, now or earlier.
 
-        A student's link can lead anywhere. If we closed its target, such as /tmp, no server could start any more.
-        But a source of several submissions is a download of the class, so a link to it was made by the staff.
+        Only a student can have put a link into these paths. It can lead anywhere, so we do not follow it. If we closed
+        its target, such as /tmp, no server could start any more.
         """
-        current = {name: each.entry.source for name, each in self._submissions.items() if each.entry.source}
-        earlier = {name: Path(grade.source) for name, grade in self._journal.grades.items() if grade.source}
-        yield from (path for path, count in Counter((earlier | current).values()).items() if count > 1 and exists(path))
-        for paths in (current.values(), earlier.values(), *([Path(source)] for source in self._opened.sources)):
-            trusted = common_folder(paths)
-            yield from (path for path in paths if exists(path) and not link_in(path, trusted))
+        return [path for path in self._journal.sources if exists(path) and realpath(path) == str(path)]
 
     def _measure(self, runnable: list[Submission], shared: budget.Parallelism) -> None:
         """Run the jobs, and record how long they took, even if they are interrupted.

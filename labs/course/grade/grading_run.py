@@ -61,6 +61,7 @@ def grade(request: GradeOptions) -> int:
         entries = [entry for entry in entries if not _was_handed_in_elsewhere(entry, journal, request.sources)]
         there = [_take_in(entry, request.out) for entry in entries]
         opened = open_folder(journal, request, there)
+        journal.add_sources(intake.real_paths(request.sources, entries))
         if request.roster is not None:
             result_files.write_roster(request.out, request.roster)
         grader = Grader(request.out, journal, opened, request.plan, request.gradescope)
@@ -147,7 +148,7 @@ def open_folder(journal: Journal, request: GradeOptions, there: list[Submission]
         request.reference,
     )
     if opened is None:
-        opened = JournalHeader(settings, asked, now(), [readable(str(each.absolute())) for each in request.sources])
+        opened = JournalHeader(settings, asked, now())
         journal.add(opened)
     elif opened.settings != settings:
         raise BadUsage(

@@ -11,7 +11,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from os.path import abspath, commonpath, exists, isdir, isfile, islink, lexists
+from os.path import abspath, commonpath, exists, isdir, isfile, islink, lexists, realpath
 from pathlib import Path
 from typing import Final
 
@@ -91,6 +91,17 @@ def find(sources: Sequence[Path], class_list: Path | None, single: bool = False)
         if entry.refused:  # staff can correct this before the tests run
             print(f"{visible(entry.id)} is not graded: {entry.refused}")
     return entries
+
+
+def real_paths(sources: Sequence[Path], entries: Sequence[StudentEntry]) -> Iterator[Path]:
+    """Yield the paths of these sources and submissions. Only the links that the staff have made are resolved."""
+    of_staff = {_common_folder(sources)}
+    for entry in entries:  # a download of the class, and a folder of submissions, are not a student's links
+        of_staff.update(Path(abspath(each)) for each in (entry.trusted, entry.source if entry.only else None) if each)
+    for each in (*sources, *(entry.source for entry in entries if entry.source)):
+        path = Path(abspath(each))
+        trusted = next((folder for folder in (path, *path.parents) if folder in of_staff), Path("/"))
+        yield Path(realpath(trusted), path.relative_to(trusted))
 
 
 def _found(sources: Sequence[Path], one_each: bool) -> Iterator[StudentEntry]:
@@ -266,9 +277,9 @@ def _without_links(entries: list[StudentEntry]) -> Iterator[StudentEntry]:
     made the folders that all paths have in common, so these may be links. `unpacking.take` checks the path again,
     with its last part, because the student may change it until then.
     """
-    trusted = common_folder(entry.source for entry in entries if entry.source)
+    trusted = _common_folder(entry.source for entry in entries if entry.source)
     for entry in entries:
-        link = link_in(Path(abspath(entry.source)).parent, trusted) if entry.source else None
+        link = _link_in(Path(abspath(entry.source)).parent, trusted) if entry.source else None
         if link is None:
             yield replace(entry, trusted=trusted)
         else:
@@ -276,7 +287,7 @@ def _without_links(entries: list[StudentEntry]) -> Iterator[StudentEntry]:
             yield replace(entry, source=None, refused=reason)
 
 
-def common_folder(paths: Iterable[Path]) -> Path:
+def _common_folder(paths: Iterable[Path]) -> Path:
     """Return the folder that contains all these submissions. The staff have made it, and not a student."""
     paths = {Path(abspath(path)) for path in paths}
     above = {folder for path in paths for folder in path.parents}
@@ -284,7 +295,7 @@ def common_folder(paths: Iterable[Path]) -> Path:
     return Path(commonpath(folders or [Path("/")]))
 
 
-def link_in(path: Path, trusted: Path) -> Path | None:
+def _link_in(path: Path, trusted: Path) -> Path | None:
     """Return a part of this path that is a symbolic link and lies below `trusted`, or None."""
     path = Path(abspath(path))
     return next((each for each in (path, *path.parents) if trusted in each.parents and islink(each)), None)

@@ -5,8 +5,9 @@ grader was killed, the next one continues after the last complete line, and no f
 """
 
 import fcntl
+import os
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
@@ -42,8 +43,14 @@ class JournalHeader(msgspec.Struct, tag="opened", tag_field="event"):
     catalogue: list[Attempt]
     """The tests, each with an empty result."""
     time: float
-    sources: list[str] = []
-    """The folders and archives with the submissions. Servers must not read them during a regrade either."""
+
+
+class SourcesFound(msgspec.Struct, tag="found", tag_field="event"):
+    """Submissions were found in these folders and archives. Servers must not read them, also in later calls."""
+
+    paths: list[bytes]
+    """The paths from `intake.real_paths`. They are bytes, because a file name need not be valid text."""
+    time: float
 
 
 class GradingStarted(msgspec.Struct, tag="began", tag_field="event"):
@@ -72,7 +79,7 @@ class GradingTime(msgspec.Struct, tag="worked", tag_field="event"):
     time: float
 
 
-Event = JournalHeader | GradingStarted | Graded | GradingTime
+Event = JournalHeader | SourcesFound | GradingStarted | Graded | GradingTime
 
 
 class Journal:
@@ -81,6 +88,8 @@ class Journal:
     def __init__(self, folder: Path) -> None:
         self._file = folder / FILE
         self.opened: JournalHeader | None = None
+        self.sources: set[Path] = set()
+        """All folders and archives in which submissions were found."""
         self.grades: dict[str, Grade] = {}
         """The newest grade of each submission."""
         self.begun: dict[str, list[GradingStarted]] = {}
@@ -100,10 +109,17 @@ class Journal:
         jsonlines.append(self._file, event, lasting=True)
         self._note(event)
 
+    def add_sources(self, paths: Iterable[Path]) -> None:
+        """Record those of these folders and archives that are new."""
+        if new := set(paths) - self.sources:
+            self.add(SourcesFound(sorted(map(os.fsencode, new)), now()))
+
     def _note(self, event: Event) -> None:
         match event:
             case JournalHeader():
                 self.opened = event
+            case SourcesFound():
+                self.sources.update(Path(os.fsdecode(path)) for path in event.paths)
             case GradingStarted():
                 self.begun.setdefault(event.id, []).append(event)
                 self.runs[event.id] = self.runs.get(event.id, 0) + 1
