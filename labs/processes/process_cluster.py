@@ -9,7 +9,7 @@ import signal
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from functools import partial
@@ -567,10 +567,6 @@ class ProcessCluster(Cluster):
             if self.recorder is not None:
                 self.recorder.flush(began)
 
-    async def kill_all(self) -> None:
-        """Kill all servers that are running, because the test is over."""
-        await asyncio.gather(*(self.kill(name) for name in self.names if self.running(name)))
-
     async def check_resources(self) -> None:
         """Check the resources of all servers at the end of a test. The regular checks may have missed a short test."""
         self._check_links()
@@ -589,12 +585,17 @@ class ProcessCluster(Cluster):
             self._keeper.checked()
 
     def _check_links(self) -> None:
-        """Close connections whose link was cut. Stop a server that hides one, or lends its port to another server."""
+        """Close connections whose link was cut. Stop a server that hides one."""
         for name, server in self._confined().items():
             if server.gate is not None:
                 server.gate.end_outlived()
                 if server.gate.keeps_connection:
                     self._stop(name, "it kept a connection after the link was cut", ServerSuspected)
+
+    def _check_ports(self, names: Iterable[str]) -> None:
+        """Stop a server that lends its port to another one. New connections to this port are refused anyway."""
+        for name in names:
+            server = self._servers[name]
             if server.endpoint is not None and socket_at(server.endpoint.port) not in (None, server.socket):
                 self._stop(name, "it let another server listen at its port")
 
@@ -633,6 +634,7 @@ class ProcessCluster(Cluster):
         everybody = [process for tree in trees.values() for process in tree]
         always = thoroughly or not sandbox.has("calls")  # then processes could work and end between two checks
         due = {name: tree for name, tree in trees.items() if self._servers[name].meter.is_due(tree) or always}
+        self._check_ports(due.keys() & confined)
         late = await self._measure(due, sandbox.limits) if due else []
         used = {name: self._usage(name, name in confined) for name in trees}
         self.processors.add(everybody)

@@ -301,7 +301,7 @@ class Runner:
                     await self._bounded(item, cluster)
                     await cluster.check_resources()
                     cluster.stop_recording()
-                    await cluster.kill_all()  # nobody watches the servers while the history is checked
+                    await cluster.close()  # nobody could watch the servers while the history is checked
                     _judge(cluster)
                 except asyncio.CancelledError:
                     _forget_tasks()

@@ -578,7 +578,7 @@ async def test_a_server_cannot_be_called_at_the_port_of_another(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The harness stops such a server at its next regular check. But connections must be refused before that, too."""
-    monkeypatch.setattr(cluster, "_check_links", Mock())
+    monkeypatch.setattr(cluster, "_check_ports", Mock())
     await hand_over_port(cluster)
     await cluster.start("rogue", "c")
     cluster.cut("c", "b")
