@@ -58,7 +58,7 @@ def _make(root: Path, folder: Path) -> None:
         venv.create(folder, with_pip=True)
     files = sorted(root.glob("requirements*.txt"))
     _say(f"installing the packages in {' and '.join(file.name for file in files)}")
-    pip = [str(python), "-m", "pip", "-qq", "--disable-pip-version-check", "install"]
+    pip = [str(python), "-I", "-m", "pip", "-qq", "--disable-pip-version-check", "install"]
     named = [word for file in files for word in ("--requirement", str(file))]
     subprocess.run([*pip, *named], check=True)
     _say("installing this checkout")

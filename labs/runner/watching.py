@@ -196,7 +196,7 @@ class _Watcher:
         targets = tuple(str(root() / test) for test in tests)
         options = replace(self._options, targets=targets, keyword=None, json=self._results)
         self._run = subprocess.Popen(
-            [sys.executable, "-m", "labs", "test", *options.words()],
+            [sys.executable, "-P", "-m", "labs", "test", *options.words()],
             stdin=subprocess.DEVNULL,
             process_group=0,  # Ctrl-C does not reach the new process; `stop` sends it the signal once
             preexec_fn=partial(system.die_with_parent, os.getpid()),

@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+import sys
 import threading
 import time
 import venv
@@ -58,6 +59,14 @@ def add_python(tools: Path, name: str, version_is_new: bool, has_venv: bool) -> 
         f'echo "{name} sets up"\nexit 7\n'
     )
     script.chmod(0o755)
+
+
+def test_no_module_is_imported_from_the_current_folder(checkout: Path, tools: Path, tmp_path: Path) -> None:
+    """It may be a folder of submissions, and a student can choose the name of one."""
+    (tools / "python3").symlink_to(Path(sys.executable).resolve())
+    (tmp_path / "ensurepip.py").write_text("open('imported', 'x')\n")
+    subprocess.run([checkout / "lab"], env={"PATH": str(tools)}, cwd=tmp_path, capture_output=True, check=False)
+    assert not (tmp_path / "imported").exists()
 
 
 def test_a_missing_python_is_reported_in_one_line(checkout: Path, tools: Path) -> None:
