@@ -64,6 +64,17 @@ class Service(Asking):
         """Start a clerk."""
         return await self.cluster.clerk(name, viewserver="vs")
 
+    async def check_new_service(self) -> None:
+        """Check that a second service, with one server, stores a value.
+
+        A test calls this if its own service need not answer any more. Servers that never answer must not pass it.
+        """
+        await self.cluster.start("viewserver", "new-vs")
+        await self.cluster.start("pbserver", "new-pb", viewserver="new-vs")
+        ck = await self.cluster.clerk("new-ck", viewserver="new-vs")
+        await self.put(ck, "new", "1")
+        await self.check(ck, "new", "1", "this is a new service, in which nothing has failed")
+
     # --- views -------------------------------------------------------------------------------------------------------
 
     async def view(self) -> View:

@@ -407,6 +407,7 @@ async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
         )
     get.cancel()
     put.cancel()
+    await service.check_new_service()
 
 
 @graded(part="B+", points=1, within=60.0)
@@ -706,6 +707,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
         await cluster.finishes(get, A_WHILE)
         for task in (get, *busy):
             task.cancel()
+        await service.check_new_service()
         return
     for task in busy:
         await service.finish(task, "the last request of a clerk, after all failures had ended,")

@@ -442,6 +442,7 @@ async def test_memory(cluster: Cluster) -> None:
         "the last 600 requests by 4 clerks",
         "these requests made no new configuration",
     )
+    await clerks[0].check(1)
 
 
 # --- everything at once ----------------------------------------------------------------------------------------------
@@ -483,6 +484,9 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     few = random.sample(masters.names, len(masters.names) // 2)
     attack = Attack(cluster, masters.names if random.random() < 0.3 else few)
     clerks = (await five_clerks(masters))[:3]
+    if cluster.world != "sim":  # these runs are graded, and a master that never answers must not pass
+        await clerks[0].change(Join(999, ["first"]))
+        await clerks[0].change(Leave(999))
     turns, over = Turns(masters), asyncio.Event()
     busy = [cluster.spawn(turns.go_on(ck, over)) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
