@@ -58,6 +58,11 @@ MOST_TRAFFIC: Final = 8 * 2**20
 
 Servers only need the disk for their logs. The reference solution writes 0.3 MiB in a long test.
 """
+MOST_READ: Final = 128 * 2**10
+"""If the test's own servers read more than this many bytes from the disk, waiting for the disk excuses no failure.
+
+A server that reads small pieces waits for each of them. So it needs only few bytes to make the disk seem busy.
+"""
 PORTS: Final = 500
 """The number of free ports that a test needs."""
 CONNECT_WITHIN: Final = 1.0
@@ -77,14 +82,29 @@ class Counters(NamedTuple):
     stalled: float
 
 
+class Traffic(NamedTuple):
+    """The bytes that servers have read from the disk and written to it."""
+
+    read: int
+    written: int
+
+    def plus(self, other: "Traffic") -> "Traffic":
+        """Return the sum of both."""
+        return Traffic(self.read + other.read, self.written + other.written)
+
+
+NO_TRAFFIC: Final = Traffic(0, 0)
+
+
 class Watch:
     """Measures how busy the machine is, from `start` until `stop`."""
 
-    def __init__(self, used: Callable[[], float] = lambda: 0.0, traffic: Callable[[], int] = lambda: 0) -> None:
+    def __init__(
+        self, used: Callable[[], float] = lambda: 0.0, traffic: Callable[[], Traffic] = lambda: NO_TRAFFIC
+    ) -> None:
         """`used` returns the processor time of the test's own servers so far. Another thread calls it.
 
-        `traffic` returns how many bytes these servers have read from the disk and written to it. It is called after
-        the test, when they have ended.
+        `traffic` returns how much these servers have used the disk. It is called after the test, when they have ended.
         """
         self.lag = self.own_lag = self.steal = self.pressure = self.stall = 0.0
         """The highest values so far.
@@ -141,7 +161,7 @@ class Watch:
 
         If the test's own servers kept the disk busy, the verdict counts anyway.
         """
-        return "" if self.traffic() > MOST_TRAFFIC else self._delays()
+        return "" if sum(self.traffic()) > MOST_TRAFFIC else self._delays()
 
     def _delays(self) -> str:
         said = []
@@ -149,7 +169,7 @@ class Watch:
             said.append(f"the harness had to wait {self.lag:.2f} s until it could run (normal is up to {MOST_LAG:g} s)")
         if self.steal > MOST_STEAL:
             said.append(f"for a second, {self.steal:.0%} of the processors' time went to other virtual machines")
-        if self.stall > MOST_STALL:
+        if self.stall > MOST_STALL and self.traffic().read <= MOST_READ:
             said.append(f"for a second, programs waited for the disk {self.stall:.0%} of the time")
         if said and self.pressure:
             said.append(f"tasks waited for a core {self.pressure:.0%} of the time")
@@ -162,10 +182,10 @@ class Watch:
                 f"These servers themselves kept the machine busy: because of them, the harness had to wait "
                 f"{self.own_lag:.2f} s until it could run."
             )
-        if self.traffic() > MOST_TRAFFIC and self._delays():
+        if not self.complaint() and (self._delays() or self.stall > MOST_STALL):
             return (
-                f"The machine was busy, but these servers themselves read and wrote {self.traffic() / 2**20:.0f} MiB "
-                f"on its disk."
+                f"The machine was busy, but these servers themselves read and wrote "
+                f"{sum(self.traffic()) / 2**20:.1f} MiB on its disk."
             )
         return ""
 

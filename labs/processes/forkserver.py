@@ -28,7 +28,7 @@ of the harness can run, so only another process can do this. The harness resumes
                       {"id": 1, "pid": 2345, "net"} or {"id": 1, "failed": "reason"}
                       {"id": 2}
                       {"paused": true}, after "checked", if the servers have to be resumed
-                      {"ended": 2345, "how": "exit status 1", "traffic": 4096}
+                      {"ended": 2345, "how": "exit status 1", "read": 0, "written": 4096}
 
 If the sandbox cannot confine a server, the answer contains "unconfined" instead of "failed". An open file is sent
 with each message that contains "listener": true (labs/processes/sandbox/seccomp.py).
@@ -254,7 +254,7 @@ class ForkServer:
             return False
         del self._servers[pid]
         how = system.describe_end(os.waitstatus_to_exitcode(status))
-        self.say(ended=pid, how=how, traffic=BLOCK * (usage.ru_inblock + usage.ru_oublock))
+        self.say(ended=pid, how=how, read=BLOCK * usage.ru_inblock, written=BLOCK * usage.ru_oublock)
         return True
 
     def _kill(self, pids: list[int]) -> None:

@@ -30,6 +30,7 @@ from common.wire import FrameReader, Request
 from labs.cluster import POLL, Cluster, Held, NotInTime, ServerStopped
 from labs.cluster.faults import NONE, Slowdown
 from labs.processes import leftovers, logs, system
+from labs.processes.busyness import NO_TRAFFIC
 from labs.processes.disk_server import DiskServer
 from labs.processes.pacing import PacedChannel
 from labs.processes.sandbox import consumption, files
@@ -188,8 +189,8 @@ class ProcessCluster(Cluster):
         self._followers: dict[str, logs.Follower] = {}
         self.processors = Processors()
         """The processor time that the servers have used."""
-        self.traffic = 0
-        """In the sandbox, the bytes that the servers that have ended have read from the disk and written to it."""
+        self.traffic = NO_TRAFFIC
+        """In the sandbox, how much the servers that have ended have used the disk."""
         self.max_replies: float = MAX_REPLIES
         """The maximum length of all replies to the harness, in bytes. `lab up` has no maximum."""
         self._received = 0
@@ -344,7 +345,8 @@ class ProcessCluster(Cluster):
         files.write(link, links.text(server.disk.endpoint))
 
     def _ended(self, name: str, process: ServerProcess) -> None:
-        self.traffic += process.traffic if self._sandboxed else 0
+        if self._sandboxed:
+            self.traffic = self.traffic.plus(process.traffic)
         if process.killed:
             return
         self._follow(name)

@@ -18,6 +18,7 @@ import msgspec
 
 from common import links
 from labs.processes import leftovers, system
+from labs.processes.busyness import NO_TRAFFIC, Traffic
 from labs.processes.sandbox.plan import Sandbox, harmless
 from labs.support.submission import SubmissionCommand
 
@@ -58,12 +59,12 @@ class ServerProcess:
         """Whether the harness killed it."""
         self.paused = False
         """Whether the test has paused it."""
-        self.traffic = 0
-        """The bytes that it has read from the disk and written to it. They are known when it has ended."""
+        self.traffic = NO_TRAFFIC
+        """How much it has used the disk. This is known when it has ended."""
         self.ended = asyncio.Event()
         self._when_ended: Callable[[], None] = lambda: None
 
-    def end(self, how: str, traffic: int = 0) -> None:
+    def end(self, how: str, traffic: Traffic = NO_TRAFFIC) -> None:
         """Record that the process has ended."""
         self.how, self.traffic = how, traffic
         self.ended.set()
@@ -266,7 +267,7 @@ class ServerStarter:
             if answer is not None and not answer.done():
                 answer.set_result(message)
         elif "ended" in message:
-            self._processes.pop(message["ended"]).end(message["how"], message["traffic"])
+            self._processes.pop(message["ended"]).end(message["how"], Traffic(message["read"], message["written"]))
         elif "paused" in message:
             for process in self._processes.values():
                 if not process.paused:

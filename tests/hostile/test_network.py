@@ -484,7 +484,7 @@ async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster
     await cluster.start("rogue", "a")
     await cluster.call("a", Tamper("large", "flood"))
     await cluster.close()
-    assert cluster.traffic >= 100_000_000
+    assert sum(cluster.traffic) >= 100_000_000
 
 
 async def test_servers_do_not_share_socket_files(cluster: ProcessCluster) -> None:

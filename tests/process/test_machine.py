@@ -13,7 +13,7 @@ from subprocess import PIPE
 import pytest
 
 from labs.processes import busyness
-from labs.processes.busyness import MOST_LAG, MOST_TRAFFIC, Counters, Watch
+from labs.processes.busyness import MOST_LAG, MOST_READ, MOST_TRAFFIC, Counters, Traffic, Watch
 from labs.processes.quota import cores
 from tests.commands import ROOT
 
@@ -95,12 +95,12 @@ def test_delays_caused_by_the_servers_themselves_are_no_excuse() -> None:
 def test_a_disk_that_the_servers_themselves_keep_busy_is_no_excuse() -> None:
     seen = Watch()
     seen._counted(Counters(10.0, 0.0, 0.0, 3.0), Counters(11.0, 0.0, 0.0, 3.9))
-    seen.traffic = lambda: MOST_TRAFFIC
+    seen.traffic = lambda: Traffic(0, MOST_TRAFFIC)
     assert seen.complaint()
     assert not seen.blame()
-    seen.traffic = lambda: 100 * 2**20
+    seen.traffic = lambda: Traffic(0, 100 * 2**20)
     assert not seen.complaint()
-    assert "these servers themselves read and wrote 100 MiB on its disk" in seen.blame()
+    assert "these servers themselves read and wrote 100.0 MiB on its disk" in seen.blame()
 
 
 def test_long_work_of_the_harness_does_not_hide_what_the_servers_use() -> None:
@@ -135,3 +135,13 @@ def test_a_test_waits_until_ports_are_free(monkeypatch: pytest.MonkeyPatch, call
     assert not busyness.has_free_ports()
     assert busyness.wait_for_ports()
     assert not errors
+
+
+def test_servers_cannot_make_the_disk_seem_busy_with_small_reads() -> None:
+    seen = Watch(traffic=lambda: Traffic(MOST_READ, 0))
+    seen.stall = 0.9
+    assert "waited for the disk" in seen.complaint()
+    seen.traffic = lambda: Traffic(2**20, 0)
+    assert (seen.complaint(), "themselves read and wrote 1.0 MiB" in seen.blame()) == ("", True)
+    seen.lag = 2 * MOST_LAG
+    assert "the harness had to wait" in seen.complaint()
