@@ -38,7 +38,7 @@ from labs.processes.sandbox import (
     probing,
     seccomp,
 )
-from labs.processes.sandbox.cell import _share
+from labs.processes.sandbox.cell import MOST_COMPILED, _share
 from labs.processes.sandbox.consumption import Usage, excess
 from labs.processes.sandbox.limits import Limits, parse_size, show_size
 from labs.processes.sandbox.plan import Sandbox, _without, harmless
@@ -379,6 +379,16 @@ def test_the_compiler_prints_no_warnings(tmp_path: Path) -> None:
     code = f"from labs.processes.sandbox.cell import Path, _compile; _compile([Path('{tmp_path}')])"
     ran = subprocess.run([sys.executable, "-c", code], capture_output=True, check=True)
     assert (ran.stdout, ran.stderr, (tmp_path / "__pycache__").is_dir()) == (b"", b"", True)
+
+
+def test_the_compiler_writes_only_a_limited_number_of_bytes(tmp_path: Path) -> None:
+    (tmp_path / "broken.py").write_text("(")
+    texts = ",".join(f"'x' * 4000 + '{number}'" for number in range(1000))  # these become 4 MB
+    for number in range(10):
+        (tmp_path / f"module{number}.py").write_text(f"texts = {texts}")
+    code = f"from labs.processes.sandbox.cell import Path, _compile; _compile([Path('{tmp_path}')])"
+    subprocess.run([sys.executable, "-c", code], check=True)
+    assert MOST_COMPILED < sum(file.stat().st_size for file in tmp_path.rglob("*.pyc")) < 2 * MOST_COMPILED
 
 
 def test_files_that_always_move_are_noticed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,15 +1,14 @@
 """What all servers of one submission share in the sandbox: a group of users, and a compiled copy of the code."""
 
-import compileall
 import importlib
 import os
+import py_compile
 import resource
 import shutil
 import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterable
-from itertools import accumulate
 from pathlib import Path
 from typing import Final, NoReturn
 
@@ -30,10 +29,15 @@ PRELOADED: Final = (
     *("common.clerk", "common.protocol", "common.workload"),
 )
 """Modules that most servers import. They are loaded before the fork. None of them comes from a submission."""
-COMPILER_LIMITS: Final = {resource.RLIMIT_CPU: 10, resource.RLIMIT_DATA: 2**29, resource.RLIMIT_CORE: 0}
-"""The limits of the process that compiles a submission: seconds of processor time, and bytes of memory."""
-MOST_COMPILED: Final = 500_000
-"""Only this many bytes of code are compiled in advance. The result can be 400 times as large as the code."""
+MOST_COMPILED: Final = 8 * 2**20
+"""Compiling in advance ends when it has written this many bytes. Small modules can give very large files."""
+COMPILER_LIMITS: Final = {
+    resource.RLIMIT_CPU: 10,
+    resource.RLIMIT_DATA: 2**29,
+    resource.RLIMIT_FSIZE: MOST_COMPILED,
+    resource.RLIMIT_CORE: 0,
+}
+"""The limits of the process that compiles a submission, in seconds and bytes."""
 FUTURE: Final = 4_000_000_000
 """A Unix time in the year 2096, for the files of the code, see `_share`."""
 LEFT_OUT: Final = shutil.ignore_patterns(".git", ".venv", "__pycache__", "runs")
@@ -117,9 +121,10 @@ def _compile(packages: list[Path]) -> None:
             system.die_with_parent(os.getppid())
             system.redirect(Path(os.devnull))  # each warning would quote a line, which can be very long
             system.lower_limits(COMPILER_LIMITS)
-            for module, total in zip(modules, accumulate(file.stat().st_size for file in modules), strict=True):
-                if total <= MOST_COMPILED:
-                    compileall.compile_file(module, quiet=2)
+            room = MOST_COMPILED
+            for module in modules:
+                compiled = py_compile.compile(str(module), quiet=2) if room > 0 and module.is_file() else None
+                room -= os.path.getsize(compiled) if compiled else 0
         finally:
             os._exit(0)
     os.waitpid(compiler, 0)
