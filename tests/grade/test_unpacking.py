@@ -124,6 +124,14 @@ def test_a_hard_link_becomes_a_copy(tmp_path: Path) -> None:
     assert (tmp_path / "out/home/x/b").read_bytes() == b"1"
 
 
+def test_a_hard_link_to_a_symbolic_link_is_left_out(tmp_path: Path) -> None:
+    """In an archive of the whole class, it could lead to the work of another student."""
+    links = link("eve/a", "../ann/a"), link("eve/b", "eve/a", tarfile.LNKTYPE)
+    source = tarred(tmp_path / "a.tgz", ("ann/a", b"1"), ("eve/own", b"2"), *links)
+    unpacking.take(source, tmp_path / "out", ("eve/",))
+    assert everything(tmp_path / "out") == {"eve", "eve/own"}
+
+
 def test_a_link_in_a_zip_file_is_left_out(tmp_path: Path) -> None:
     source = zipped(tmp_path / "a.zip", ("passwd", b"/etc/passwd"), mode=stat.S_IFLNK | 0o777)
     assert unpacking.take(source, tmp_path / "out") == "left out: passwd (a link or a device)"

@@ -207,11 +207,15 @@ def _fail(error: OSError) -> NoReturn:
 
 
 def _in_tar(file: Path) -> Iterator[Item]:
+    files = set()
     with tarfile.open(file) as archive:
         for member in archive:
+            if member.isfile():
+                files.add(member.name)
             if not member.isdir():
-                # A hard link counts as a file, because `extractfile` returns the content of the linked file.
-                kind = stat.S_IFREG if member.isfile() or member.islnk() else stat.S_IFLNK
+                # A hard link to a file counts as a file. One to a symbolic link could lead to another student's work.
+                is_file = member.isfile() or (member.islnk() and member.linkname in files)
+                kind = stat.S_IFREG if is_file else stat.S_IFLNK
                 yield Item(safe_name(member.name), kind | member.mode & 0o777, partial(archive.extractfile, member))
         while archive.fileobj and archive.fileobj.read(2**20):  # the checksum is only checked at the end
             pass
