@@ -171,6 +171,13 @@ def test_submissions_on_a_worker_cannot_read_each_other(
     assert ("could read each other" not in dask_cluster.why_unsafe()) == is_safe
 
 
+def test_an_unsafe_worker_that_joins_later_grades_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    sent = shutil.make_archive(str(tmp_path / "sent"), "gztar", right(tmp_path / "lab"))
+    monkeypatch.setattr(dask_cluster, "_sandbox", lambda: Sandbox([Layer("user", True, "")], Limits()))
+    job = GradingJob("eve", [], 1, Limits(), 10.0, None, False, "all", 1.0)
+    assert b"a Dask worker cannot grade" in dask_cluster.work_on(msgspec.json.encode(job), Path(sent).read_bytes())
+
+
 def test_a_worker_opens_no_archives_that_the_grader_left_closed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

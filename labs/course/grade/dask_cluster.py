@@ -150,6 +150,8 @@ def work_on(job: bytes, archive: bytes) -> bytes:
         unpacking.extract(packed, folder)
         task = msgspec.json.decode(job, type=GradingJob)
         if task.limits is not None:
+            if why := why_unsafe():  # this worker may have joined after the check at the beginning
+                return msgspec.json.encode(broken(task, f"a Dask worker cannot grade. {why}"))
             task.layers = _sandbox().layers
         running = Running(task, folder, Path(scratch, "run"))
         wanted = _is_wanted()
