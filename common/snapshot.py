@@ -86,7 +86,7 @@ def places_of(tasks: Iterable["asyncio.Task[Any]"]) -> list[Task]:
     return [Task(task.get_name(), await_chain(task.get_coro())) for task in tasks]
 
 
-_FRAME: Final = re.compile(r'^  File "(.+)", line (\d+) in (.+)$', re.MULTILINE)
+_FRAME: Final = re.compile(r'^  File "(.+)", line (\d{1,9}) in (.+)$', re.MULTILINE)
 _LAST: Final = re.compile(r'^  (?:File ".+", line \d+ in _run_module_as_main|\.\.\.)\n', re.MULTILINE)
 """The last line of a complete traceback: where `python -m` begins, or "..." if the traceback was too long."""
 

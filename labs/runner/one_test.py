@@ -52,8 +52,8 @@ TRIES: Final = 3
 PROOF: Final = 3
 """After a run that failed on a busy machine, a test must pass this many times in a row.
 
-Take a solution that is right in 40 % of its runs. If one pass were enough, this solution would pass 64 % of its tests
-on a busy machine. Because it needs three passes in a row, it passes only 44 %. A correct solution always passes.
+Take a solution that is right in 40 % of its runs. If one pass were enough, this solution would pass 78 % of its tests
+on a busy machine. Because it needs three passes in a row, it passes only 47 %. A correct solution always passes.
 """
 PAUSE: Final = 3.0
 """Seconds to wait before a run that failed on a busy machine is repeated."""
