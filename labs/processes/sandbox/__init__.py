@@ -1,6 +1,6 @@
 """The sandbox: the servers of a submission can only use the network that the harness gives them, and their own files.
 
-`docs/sandbox.md` says which attacks each layer prevents, and which attacks remain possible.
+`docs/sandbox-details.md` says which attacks each layer prevents, and which attacks remain possible.
 
 * `layers`: The layers, and which of them this machine supports.
 * `plan`: The sandbox of one run: the active layers, and the files that servers may read.
