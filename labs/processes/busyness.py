@@ -80,6 +80,8 @@ class Counters(NamedTuple):
     stolen: float
     pressed: float
     stalled: float
+    disks: float
+    """The time for which disks had requests to work on."""
 
 
 class Traffic(NamedTuple):
@@ -154,7 +156,9 @@ class Watch:
         seconds = now.clock - before.clock
         self.steal = max(self.steal, (now.stolen - before.stolen) / seconds / (os.cpu_count() or 1))
         self.pressure = max(self.pressure, min(1.0, (now.pressed - before.pressed) / seconds))
-        self.stall = max(self.stall, min(1.0, (now.stalled - before.stalled) / seconds))
+        # Threads that wait for each other at a page of memory also count as stalled, but they leave the disks idle.
+        stalled = min(now.stalled - before.stalled, now.disks - before.disks)
+        self.stall = max(self.stall, min(1.0, stalled / seconds))
 
     def complaint(self) -> str:
         """Return a message that says why the machine was too busy for a verdict, or an empty string if it was not.
@@ -182,10 +186,11 @@ class Watch:
                 f"These servers themselves kept the machine busy: because of them, the harness had to wait "
                 f"{self.own_lag:.2f} s until it could run."
             )
-        if not self.complaint() and (self._delays() or self.stall > MOST_STALL):
+        traffic = sum(self.traffic())
+        if (traffic > MOST_TRAFFIC and self._delays()) or (self.traffic().read > MOST_READ and self.stall > MOST_STALL):
             return (
                 f"The machine was busy, but these servers themselves read and wrote "
-                f"{sum(self.traffic()) / 2**20:.1f} MiB on its disk."
+                f"{traffic / 2**20:.1f} MiB on its disk."
             )
         return ""
 
@@ -222,7 +227,14 @@ def read_counters() -> Counters:
     stolen = 0.0
     with contextlib.suppress(OSError, IndexError, ValueError):
         stolen = int(Path("/proc/stat").read_text().partition("\n")[0].split()[8]) / os.sysconf("SC_CLK_TCK")
-    return Counters(time.monotonic(), stolen, _pressure("cpu"), _pressure("io"))
+    return Counters(time.monotonic(), stolen, _pressure("cpu"), _pressure("io"), _disks())
+
+
+def _disks() -> float:
+    """Return for how many seconds the disks had requests to work on, all together."""
+    with contextlib.suppress(OSError, IndexError, ValueError):
+        return sum(int(line.split()[12]) for line in Path("/proc/diskstats").read_text().splitlines()) / 1000
+    return 0.0
 
 
 def _pressure(on: str) -> float:

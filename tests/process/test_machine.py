@@ -54,7 +54,7 @@ def test_a_blocked_event_loop_is_no_delay() -> None:
 
 def test_a_busy_disk_is_reported() -> None:
     seen = Watch()
-    seen._counted(Counters(10.0, 0.0, 0.0, 3.0), Counters(11.0, 0.0, 0.0, 3.9))
+    seen._counted(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
     assert "programs waited for the disk 90% of the time" in seen.complaint()
 
 
@@ -67,11 +67,11 @@ def test_a_long_delay_is_reported() -> None:
 def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 2)
     seen = Watch()
-    seen._counted(Counters(10.0, 5.0, 3.0, 0.0), Counters(11.0, 5.3, 3.9, 0.0))
+    seen._counted(Counters(10.0, 5.0, 3.0, 0.0, 0.0), Counters(11.0, 5.3, 3.9, 0.0, 0.0))
     assert seen.steal == pytest.approx(0.15)
     assert seen.pressure == pytest.approx(0.9)
     assert not seen.complaint(), "pressure alone does no harm"
-    seen._counted(Counters(11.0, 5.3, 3.9, 0.0), Counters(12.0, 6.3, 4.0, 0.0))
+    seen._counted(Counters(11.0, 5.3, 3.9, 0.0, 0.0), Counters(12.0, 6.3, 4.0, 0.0, 0.0))
     assert "50% of the processors' time went to other virtual machines" in seen.complaint()
     assert "90%" in seen.complaint()
 
@@ -94,7 +94,7 @@ def test_delays_caused_by_the_servers_themselves_are_no_excuse() -> None:
 
 def test_a_disk_that_the_servers_themselves_keep_busy_is_no_excuse() -> None:
     seen = Watch()
-    seen._counted(Counters(10.0, 0.0, 0.0, 3.0), Counters(11.0, 0.0, 0.0, 3.9))
+    seen._counted(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
     seen.traffic = lambda: Traffic(0, MOST_TRAFFIC)
     assert seen.complaint()
     assert not seen.blame()
@@ -145,3 +145,10 @@ def test_servers_cannot_make_the_disk_seem_busy_with_small_reads() -> None:
     assert (seen.complaint(), "themselves read and wrote 1.0 MiB" in seen.blame()) == ("", True)
     seen.lag = 2 * MOST_LAG
     assert "the harness had to wait" in seen.complaint()
+
+
+def test_tasks_that_wait_while_the_disks_are_idle_are_no_excuse() -> None:
+    """A server can let its threads wait for each other at one page, and Linux counts this as waiting for the disk."""
+    seen = Watch()
+    seen._counted(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 7.01))
+    assert not seen.complaint()
