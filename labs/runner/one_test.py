@@ -5,6 +5,7 @@ import errno
 import inspect
 import math
 import re
+import secrets
 import shlex
 import time
 import traceback
@@ -54,6 +55,11 @@ PROOF: Final = 3
 
 Take a solution that is right in 40 % of its runs. If one pass were enough, this solution would pass 78 % of its tests
 on a busy machine. Because it needs three passes in a row, it passes only 47 %. A correct solution always passes.
+"""
+SEED_BITS: Final = 48
+"""In the sandbox, each run gets a new seed of this length, unless the user has chosen one.
+
+So servers cannot know a test's random numbers in advance, even if earlier servers have found a way to leave them data.
 """
 PAUSE: Final = 3.0
 """Seconds to wait before a run that failed on a busy machine is repeated."""
@@ -210,6 +216,8 @@ class Runner:
             if needed == PROOF:
                 time.sleep(PAUSE)
             with self._turn(alone=tried > 0):
+                if self.options.sandbox and self.options.seed is None:
+                    seed = secrets.randbits(SEED_BITS)
                 place = folder / f"again-{tried}" if tried else folder
                 failure = Failure("", seed, self.replay(item, "process", seed), str(place))
                 if self._shares_ports and not wait_for_ports():

@@ -82,9 +82,7 @@ class TestOptions:
         metavar="N",
         help=f"Simulate each test with N seeds; not for real processes.  [default: {DEFAULT_SEEDS}]",
     )
-    seed: int | None = _option(
-        "--seed", type=int, metavar="K", envvar="LAB_SEED", help="The first seed. Without --seeds, the only one."
-    )
+    seed: int | None = _option("--seed", type=int, metavar="K", help="The first seed. Without --seeds, the only one.")
     repeat: int | None = _option(
         "--repeat", type=AT_LEAST_ONE, metavar="N", help="Run each test N times in real processes.  [default: 1]"
     )

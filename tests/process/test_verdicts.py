@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable
 from pathlib import Path
+from typing import Any
 
 import pytest
 from toy_lab.messages import Echo, Send
@@ -32,13 +33,11 @@ class Bench:
         self.busy = busy
         """Whether the machine is busy in each of the next runs. After these, it is idle."""
 
-    def run(
-        self, test: Test, until_confident: bool = False, within: float = 60.0, record: bool | None = False
-    ) -> WorldReport:
-        """Run a test."""
+    def run(self, test: Test, within: float = 60.0, record: bool | None = False, **more: Any) -> WorldReport:
+        """Run a test. `more` are options of `lab test`."""
         item = GradedItem("test_x", Path(__file__), test, GradingInfo("x", "A", 1, within), TOY)  # type: ignore[arg-type]
         turns = RunLock(self.folder)
-        asked_for = options.TestOptions(submission=HERE, until_confident=until_confident, record=record)
+        asked_for = options.TestOptions(submission=HERE, record=record, **more)
         runner = Runner("verdicts", asked_for, turns=turns)
         try:
             return runner.run(item, "process", [1], self.folder / "test_x")
@@ -87,6 +86,22 @@ def fails_in(*wrong: int) -> Test:
         assert runs not in wrong, "this run has to fail"
 
     return test
+
+
+@pytest.mark.parametrize(("chosen", "different"), [(None, 2), (1, 1)])
+def test_in_the_sandbox_each_run_gets_a_new_seed(bench: Bench, chosen: int | None, different: int) -> None:
+    """Otherwise, a server could watch a run, get its failure excused, and then know all values in advance."""
+    seeds: list[int] = []
+
+    async def notes_seed(cluster: Cluster) -> None:
+        seeds.append(cluster.seed)
+        raise AssertionError
+
+    bench.busy = [True]
+    report = bench.run(notes_seed, sandbox=True, seed=chosen)
+    assert (len(seeds), len(set(seeds)), report.failed_seeds) == (2, different, seeds[-1:])
+    assert report.failure is not None
+    assert f"--seed {seeds[-1]} " in report.failure.replay
 
 
 def test_the_time_to_save_the_history_does_not_make_the_machine_busy(

@@ -5,7 +5,6 @@ Each finished test adds a line to `attempts.jsonl`. So if the time runs out, the
 
 import os
 import re
-import secrets
 import signal
 import subprocess
 import sys
@@ -30,11 +29,6 @@ from labs.support.usage import BadUsage
 
 GRACE: Final = 10.0
 """After `lab test` was told to stop, it has this many seconds to clean up."""
-SEED_BITS: Final = 48
-"""The length of the seed. Each submission gets a new one, so that it cannot know a test's random numbers in advance.
-
-Other processes may see the arguments of a command, but not its environment. So the seed is there.
-"""
 WORDS: Final = 2000
 """If `lab test` itself fails, this many characters from the end of its output are shown."""
 
@@ -180,7 +174,7 @@ class Running:
     def _start(self, ids: list[str]) -> None:
         self._out.parent.mkdir(parents=True, exist_ok=True)
         command = [sys.executable, "-P", "-m", "labs.child", str(os.getpid()), *self._words_of(ids)]
-        environment = dict(os.environ, LAB_SEED=str(secrets.randbits(SEED_BITS)))
+        environment = dict(os.environ)
         if self.job.layers is not None:
             environment[FOUND] = msgspec.json.encode(Findings(self.job.layers, exposed=False)).decode()
         with self._words.open("wb") as words:
