@@ -80,6 +80,11 @@ class ForkServer:
         self._servers: dict[int, str] = {}
         """The folder of socket files of each server, by process id."""
         self._nets: set[str] = set()
+        """All folders of socket files. The harness deletes each after its test, unless it is interrupted.
+
+        The keeper does that only at its end. Otherwise, the names of the files would stay in its memory, and the
+        servers of the next test could read them there.
+        """
         self._pause_at = 0.0
         """When the servers in the sandbox are paused, unless the harness has checked them by then."""
         self._paused = False
@@ -172,8 +177,6 @@ class ForkServer:
             self._kill([command["pid"]])
         else:
             self._kill([pid for pid, net in self._servers.items() if net == command["net"]])
-            remove_tree(Path(command["net"]))  # the harness could be interrupted before it removes this folder
-            self._nets.discard(command["net"])
         self.say(id=command["id"])
 
     def _start(self, command: dict[str, Any]) -> tuple[int, int | None]:

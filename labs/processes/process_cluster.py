@@ -240,7 +240,7 @@ class ProcessCluster(Cluster):
                 if server.gate is not None:
                     server.gate.close()
             await asyncio.sleep(0)  # closed connections disappear in the next iteration of the event loop
-            shutil.rmtree(self.net, ignore_errors=True)
+            files.remove_tree(self.net)
             if self._is_temporary:
                 shutil.rmtree(self._root, ignore_errors=True)
         for task in caring:

@@ -178,7 +178,7 @@ class ServerStarter:
                 self._socket.send(b'{"do": "checked"}\n')
 
     async def end(self, net: Path) -> None:
-        """Kill all servers of a network and delete its folder. Servers whose start was cancelled are killed, too."""
+        """Kill all servers of a network. Servers whose start was cancelled are killed, too."""
         if self._process is not None:
             for process in self._processes.values():
                 process.killed = process.killed or process.net == str(net)
