@@ -20,6 +20,7 @@ from common import links
 from labs.processes import leftovers, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
 from labs.processes.sandbox.plan import Sandbox, harmless
+from labs.support.paths import python_path
 from labs.support.submission import SubmissionCommand
 
 IMPORT_LIMIT: Final = 30.0
@@ -198,12 +199,11 @@ class ServerStarter:
         self._socket, theirs = socket.socketpair()
         self._socket.setblocking(False)
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 (it lives as long as the keeper)
-        root = str(Path(__file__).parents[2])
         environment = dict(harmless(os.environ) if self.sandbox else os.environ, LAB_RUN=self.run)
         environment["TMPDIR"] = tempfile.gettempdir()  # if the keeper is killed, we look for its files there
         if self.sandbox is None:
             environment[links.ADDRESS] = system.own_address()
-        environment["PYTHONPATH"] = os.pathsep.join(filter(None, [root, os.environ.get("PYTHONPATH")]))
+        environment["PYTHONPATH"] = python_path()
         package = "" if self.command else self.package
         plan = self.sandbox.plan(self.package, self._folders, self.command) if self.sandbox else None
         said = msgspec.json.encode(plan).decode() if plan else ""

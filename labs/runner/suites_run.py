@@ -41,6 +41,8 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     heading = f"{lab}, {options.world} world{'s' if options.world == 'both' else ''}" + (
         f", {workers.at_once} workers" if workers.at_once > 1 else ""
     )
+    if options.sandbox:  # otherwise, pytest's workers would import modules from a current folder with submissions
+        os.environ["PYTHONSAFEPATH"] = "1"
     # Pytest captures standard output while a test runs. A copy of the file descriptor still reaches the user.
     with os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8") as terminal:
         width = None if terminal.isatty() else WIDTH

@@ -19,6 +19,7 @@ from common.mistakes import BLOCKED
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import LIMIT, Outcome
 from labs.simulation.worker import SimJob
+from labs.support.paths import python_path
 from labs.support.tracebacks import own_lines
 from labs.traces.events import Header
 
@@ -222,11 +223,7 @@ class Child:
         if self._process is not None and self._process.poll() is None:
             return
         self.stop()
-        root = str(Path(__file__).resolve().parents[2])
-        environment = os.environ | {
-            "PYTHONHASHSEED": "0",
-            "PYTHONPATH": os.pathsep.join(filter(None, [root, os.environ.get("PYTHONPATH")])),
-        }
+        environment = os.environ | {"PYTHONHASHSEED": "0", "PYTHONPATH": python_path()}
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115  # `stop` closes it
         self._process = subprocess.Popen(
             [sys.executable, "-P", "-m", self.module],

@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import sys
 from pathlib import Path
 from typing import Final
 
@@ -24,6 +25,16 @@ def is_checkout() -> bool:
 def packages_folder() -> Path:
     """Return the folder that contains `labs` and the lab packages."""
     return LABS.parent
+
+
+def python_path() -> str:
+    """Return a PYTHONPATH with which a new Python process finds our packages where this process has found them.
+
+    If they are installed, the checkout stays out of it. Staff may have put submissions there, and Python imports some
+    names just to see whether they exist.
+    """
+    is_needed = packages_folder().resolve() in (Path(folder).resolve() for folder in sys.path)
+    return os.pathsep.join(filter(None, [str(packages_folder()) if is_needed else "", os.environ.get("PYTHONPATH")]))
 
 
 def graded_folder() -> Path:

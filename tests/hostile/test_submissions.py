@@ -13,6 +13,7 @@ import psutil
 import pytest
 
 from labs.processes.sandbox.layers import Layer
+from labs.support.paths import python_path
 from tests.commands import LIMIT
 from tests.grade.classes import started, until
 from tests.hostile.conftest import ROOT, Grade, Graded, make_submission
@@ -374,3 +375,25 @@ def test_keeping_the_machine_busy_gives_no_points(
 def test_the_harness_has_a_memory_limit_of_its_own(workshop: Path, grade: Grade, own_tests: str) -> None:
     """A server may find a message that makes the harness grow."""
     assert "MemoryError" in grade(make_submission(workshop), own_tests, "test_grows").message()
+
+
+def test_no_module_is_imported_from_the_current_folder(workshop: Path) -> None:
+    """It may hold submissions, and a student can choose a name that Python imports."""
+    submission = make_submission(workshop)
+    for name in ("org", "msvcrt"):
+        (submission / f"{name}.py").write_text("open('imported', 'w').close()\nraise ImportError\n")
+    words = ["test", "viewservice", "-k", "first_primary", "--submission", ".", "--sandbox", "-n", "2", "--out", "run"]
+    done = subprocess.run(
+        [sys.executable, "-P", "-m", "labs", *words], cwd=submission, capture_output=True, check=False
+    )
+    assert not (submission / "imported").exists()
+    assert (submission / "run" / "result.json").exists(), done.stderr
+
+
+def test_an_installed_checkout_is_not_searched_for_modules(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Staff may have put submissions there."""
+    monkeypatch.delenv("PYTHONPATH", raising=False)
+    monkeypatch.setattr(sys, "path", [sys.prefix])
+    assert python_path() == ""
+    monkeypatch.setattr(sys, "path", [str(ROOT)])
+    assert python_path() == str(ROOT)

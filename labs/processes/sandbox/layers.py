@@ -13,7 +13,7 @@ from typing import Final, Literal
 
 import msgspec
 
-from labs.support.paths import packages_folder
+from labs.support.paths import python_path
 
 Name = Literal["limits", "privileges", "landlock", "calls", "links", "processes", "network", "user"]
 
@@ -70,12 +70,11 @@ def probe(results: Path) -> Findings:
     """Test all layers, in a separate process. `results` is a folder that servers must not be able to write to."""
     if FOUND in os.environ:
         return msgspec.json.decode(os.environ[FOUND], type=Findings)
-    path = os.pathsep.join(filter(None, [str(packages_folder()), os.environ.get("PYTHONPATH")]))
     done = subprocess.run(
         [sys.executable, "-P", "-m", "labs.processes.sandbox.probing", results],
         stdout=subprocess.PIPE,
         timeout=PROBE_LIMIT,
         check=True,
-        env=dict(os.environ, PYTHONPATH=path),
+        env=dict(os.environ, PYTHONPATH=python_path()),
     )
     return msgspec.json.decode(done.stdout, type=Findings)
