@@ -352,7 +352,7 @@ def debug(**options: Any) -> int:
 
 
 @lab.command()
-@click.option("-n", "workers", type=click.IntRange(min=0), default=4, show_default=True, help="Tests to run at once.")
+@click.option("-n", "workers", type=click.IntRange(min=0), default=5, show_default=True, help="Tests to run at once.")
 @click.option("--seeds", type=click.IntRange(min=1), default=1, show_default=True, help="Seeds for each graded test.")
 def check(workers: int, seeds: int) -> int:
     """Run everything that CI runs: lint, types and all tests."""
