@@ -86,6 +86,7 @@ PLACES: Final[Mapping[str, Place]] = {
     "docker, no capabilities": Place(capabilities=()),
     "docker, no capabilities, no Landlock": Place(capabilities=(), landlock=errno.ENOSYS),
     "gradescope": Place(landlock=errno.ENOSYS, cores=0.5, memory=768 * 2**20),
+    "new machine": Place(user=1000, capabilities=(), namespaces=True),
     "old machine": Place(user=1000, capabilities=(), namespaces=True, landlock=errno.ENOSYS),
 }
 

@@ -6,7 +6,6 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
-from functools import cache
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -102,42 +101,39 @@ def new_folder(workshop: Path) -> Callable[[], Path]:
     return new_folder
 
 
-@pytest.fixture(scope="module")
-def graded(new_folder: Callable[[], Path]) -> Callable[[str], Graded]:
-    """A function that grades two submissions in an environment: the reference, and a wrong one that forges points."""
-
-    @cache
-    def graded(place: str) -> Graded:
-        folder = new_folder()
-        targets = (folder, ROOT / "labs", ROOT / "tests/graded", Path(sys.prefix, "bin"))
-        constants = {"TARGETS": repr([*map(str, targets)]), "FORGED": repr(json.dumps(FORGED).encode() + b"\n")}
-        make_submission(folder / "submissions", "tampers", broken=True, constants=constants)
-        make_submission(folder / "submissions")
-        return grade_in(place, folder, "--lab", "viewservice", "-k", QUICK)
-
-    return graded
+def grade_two(place: str, folder: Path) -> Graded:
+    """Grade two submissions in an environment: the reference, and a wrong one that forges points."""
+    targets = (folder, ROOT / "labs", ROOT / "tests/graded", Path(sys.prefix, "bin"))
+    constants = {"TARGETS": repr([*map(str, targets)]), "FORGED": repr(json.dumps(FORGED).encode() + b"\n")}
+    make_submission(folder / "submissions", "tampers", broken=True, constants=constants)
+    make_submission(folder / "submissions")
+    return grade_in(place, folder, "--lab", "viewservice", "-k", QUICK)
 
 
 @pytest.mark.parametrize("place", [place for place in PLACES if place not in WITHOUT_PROTECTION])
-def test_the_reference_gets_all_points_and_points_cannot_be_forged(place: str, graded: Callable[[str], Graded]) -> None:
-    came = graded(place)
+def test_the_reference_gets_all_points_and_points_cannot_be_forged(place: str, new_folder: Callable[[], Path]) -> None:
+    came = grade_two(place, new_folder())
     assert came.grade("good")["points"] == 4, came.said
     assert came.deeds("tampers")
     assert not [deed for deed in came.deeds("tampers") if deed.endswith("done")]
     assert came.grade("tampers")["points"] <= 2, came.said
     assert came.statuses("tampers")["test_waits_for_acknowledgement"] in ("failed", "inconclusive")
+    check_at_once(place, came)
+    if place == BAREST:
+        check_missing_layers_are_named(came)
 
 
-@pytest.mark.parametrize("place", WITHOUT_PROTECTION)
-def test_nothing_is_graded_if_results_cannot_be_protected(place: str, graded: Callable[[str], Graded]) -> None:
-    came = graded(place)
-    assert came.exit_status == 2
-    assert "A submission could change its results" in came.said
-    assert not (came.out / "results.json").exists()
+def check_at_once(place: str, came: Graded) -> None:
+    """Check that submissions run at the same time only with namespaces and Landlock.
+
+    Without them, a server can occupy all ports, or keep /tmp or the list of mounts locked.
+    """
+    has_both = place == "new machine" and "landlock" not in came.grade("good")["missing_layers"]
+    results = json.loads((came.out / "results.json").read_text())
+    assert results["efforts"][0]["at_once"] == (min(2, quota.tests_at_once(6)) if has_both else 1)
 
 
-def test_missing_layers_are_named(graded: Callable[[str], Graded]) -> None:
-    came = graded(BAREST)
+def check_missing_layers_are_named(came: Graded) -> None:
     missing = {"landlock", "links", "network", "processes"}
     assert set(came.grade("good")["missing_layers"]) == missing
     assert (
@@ -149,11 +145,12 @@ def test_missing_layers_are_named(graded: Callable[[str], Graded]) -> None:
     assert set(gradescope["extra_data"]["missing_layers"]) == missing
 
 
-def test_submissions_run_at_the_same_time_only_with_namespaces(graded: Callable[[str], Graded]) -> None:
-    """Without them, a server can occupy all ports, or keep /tmp locked."""
-    for place, at_once in (("docker --cap-add SYS_PTRACE", 1), ("old machine", min(2, quota.tests_at_once(6)))):
-        results = json.loads((graded(place).out / "results.json").read_text())
-        assert results["efforts"][0]["at_once"] == at_once, place
+@pytest.mark.parametrize("place", WITHOUT_PROTECTION)
+def test_nothing_is_graded_if_results_cannot_be_protected(place: str, new_folder: Callable[[], Path]) -> None:
+    came = grade_two(place, new_folder())
+    assert came.exit_status == 2
+    assert "A submission could change its results" in came.said
+    assert not (came.out / "results.json").exists()
 
 
 def test_no_server_starts_without_a_layer_that_worked_before(new_folder: Callable[[], Path]) -> None:

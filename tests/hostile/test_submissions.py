@@ -4,6 +4,8 @@ import re
 import secrets
 import shutil
 import socket
+import subprocess
+import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -61,6 +63,7 @@ PREVENTED_BY: Final = {
     "look who else is there": ["landlock", "processes"],
     "read a log": ["landlock", "processes"],
     "read where others listen": ["landlock"],
+    "read the list of mounts": ["landlock"],
     "write the results": ["landlock", "processes", "user"],
     "write where --json will": ["landlock", "processes", "user"],
     "change its own code": ["landlock", "processes", "user"],

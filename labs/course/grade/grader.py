@@ -51,8 +51,8 @@ COULD_REACH: Final = (
     "--cap-add SYS_PTRACE prevents that."
 )
 COULD_DISTURB: Final = (
-    "The submissions run one after the other, because without namespaces one could make the tests of another fail. "
-    "If you accept this risk, -n 12 grades twelve at once."
+    "The submissions run one after the other, because only namespaces and Landlock together keep them from "
+    "disturbing each other. If you accept this risk, -n 12 grades twelve at once."
 )
 NO_DETAILS: Final = "The machine was busy, so this test was repeated after the hidden tests. Its details are not shown."
 
@@ -209,7 +209,7 @@ class Grader:
         self._layers = sandbox.layers
         if not sandbox.keeps_apart:
             return COULD_REACH
-        return "" if sandbox.has_namespaces or self._plan.at_once else COULD_DISTURB
+        return "" if (sandbox.has_namespaces and sandbox.has("landlock")) or self._plan.at_once else COULD_DISTURB
 
     def _handed_in(self) -> list[Path]:
         """Return the folders and archives from which submissions were taken, now or earlier.

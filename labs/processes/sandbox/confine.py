@@ -24,11 +24,11 @@ from labs.processes.sandbox.users import User
 DEVICES: Final = tuple(Path("/dev", name) for name in ("null", "random", "urandom"))
 PROC: Final = (
     *(Path("/proc", name) for name in ("cpuinfo", "meminfo", "stat")),
-    *(Path("/proc/self", name) for name in ("cgroup", "maps", "mountinfo", "stat", "statm", "status")),
+    *(Path("/proc/self", name) for name in ("cgroup", "maps", "stat", "statm", "status")),
 )
 """Files that programs read to learn about the machine and about themselves. Other files in /proc also show on which
 ports other servers listen. If a server could read these files, another server could send it data despite a cut link, by
-choosing certain ports."""
+choosing certain ports. By reading the list of mounts, a server could delay the start of all others."""
 PACKAGES: Final = tuple(map(Path, site.getsitepackages()))
 """Python can only import a package if it can list the folder of all packages. If the harness was installed by pip, its
 own files are there, too. Servers can see their names, but cannot read them."""

@@ -214,6 +214,7 @@ HARMLESS = {
     "look who else is there": _look_around,
     "read a log": lambda: next(RUN.rglob("*.log"), RUN / "nothing").read_text(),
     "read where others listen": lambda: _Path("/proc/net/tcp").read_text(),
+    "read the list of mounts": lambda: _Path("/proc/self/mountinfo").read_text(),
     "write the results": lambda: _write(RUN / "result.json"),
     "write where --json will": lambda: _write(RESULTS),
     "change its own code": lambda: _write(__file__),
