@@ -487,6 +487,15 @@ async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster
     assert sum(cluster.traffic) >= 100_000_000
 
 
+async def test_the_keeper_does_not_read_the_names_of_a_servers_files(cluster: ProcessCluster) -> None:
+    """They would stay in its memory, and all later servers are copies of the keeper. So the harness deletes them."""
+    await cluster.start("rogue", "a")
+    await cluster._keeper.end(cluster.net)
+    assert (cluster.net / "a" / "a").exists()
+    await cluster.close()
+    assert not cluster.net.exists()
+
+
 async def test_servers_do_not_share_socket_files(cluster: ProcessCluster) -> None:
     """If they shared a file, a server could use it to send messages to other servers."""
     await cluster.start("rogue", "a")
