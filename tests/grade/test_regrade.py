@@ -192,6 +192,13 @@ def test_a_student_can_be_named_by_id_login_or_name(tmp_path: Path, student: str
             _ids([student], grades, tmp_path)
 
 
+def test_a_submission_that_is_not_in_the_class_list_takes_no_login(tmp_path: Path) -> None:
+    """Otherwise, it would get the corrections that are meant for the student with this login."""
+    (tmp_path / "roster.csv").write_text("id,username\n101,ann\n102,bob\n104,eve\n")
+    grades = {name: msgspec.structs.replace(grade(), id=name, name=name) for name in ("101", "102", "104", "eve", "x")}
+    assert _ids(["eve", "x"], grades, tmp_path) == ("104", "x")
+
+
 def test_nothing_runs_if_no_test_matches(graded: Path) -> None:
     began = events(graded, "began")
     done = lab("regrade", graded, "--only", "inconclusive")

@@ -72,14 +72,17 @@ def regrade(again: RegradeOptions) -> int:
 def _ids(students: Iterable[str], grades: dict[str, Grade], out: Path) -> tuple[str, ...]:
     """Return the ids of these students, who may be named by anything in the class list. Raises `BadUsage`."""
     names = {name: {name, grade.name} for name, grade in sorted(grades.items())}
+    listed: set[str] = set()
     if (out / ROSTER).is_file():
         table = roster.read(out / ROSTER)
         for row, name in table.students([name] for name in grades):
+            listed.add(name)
             names.get(name, set()).update(filter(None, (table.cell(row, column) for column in roster.IDS)))
     found: list[str] = []
     for student in students:
         called = [name for name in names if student.casefold() in map(str.casefold, names[name])]
-        called = [student] if student in grades else called
+        called = [name for name in called if name in listed] or called  # others can choose any name for their folder
+        called = [student] if student in called else called
         if len(called) != 1:
             problem = f"several students are called {student!r}" if called else f"{out} has no grade of {student!r}"
             raise BadUsage(f"{problem}. Choose one of {', '.join(_named(grades[name]) for name in called or names)}")
