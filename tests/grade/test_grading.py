@@ -174,7 +174,7 @@ def test_a_folder_with_other_files_is_refused_as_output(tmp_path: Path) -> None:
 
 def test_git_ignores_the_output_folder(tmp_path: Path) -> None:
     subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
-    _make_folder(tmp_path / "grades")
+    _make_folder(tmp_path / "grades", [])
     (tmp_path / "grades" / "results.json").touch()
     done = subprocess.run(["git", "status", "--short"], cwd=tmp_path, capture_output=True, text=True, check=True)
     assert done.stdout == ""
@@ -262,6 +262,15 @@ def test_two_graders_cannot_use_the_same_folder(tmp_path: Path) -> None:
         done = lab("grade", tmp_path / "alice", "--out", tmp_path / "out", *QUICK)
     assert done.returncode == 2
     assert "another lab grade works in" in done.stderr
+
+
+@pytest.mark.parametrize("sources", [["alice", "grades"], ["."]])
+def test_a_submission_cannot_pose_as_the_output_folder(tmp_path: Path, sources: list[str]) -> None:
+    right(tmp_path / "alice")
+    (tmp_path / "grades").mkdir()
+    (tmp_path / "grades" / "journal.jsonl").touch()
+    done = lab("grade", *sources, "--out", "grades", *QUICK, folder=tmp_path)
+    assert (done.returncode, "is among the submissions" in done.stderr) == (2, True), done.stdout + done.stderr
 
 
 def test_a_submission_cannot_pose_as_an_option(tmp_path: Path) -> None:

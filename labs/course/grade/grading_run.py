@@ -55,13 +55,14 @@ def grade(request: GradeOptions) -> int:
         classroom.check()
     single = request.gradescope is not None or request.github
     entries = intake.find(request.sources, request.roster, single)
-    _make_folder(request.out)
+    handed_in = list(intake.real_paths(request.sources, entries))
+    _make_folder(request.out, handed_in)
     with locked(request.out):
         journal = Journal(request.out)
         entries = [entry for entry in entries if not _was_handed_in_elsewhere(entry, journal, request.sources)]
         there = [_take_in(entry, request.out) for entry in entries]
         opened = open_folder(journal, request, there)
-        journal.add_sources(intake.real_paths(request.sources, entries))
+        journal.add_sources(handed_in)
         if request.roster is not None:
             result_files.write_roster(request.out, request.roster)
         grader = Grader(request.out, journal, opened, request.plan, request.gradescope)
@@ -76,10 +77,15 @@ def grade(request: GradeOptions) -> int:
 # --- preparation -----------------------------------------------------------------------------------------------------
 
 
-def _make_folder(out: Path) -> None:
+def _make_folder(out: Path, handed_in: list[Path]) -> None:
     if out.exists() and (not out.is_dir() or (any(out.iterdir()) and not (out / FILE).is_file())):
         raise BadUsage(
             f"expected a new or empty folder for --out, or one of an earlier lab grade, but {out} is neither"
+        )
+    places = (Path(os.path.realpath(out)), Path(os.path.realpath(out.parent), out.name))  # it may be a student's link
+    if any(place.is_relative_to(path) for place in places for path in handed_in):
+        raise BadUsage(
+            f"--out {out} is among the submissions, so a student could have put grades into it. Choose another folder"
         )
     try:
         out.mkdir(parents=True, exist_ok=True)
