@@ -373,6 +373,31 @@ def test_memory_and_disk_use_is_measured(tmp_path: Path) -> None:
     assert 3_000_000 <= after.disk - before.disk < 3_200_000  # a deleted file that is still open is counted once
 
 
+BELOW = """
+import os, sys
+from pathlib import Path
+from labs.processes.sandbox import kernel, namespaces
+
+shown, root = map(Path, sys.argv[1:])
+namespaces.unshare_for_server()
+if os.fork():
+    sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
+kernel.mount("none", "/", "none", kernel.MS_REC | kernel.MS_PRIVATE)
+kernel.mount("tmpfs", str(shown / "a mount"), "tmpfs", 0)
+namespaces.enter_root(root, [shown], [])
+print([os.access(folder, os.W_OK) for folder in (shown, shown / "a mount")])
+"""
+
+
+def test_a_mount_inside_a_readable_folder_cannot_be_changed(tmp_path: Path, offered: dict[str, layers.Layer]) -> None:
+    if not offered["processes"].works:
+        pytest.skip("this machine has no namespaces")
+    for folder in ("shown/a mount", "root"):
+        (tmp_path / folder).mkdir(parents=True)
+    command = [sys.executable, "-c", BELOW, str(tmp_path / "shown"), str(tmp_path / "root")]
+    assert subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout == b"[False, False]\n"
+
+
 def test_the_compiler_prints_no_warnings(tmp_path: Path) -> None:
     """Each warning quotes its line. So a small module could fill the disk with the keeper's output."""
     (tmp_path / "module.py").write_text("1 is 1\n")

@@ -76,7 +76,7 @@ def unshare(flags: int) -> None:
 
 def mount(source: str, target: str, kind: str, flags: int, options: str = "") -> None:
     """Mount a file system, or change how it is mounted."""
-    call("mount", source.encode(), target.encode(), kind.encode(), ctypes.c_ulong(flags), options.encode() or None)
+    call("mount", *map(os.fsencode, (source, target, kind)), ctypes.c_ulong(flags), options.encode() or None)
 
 
 class _Header(ctypes.Structure):

@@ -1,7 +1,9 @@
 """Linux namespaces: they give a process its own network, process ids and mounts."""
 
+import errno
 import fcntl
 import os
+import re
 import socket
 import struct
 from collections.abc import Iterable
@@ -33,6 +35,7 @@ from labs.processes.sandbox.kernel import (
 OF_A_SERVER: Final = CLONE_NEWPID | CLONE_NEWIPC | CLONE_NEWNS | CLONE_NEWUTS
 """The namespaces of each server. When the first process in a PID namespace ends, the kernel kills all others in it."""
 
+OCTAL: Final = re.compile(rb"\\([0-7]{3})")
 ST_RELATIME: Final = 4096
 SIOCGIFFLAGS, SIOCSIFFLAGS, IFF_UP = 0x8913, 0x8914, 1
 
@@ -94,16 +97,18 @@ def enter_root(root: Path, readable: Iterable[Path], writable: Iterable[Path]) -
     mount("none", "/", "none", MS_REC | MS_PRIVATE)  # so that the following mounts are not visible outside
     mount("tmpfs", str(root), "tmpfs", 0)
     for path in readable:
-        _show(path, root, MS_RDONLY)
+        _show(path, root)
+    for point in _mounts_below(root):  # a folder that is shown can contain more mounts
+        _make_read_only(point)
     for path in writable:
-        _show(path, root, 0)
+        _show(path, root)
     (root / "proc").mkdir(exist_ok=True)
     mount("proc", str(root / "proc"), "proc", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC)
     mount("none", str(root), "none", MS_BIND | MS_REMOUNT | MS_RDONLY)
     os.chroot(root)
 
 
-def _show(path: Path, root: Path, flags: int) -> None:
+def _show(path: Path, root: Path) -> None:
     """Make a file or folder visible at the same path below the new root."""
     shown = root / path.relative_to("/")
     if path.is_symlink():
@@ -116,9 +121,26 @@ def _show(path: Path, root: Path, flags: int) -> None:
             shown.parent.mkdir(parents=True, exist_ok=True)
             shown.touch()
         mount(str(path), str(shown), "none", MS_BIND | MS_REC)
-        # An ordinary user must keep the restrictions of the original mount, such as `noexec`, and can only add some.
-        kept = os.statvfs(path).f_flag
-        mount("none", str(shown), "none", MS_BIND | MS_REMOUNT | flags | _as_mount_flags(kept))
+
+
+def _mounts_below(folder: Path) -> list[str]:
+    """Return all mount points below a folder. The kernel writes some characters in their names as octal numbers."""
+    lines = Path("/proc/self/mountinfo").read_bytes().removesuffix(b"\n").split(b"\n")
+    points = (OCTAL.sub(lambda code: bytes([int(code[1], 8)]), line.split(b" ")[4]) for line in lines)
+    beginning = os.fsencode(folder.resolve()) + b"/"
+    return [os.fsdecode(point) for point in points if point.startswith(beginning)]
+
+
+def _make_read_only(point: str) -> None:
+    try:
+        kept = os.statvfs(point).f_flag
+    except OSError:  # the server cannot reach this mount either
+        return
+    try:  # an ordinary user must keep the restrictions of the original mount, such as `noexec`, and can only add some
+        mount("none", point, "none", MS_BIND | MS_REMOUNT | MS_RDONLY | _as_mount_flags(kept))
+    except OSError as error:
+        if error.errno != errno.EINVAL:  # with this error, another mount hides this one
+            raise
 
 
 def _as_mount_flags(kept: int) -> int:
