@@ -22,12 +22,13 @@ from labs.course.grade.grader import Grader, GradingResources, Submission
 from labs.course.grade.grades import Correction, Grade, corrected, merged
 from labs.course.grade.intake import StudentEntry
 from labs.course.grade.job import GradingJob, GradingResult
-from labs.course.grade.journal import Graded, Journal, JournalHeader, Settings
+from labs.course.grade.journal import Graded, GradingStarted, Journal, JournalHeader, Settings, now
 from labs.course.grade.regrade import _as_it_is, _ids
 from labs.course.version import version
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
 from labs.runner.one_test import PROOF
+from labs.scoring.results import Attempt
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, lab
 from tests.grade.classes import QUICK, events, finished_tests, results, right, started, until, wrong
@@ -404,6 +405,17 @@ def test_the_folders_of_all_calls_are_secret(tmp_path: Path) -> None:
         (tmp_path / name / "ann").mkdir(parents=True)
         secret = find_again(tmp_path / "out", tmp_path / name)
     assert secret >= {tmp_path / "first", tmp_path / "second"}
+
+
+def test_public_tests_do_not_run_again_if_a_hidden_test_has_a_later_date(tmp_path: Path) -> None:
+    """They would run beside the hidden tests, and could show the student what these do."""
+    (hidden := tmp_path / "test_hidden.py").touch()
+    os.utime(hidden, (now() + 3600, now() + 3600))
+    test = Attempt(f"{hidden}::test_x", "", "A", "viewservice", "lab1", "process", 1)
+    opened = JournalHeader(Settings((), None, False, "all", 1.0), [test], 0.0)
+    grader = Grader(tmp_path, Journal(tmp_path), opened, GradingResources())
+    grader._journal.add(GradingStarted("eve", "digest", "public", now(), version()))
+    assert grader._earlier_runs(Submission(StudentEntry("eve", "eve", None), "digest")) == [tmp_path / "public"]
 
 
 def test_a_second_installation_of_the_reference_is_secret(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -112,6 +112,12 @@ class Grader:
         self._out = out.absolute()
         self._hidden = {Path(test.test).parent for test in opened.catalogue if is_hidden(test.test)}
         """The folders with tests that students do not have."""
+        times = (file.stat().st_mtime for folder in self._hidden for file in folder.glob("*.py"))
+        self._changed = min(now(), max(times, default=0.0))
+        """When the hidden tests were last changed before this call. Runs from before that time are not continued.
+
+        Later changes are ignored, because the public tests of this call would then run again, beside the hidden ones.
+        """
         if self._hidden and plan.cluster:
             raise BadUsage("other machines do not have the tests of --tests: grade without --cluster")
         self._journal = journal
@@ -309,12 +315,10 @@ class Grader:
 
     def _earlier_runs(self, submission: Submission) -> list[Path]:
         """Return the folders of the runs since the last grade that had the same files and the same tests."""
-        hidden = (file.stat().st_mtime for folder in self._hidden for file in folder.glob("*.py"))
-        changed = max(hidden, default=0.0)  # the version does not depend on these files
         return [
             self._out / run.run
             for run in self._journal.begun.get(submission.entry.id, [])
-            if run.run and (run.digest, run.version) == (submission.digest, version()) and run.time > changed
+            if run.run and (run.digest, run.version) == (submission.digest, version()) and run.time >= self._changed
         ]
 
     # --- called by local.run and dask_cluster.run ---------------------------------------------------------------------
