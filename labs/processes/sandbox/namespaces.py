@@ -134,7 +134,7 @@ def _mounts_below(folder: Path) -> list[str]:
 def _make_read_only(point: str) -> None:
     try:
         kept = os.statvfs(point).f_flag
-    except OSError:  # the server cannot reach this mount either
+    except (FileNotFoundError, NotADirectoryError, PermissionError):  # the server cannot reach this mount either
         return
     try:  # an ordinary user must keep the restrictions of the original mount, such as `noexec`, and can only add some
         mount("none", point, "none", MS_BIND | MS_REMOUNT | MS_RDONLY | _as_mount_flags(kept))
