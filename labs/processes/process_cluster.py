@@ -198,6 +198,7 @@ class ProcessCluster(Cluster):
         self._stopped: Callable[[], ServerStopped] | None = None
         """Makes the error for the test, if a server was stopped because it broke a rule."""
         self._caring: list[asyncio.Task[None]] = []
+        self._closed = False
         self._log_writer = ThreadPoolExecutor(1)
         """The thread that changes logs. It may have to wait for a server, which can keep its own log locked."""
 
@@ -223,6 +224,8 @@ class ProcessCluster(Cluster):
 
         Raises `AssertionError` if a process is still running.
         """
+        if self._closed:
+            return
         caring, self._caring = self._caring, []
         for task in caring:
             task.cancel()
@@ -248,6 +251,7 @@ class ProcessCluster(Cluster):
                 task.result()  # raises an error if the harness has a bug
         for name in self.names:
             assert not self.running(name), f"{name} is still running after SIGKILL"
+        self._closed = True
 
     async def _keep_logs(self) -> None:
         """Leave one log of limited length for each server in the cluster's folder."""

@@ -487,6 +487,16 @@ async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster
     assert sum(cluster.traffic) >= 100_000_000
 
 
+async def test_a_long_log_is_shortened_only_once(cluster: ProcessCluster) -> None:
+    """A test that passes closes its cluster twice. The note in the log must still say how much was left out."""
+    await cluster.start("rogue", "a")
+    logs.append(cluster._log_file("a"), "line\n" * logs.MOST_KEPT)
+    await cluster.close()
+    kept = cluster.log("a")
+    await cluster.close()
+    assert cluster.log("a") == kept
+
+
 async def test_the_keeper_does_not_read_the_names_of_a_servers_files(cluster: ProcessCluster) -> None:
     """They would stay in its memory, and all later servers are copies of the keeper. So the harness deletes them."""
     await cluster.start("rogue", "a")
