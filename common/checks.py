@@ -82,10 +82,11 @@ def check_message(message: type[msgspec.Struct], outer: tuple[type, ...] = ()) -
             )
 
 
+@cache
 def why_not(type_: Any) -> str:
     """Return what is wrong with a type whose values cannot be sent, or "" if they can be sent."""
     for part in parts(type_):
-        if isinstance(part, type) and isinstance(type_info(part), CustomType):
+        if isinstance(part, type) and not is_message(part) and isinstance(type_info(part), CustomType):
             return f"write `class {part.__name__}(Record):`"
     try:
         msgspec.msgpack.Decoder(type_)

@@ -25,7 +25,6 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from pathlib import Path
 from typing import Final, NamedTuple
 
 from labs.processes.quota import cores
@@ -226,20 +225,25 @@ def read_counters() -> Counters:
     """Read the system's counters. Only Linux has them, and pressure must be enabled in its kernel."""
     stolen = 0.0
     with contextlib.suppress(OSError, IndexError, ValueError):
-        stolen = int(Path("/proc/stat").read_text().partition("\n")[0].split()[8]) / os.sysconf("SC_CLK_TCK")
+        stolen = int(_read("/proc/stat").split(maxsplit=9)[8]) / os.sysconf("SC_CLK_TCK")
     return Counters(time.monotonic(), stolen, _pressure("cpu"), _pressure("io"), _disks())
 
 
 def _disks() -> float:
     """Return for how many seconds the disks had requests to work on, all together."""
     with contextlib.suppress(OSError, IndexError, ValueError):
-        return sum(int(line.split()[12]) for line in Path("/proc/diskstats").read_text().splitlines()) / 1000
+        return sum(int(line.split()[12]) for line in _read("/proc/diskstats").splitlines()) / 1000
     return 0.0
 
 
 def _pressure(on: str) -> float:
     """Return for how many seconds some task had to wait for this resource."""
     with contextlib.suppress(OSError, ValueError):
-        some = Path("/proc/pressure", on).read_text().partition("\n")[0]
-        return int(some.rpartition("total=")[2]) / 1_000_000
+        some = _read(f"/proc/pressure/{on}").partition(b"\n")[0]
+        return int(some.rpartition(b"total=")[2]) / 1_000_000
     return 0.0
+
+
+def _read(path: str) -> bytes:
+    with open(path, "rb", buffering=0) as file:
+        return file.read()

@@ -3,7 +3,7 @@
 import os
 import re
 import shutil
-from datetime import datetime, timedelta
+from datetime import datetime, time, timedelta
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -66,7 +66,7 @@ class Follower:
         if stamped is None or stamped[2] != self._name:
             return LogLine(seen, line.rstrip())
         try:
-            written = datetime.combine(seen.date(), datetime.strptime(stamped[1], "%H:%M:%S.%f").time())
+            written = datetime.combine(seen.date(), time.fromisoformat(stamped[1]))
         except ValueError:
             return LogLine(seen, line.rstrip())
         return LogLine(written - timedelta(days=1) if written - seen > HALF_A_DAY else written, stamped[3])

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from random import Random
 from types import TracebackType
@@ -557,7 +557,7 @@ class ProcessCluster(Cluster):
         return "".join(lives)[-logs.MOST_BYTES :]
 
     def _log_file(self, name: str) -> Path:
-        return self._live_logs / f"{name}.log"
+        return _log_in(self._live_logs, name)
 
     async def _watch_logs(self) -> None:
         """Record and shorten the logs regularly, as long as the test runs."""
@@ -796,9 +796,10 @@ class ProcessCluster(Cluster):
         server = self._servers.get(src)
         if server is None or server.process is None:  # its links are written when it has started
             return
-        target, path = self._target(src, dst), self.net.joinpath(src, dst)
+        target = self._target(src, dst)
         if target == server.linked.get(dst, (None,))[0]:
             return
+        path = self.net.joinpath(src, dst)
         tap, direct = self._tapped.get((src, dst)), self._servers[dst].endpoint
         if target is None:
             del server.linked[dst]
@@ -828,6 +829,12 @@ class ProcessCluster(Cluster):
         tap = Tap(self.net, src, dst, lambda: self._servers[dst].endpoint, random, partial(self._is_right, dst))
         tap.recorder, tap.now = self.recorder, self.now
         return tap
+
+
+@lru_cache
+def _log_in(folder: Path, name: str) -> Path:
+    """Return the file for a server's log. Each check of the servers needs this, and new paths are slow to make."""
+    return folder / f"{name}.log"
 
 
 def _elements(value: object) -> int:

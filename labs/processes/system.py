@@ -42,15 +42,6 @@ def outlive_parent() -> None:
     _set(PR_SET_PDEATHSIG, 0)
 
 
-def read_lines(path: Path) -> list[str]:
-    """Return the lines of a file in /proc.
-
-    Such a file can contain a name that a process has chosen. The name can have any bytes, also those that `splitlines`
-    takes for the end of a line.
-    """
-    return path.read_bytes().decode("latin-1").split("\n")
-
-
 def children(pid: int) -> list[int]:
     """Return the processes whose parent is `pid`, including zombies."""
     found: list[int] = []

@@ -85,7 +85,7 @@ def restricted(deed: Callable[[], object], readable: list[Path], writable: list[
 
     def confined() -> None:
         kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)
-        landlock.restrict(readable, writable, [Path("/dev/null")])
+        landlock.restrict(map(str, readable), map(str, writable), ["/dev/null"])
         deed()
 
     return in_a_child(confined)
@@ -375,27 +375,31 @@ def test_memory_and_disk_use_is_measured(tmp_path: Path) -> None:
 
 BELOW = """
 import os, sys
-from pathlib import Path
 from labs.processes.sandbox import kernel, namespaces
 
-shown, root = map(Path, sys.argv[1:])
+shown, root, linux = sys.argv[1:]
+if linux == "old":
+    kernel.MOUNT_SETATTR = -1
 namespaces.unshare_for_server()
 if os.fork():
     sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
 kernel.mount("none", "/", "none", kernel.MS_REC | kernel.MS_PRIVATE)
-kernel.mount("tmpfs", str(shown / "a mount"), "tmpfs", 0)
+kernel.mount("tmpfs", f"{shown}/a mount", "tmpfs", 0)
 namespaces.enter_root(root, [shown], [])
-print([os.access(folder, os.W_OK) for folder in (shown, shown / "a mount")])
+print([os.access(folder, os.W_OK) for folder in (shown, f"{shown}/a mount", "/")])
 """
 
 
-def test_a_mount_inside_a_readable_folder_cannot_be_changed(tmp_path: Path, offered: dict[str, layers.Layer]) -> None:
+@pytest.mark.parametrize("linux", ["old", "new"])
+def test_a_mount_inside_a_readable_folder_cannot_be_changed(
+    linux: str, tmp_path: Path, offered: dict[str, layers.Layer]
+) -> None:
     if not offered["processes"].works:
         pytest.skip("this machine has no namespaces")
     for folder in ("shown/a mount", "root"):
         (tmp_path / folder).mkdir(parents=True)
-    command = [sys.executable, "-c", BELOW, str(tmp_path / "shown"), str(tmp_path / "root")]
-    assert subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout == b"[False, False]\n"
+    command = [sys.executable, "-c", BELOW, str(tmp_path / "shown"), str(tmp_path / "root"), linux]
+    assert subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout == b"[False, False, False]\n"
 
 
 def test_the_compiler_prints_no_warnings(tmp_path: Path) -> None:

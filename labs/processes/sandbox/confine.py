@@ -1,4 +1,7 @@
-"""Confine a new process before it runs the first line of a submission."""
+"""Confine a new process before it runs the first line of a submission.
+
+Grading starts thousands of servers. So the new process uses strings for its paths: `Path` would double its work.
+"""
 
 import contextlib
 import os
@@ -21,15 +24,15 @@ from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.users import User
 
 # Without /dev/zero, because by mapping it, a server can use memory that the harness does not find.
-DEVICES: Final = tuple(Path("/dev", name) for name in ("null", "random", "urandom"))
+DEVICES: Final = ("/dev/null", "/dev/random", "/dev/urandom")
 PROC: Final = (
-    *(Path("/proc", name) for name in ("cpuinfo", "meminfo", "stat")),
-    *(Path("/proc/self", name) for name in ("cgroup", "maps", "stat", "statm", "status")),
+    *(f"/proc/{name}" for name in ("cpuinfo", "meminfo", "stat")),
+    *(f"/proc/self/{name}" for name in ("cgroup", "maps", "stat", "statm", "status")),
 )
 """Files that programs read to learn about the machine and about themselves. Other files in /proc also show on which
 ports other servers listen. If a server could read these files, another server could send it data despite a cut link, by
 choosing certain ports. By reading the list of mounts, a server could delay the start of all others."""
-PACKAGES: Final = tuple(map(Path, site.getsitepackages()))
+PACKAGES: Final = tuple(site.getsitepackages())
 """Python can only import a package if it can list the folder of all packages. If the harness was installed by pip, its
 own files are there, too. Servers can see their names, but cannot read them."""
 ANSWER_LIMIT: Final = 10.0
@@ -86,6 +89,8 @@ def start(plan: SandboxSettings, place: Place, body: Callable[[], NoReturn]) -> 
 
     The child has its own session, and dies with this process. Raises `Unconfined`.
     """
+    if "calls" in plan.layers:  # make the filter only once, for all children that are the first of their namespace
+        seccomp.program("links" in plan.layers, 1)
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     keeper = os.getpid()
     try:
@@ -144,14 +149,14 @@ def _live(
         os.setsid()
         system.redirect(place.log)
         if "processes" in plan.layers:
-            namespaces.enter_root(place.root, map(Path, plan.readable), [place.folder, *DEVICES])
+            namespaces.enter_root(str(place.root), plan.readable, [str(place.folder), *DEVICES])
         os.chdir(place.folder)
         if sys.platform == "linux":
             kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)
             with contextlib.suppress(OSError):
                 kernel.prctl(kernel.PR_SET_THP_DISABLE, 1)  # a part of a large page would keep all of it in memory
         if "landlock" in plan.layers:
-            landlock.restrict([*map(Path, plan.readable), *PROC], [place.folder], DEVICES, PACKAGES)
+            landlock.restrict([*plan.readable, *PROC], [str(place.folder)], DEVICES, PACKAGES)
         _limit(plan.limits, place.user)
         _become_nobody(plan, place.user)
         os.environ.update(HOME=str(place.folder), TMPDIR=str(place.folder))

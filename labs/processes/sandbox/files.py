@@ -49,8 +49,8 @@ def write(path: Path, text: str) -> None:
     folder = os.open(path.parent, os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:
         descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL | _OPEN, 0o644, dir_fd=folder)
-        with os.fdopen(descriptor, "w") as file:
-            file.write(text)
+        with os.fdopen(descriptor, "wb") as file:
+            file.write(text.encode())
         os.rename(draft, path.name, src_dir_fd=folder, dst_dir_fd=folder)
     except OSError as error:
         if error.errno == errno.ENOSPC:  # another submission may have filled the disk

@@ -7,6 +7,7 @@ A server may always connect to its own address. But if another server listened a
 although their link is cut. So we check before and after each connection that the right socket listens.
 """
 
+import _thread
 import asyncio
 import contextlib
 import errno
@@ -136,7 +137,7 @@ class Gate:
 
     def _perform(self, listener: int, attempt: seccomp.Attempt) -> None:
         try:
-            seccomp.perform(listener, attempt, self._connection)
+            seccomp.perform(listener, self._process, attempt, self._connection)
         finally:
             os.close(listener)
             self._waiting.release()
@@ -145,7 +146,9 @@ class Gate:
     def _connection(self, host: str, port: int) -> Iterator[socket.socket]:
         """Connect to this address. Raises `OSError` if the server may not do that."""
         self._check(host, port)
-        with socket.create_connection((host, port), timeout=CONNECT_WITHIN) as connection:
+        with socket.socket() as connection:
+            connection.settimeout(CONNECT_WITHIN)
+            connection.connect((host, port))
             if is_pending(connection):
                 raise TimeoutError("nobody accepts the connection")
             self._check(host, port)  # meanwhile, another server may have taken the port
@@ -194,7 +197,7 @@ class Gate:
 
 
 def _in_thread(work: Callable[..., object], *arguments: object) -> None:
-    threading.Thread(target=work, args=arguments, daemon=True).start()
+    _thread.start_new_thread(work, arguments)  # with `threading`, the event loop would wait until the thread runs
 
 
 def is_pending(connection: socket.socket) -> bool:

@@ -3,6 +3,7 @@
 import ctypes
 import os
 import platform
+import struct
 import sys
 from typing import Any, Final, NamedTuple
 
@@ -23,6 +24,7 @@ NO_ROOT_BITS: Final = 0b1111
 """Securebits, locked. With them, a process does not get any capabilities by running as root."""
 MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT = 1, 2, 4, 8, 32
 MS_NOATIME, MS_NODIRATIME, MS_BIND, MS_REC, MS_PRIVATE, MS_RELATIME = 1024, 2048, 4096, 1 << 14, 1 << 18, 1 << 21
+MOUNT_SETATTR, AT_FDCWD, AT_RECURSIVE = 442, -100, 0x8000
 CAPABILITY_VERSION: Final = 0x20080522
 LAST_CAPABILITY: Final = 63
 
@@ -77,6 +79,12 @@ def unshare(flags: int) -> None:
 def mount(source: str, target: str, kind: str, flags: int, options: str = "") -> None:
     """Mount a file system, or change how it is mounted."""
     call("mount", *map(os.fsencode, (source, target, kind)), ctypes.c_ulong(flags), options.encode() or None)
+
+
+def make_read_only(point: str) -> None:
+    """Make a mount read-only, and all mounts below it."""
+    change = struct.pack("=4Q", MS_RDONLY, 0, 0, 0)
+    syscall(MOUNT_SETATTR, AT_FDCWD, os.fsencode(point), AT_RECURSIVE, change, len(change))
 
 
 class _Header(ctypes.Structure):

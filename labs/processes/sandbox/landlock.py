@@ -5,14 +5,11 @@ between folders (version 2), truncation (3), TCP ports (4), ioctl on devices (5)
 outside processes (6).
 """
 
-import contextlib
-import ctypes
 import os
 import stat
 import struct
 from collections.abc import Iterable
 from functools import cache
-from pathlib import Path
 from typing import Final
 
 from labs.processes.sandbox.kernel import syscall
@@ -48,7 +45,7 @@ def _all_rights(version: int) -> int:
 
 
 def restrict(
-    readable: Iterable[Path], writable: Iterable[Path], devices: Iterable[Path] = (), listable: Iterable[Path] = ()
+    readable: Iterable[str], writable: Iterable[str], devices: Iterable[str] = (), listable: Iterable[str] = ()
 ) -> None:
     """Let this process read only the paths in `readable` and `writable`, and change only those in `writable`.
 
@@ -62,9 +59,9 @@ def restrict(
     known = version()
     rights = _all_rights(known)
     scoped = ABSTRACT_SOCKETS | SIGNALS if known >= SCOPED_SINCE else 0
-    attributes = ctypes.create_string_buffer(struct.pack("=QQQ", rights, 0, scoped), 24)
+    attributes = struct.pack("=QQQ", rights, 0, scoped)
     size = 24 if known >= SCOPED_SINCE else 8
-    ruleset = syscall(CREATE_RULESET, ctypes.byref(attributes), size, 0)
+    ruleset = syscall(CREATE_RULESET, attributes, size, 0)
     try:
         for path in readable:
             _allow(ruleset, path, READ & rights)
@@ -79,13 +76,14 @@ def restrict(
         os.close(ruleset)
 
 
-def _allow(ruleset: int, path: Path, rights: int) -> None:
-    with contextlib.suppress(FileNotFoundError, NotADirectoryError, PermissionError):
+def _allow(ruleset: int, path: str, rights: int) -> None:
+    try:
         place = os.open(path, os.O_PATH | os.O_CLOEXEC)
-        try:
-            if not stat.S_ISDIR(os.fstat(place).st_mode):
-                rights &= RIGHTS_OF_A_FILE
-            rule = ctypes.create_string_buffer(struct.pack("=Qi", rights, place), 12)
-            syscall(ADD_RULE, ruleset, PATH_BENEATH, ctypes.byref(rule), 0)
-        finally:
-            os.close(place)
+    except (FileNotFoundError, NotADirectoryError, PermissionError):
+        return
+    try:
+        if not stat.S_ISDIR(os.fstat(place).st_mode):
+            rights &= RIGHTS_OF_A_FILE
+        syscall(ADD_RULE, ruleset, PATH_BENEATH, struct.pack("=Qi", rights, place), 0)
+    finally:
+        os.close(place)

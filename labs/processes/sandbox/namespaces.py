@@ -5,6 +5,7 @@ import fcntl
 import os
 import re
 import socket
+import stat
 import struct
 from collections.abc import Iterable
 from pathlib import Path
@@ -28,6 +29,7 @@ from labs.processes.sandbox.kernel import (
     MS_REC,
     MS_RELATIME,
     MS_REMOUNT,
+    make_read_only,
     mount,
     unshare,
 )
@@ -87,47 +89,53 @@ def mount_own_disk(folder: Path, size: int) -> None:
     mount("tmpfs", str(folder), "tmpfs", MS_NOSUID | MS_NODEV, f"size={size},nr_inodes={size // 4096},mode=700")
 
 
-def enter_root(root: Path, readable: Iterable[Path], writable: Iterable[Path]) -> None:
-    """Replace the file system by one with only these files and folders, and a new /proc.
+def enter_root(root: str, readable: Iterable[str], writable: Iterable[str]) -> None:
+    """Replace the file system by one with only these files and folders, and a new /proc. All paths are absolute.
 
     The process must already have its own namespaces, see `unshare_for_server`.
 
     `root` is an empty folder, in which the new file system is built. Missing files are ignored.
     """
     mount("none", "/", "none", MS_REC | MS_PRIVATE)  # so that the following mounts are not visible outside
-    mount("tmpfs", str(root), "tmpfs", 0)
+    mount("tmpfs", root, "tmpfs", 0)
     for path in readable:
         _show(path, root)
-    for point in _mounts_below(root):  # a folder that is shown can contain more mounts
-        _make_read_only(point)
+    try:  # a folder that is shown can contain more mounts
+        make_read_only(root)
+    except OSError:  # Linux is older than 5.12
+        for point in _mounts_below(root):
+            _make_read_only(point)
+    mount("none", root, "none", MS_BIND | MS_REMOUNT)  # the root itself needs some more folders
     for path in writable:
         _show(path, root)
-    (root / "proc").mkdir(exist_ok=True)
-    mount("proc", str(root / "proc"), "proc", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC)
-    mount("none", str(root), "none", MS_BIND | MS_REMOUNT | MS_RDONLY)
+    os.makedirs(f"{root}/proc", exist_ok=True)
+    mount("proc", f"{root}/proc", "proc", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC)
+    mount("none", root, "none", MS_BIND | MS_REMOUNT | MS_RDONLY)
     os.chroot(root)
 
 
-def _show(path: Path, root: Path) -> None:
+def _show(path: str, root: str) -> None:
     """Make a file or folder visible at the same path below the new root."""
-    shown = root / path.relative_to("/")
-    if path.is_symlink():
-        shown.parent.mkdir(parents=True, exist_ok=True)
-        shown.symlink_to(path.readlink())
-    elif path.exists():
-        if path.is_dir():
-            shown.mkdir(parents=True, exist_ok=True)
-        else:
-            shown.parent.mkdir(parents=True, exist_ok=True)
-            shown.touch()
-        mount(str(path), str(shown), "none", MS_BIND | MS_REC)
+    try:
+        mode = os.lstat(path).st_mode
+    except (FileNotFoundError, NotADirectoryError):
+        return
+    shown = root + path
+    if not os.access(parent := shown.rpartition("/")[0], os.F_OK):
+        os.makedirs(parent)
+    if stat.S_ISLNK(mode):
+        os.symlink(os.readlink(path), shown)
+        return
+    if not os.access(shown, os.F_OK):  # it may be inside a folder that is already shown
+        os.mkdir(shown) if stat.S_ISDIR(mode) else os.mknod(shown)
+    mount(path, shown, "none", MS_BIND | MS_REC)
 
 
-def _mounts_below(folder: Path) -> list[str]:
+def _mounts_below(folder: str) -> list[str]:
     """Return all mount points below a folder. The kernel writes some characters in their names as octal numbers."""
     lines = Path("/proc/self/mountinfo").read_bytes().removesuffix(b"\n").split(b"\n")
     points = (OCTAL.sub(lambda code: bytes([int(code[1], 8)]), line.split(b" ")[4]) for line in lines)
-    beginning = os.fsencode(folder.resolve()) + b"/"
+    beginning = os.fsencode(os.path.realpath(folder)) + b"/"
     return [os.fsdecode(point) for point in points if point.startswith(beginning)]
 
 

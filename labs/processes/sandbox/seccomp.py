@@ -37,10 +37,9 @@ import socket
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
-from pathlib import Path
+from functools import cache
 from typing import BinaryIO, Final, NamedTuple
 
-from labs.processes import system
 from labs.processes.sandbox import kernel, system_calls
 from labs.processes.sandbox.foreign import ForeignSocket
 
@@ -230,6 +229,7 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
     }
 
 
+@cache
 def program(ask: bool, process: int) -> bytes:
     """Return the filter for a server with this process id, as instructions for the kernel."""
     calls = system_calls.numbers(platform.machine())
@@ -282,13 +282,16 @@ def receive(listener: int) -> Attempt | None:
     return Attempt(number, task, call, tuple(arguments))
 
 
-def perform(listener: int, attempt: Attempt, connect: Connect) -> None:
-    """Make the connection or the pair of sockets that the server wants. Answer the attempt."""
+def perform(listener: int, process: int, attempt: Attempt, connect: Connect) -> None:
+    """Make the connection or the pair of sockets that the server wants. Answer the attempt.
+
+    `process` is the server's only process.
+    """
     try:
         if attempt.call == system_calls.numbers(platform.machine())["socketpair"]:
             _make_pair(listener, attempt)
         else:
-            _connect(listener, attempt, connect)
+            _connect(listener, process, attempt, connect)
         answer(listener, attempt, 0)
     except TimeoutError:  # Python's own has no number
         answer(listener, attempt, errno.ETIMEDOUT)
@@ -296,12 +299,12 @@ def perform(listener: int, attempt: Attempt, connect: Connect) -> None:
         answer(listener, attempt, getattr(reason, "errno", None) or errno.EACCES)
 
 
-def _connect(listener: int, attempt: Attempt, connect: Connect) -> None:
+def _connect(listener: int, process: int, attempt: Attempt, connect: Connect) -> None:
     """Replace the server's socket by a connection to the address that the server wants."""
     descriptor, position, length, *_ = attempt.arguments
     with _memory_of(listener, attempt) as memory:
         address = _read_address(memory, position, min(length, 128))
-    with ForeignSocket(_process_of(attempt.task), descriptor) as theirs:
+    with ForeignSocket(process, descriptor) as theirs:
         _check_waiting(listener, attempt)
         if not theirs.is_unused:
             raise OSError(errno.EISCONN, "this socket is in use")
@@ -356,12 +359,6 @@ def answer(listener: int, attempt: Attempt, error: int) -> None:
     """Let the server's call return, with this error or with 0 for success."""
     with contextlib.suppress(OSError):  # the process may have ended
         fcntl.ioctl(listener, ANSWER, struct.pack("=QqiI", attempt.number, 0, -error, 0))
-
-
-def _process_of(task: int) -> int:
-    """Return the process of a thread."""
-    lines = system.read_lines(Path(f"/proc/{task}/status"))
-    return next(int(line.split()[1]) for line in lines if line.startswith("Tgid:"))
 
 
 def _read_address(memory: BinaryIO, address: int, length: int) -> tuple[str, int]:
