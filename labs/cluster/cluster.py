@@ -234,8 +234,14 @@ class Cluster(ABC):
         """Sleep for `seconds`."""
 
     def spawn(self, coroutine: Coroutine[Any, Any, T]) -> "asyncio.Task[T]":
-        """Run a coroutine of the test in the background. Await the task, or cancel it."""
+        """Run a coroutine of the test in the background. Await the task, or give it to `cancel`."""
         return asyncio.get_running_loop().create_task(coroutine)
+
+    def cancel(self, *tasks: "asyncio.Task[Any]") -> None:
+        """Cancel these tasks. If one of them has already failed, raise its exception."""
+        ended = [task for task in tasks if not task.cancel() and not task.cancelled()]
+        for task in ended:
+            task.result()
 
     async def gather(self, *coroutines: Coroutine[Any, Any, T]) -> list[T]:
         """Run coroutines concurrently and return their results, in order. The first exception cancels the others."""

@@ -262,7 +262,7 @@ async def test_server_alone(cluster: Cluster) -> None:
             await service.kill(0)
             await start
         await service.restart(0)
-    busy.cancel()
+    cluster.cancel(busy)
     await writers.stop()
 
 

@@ -132,7 +132,7 @@ async def test_new_server_is_not_active(cluster: Cluster) -> None:
     get = cluster.spawn(ck.get("1"))
     if await cluster.finishes(get, 2.0):
         expect_equal('Get("1") by ck-1', get.result(), "no answer", "all servers that had the data are dead")
-    get.cancel()
+    cluster.cancel(get)
 
 
 @graded(part="B", points=2, within=90.0)
@@ -318,7 +318,7 @@ async def test_old_primary_serves_no_gets(cluster: Cluster) -> None:
     service, get = await delayed_get(cluster)
     await not_stale(cluster, get, "1", "pb-1 is no longer primary, and would have learned that by asking pb-2")
     await service.check(await service.clerk("ck-2"), "a", "111")
-    get.cancel()
+    cluster.cancel(get)
 
 
 @graded(part="B", points=2, within=60.0)
@@ -342,4 +342,4 @@ async def test_partitioned_old_primary_completes_no_gets(cluster: Cluster) -> No
     await not_stale(cluster, get, "1", "pb-1 could not reach its backup, so it must not answer")
     await service.until(lambda view: view.primary == "pb-3", "pb-3 to be primary after pb-2 was killed")
     await service.check(await service.clerk("reader"), "a", "2", "pb-3 was backup when that was written")
-    get.cancel()
+    cluster.cancel(get)

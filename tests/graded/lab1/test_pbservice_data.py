@@ -246,7 +246,7 @@ async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     get = cluster.spawn(other.get("a"))
     if await cluster.finishes(get, 2.0):
         expect_equal('Get("a") by ck-2', get.result(), "1", "pb-2 answered, although it never got the data from pb-1")
-    get.cancel()
+    cluster.cancel(get)
 
 
 @graded(part="B+", points=1, within=60.0)

@@ -138,7 +138,7 @@ async def test_lone_primary_restarts(cluster: Cluster) -> None:
             f'Get("a") by ck-1 gave {get.result()!r}, expected no answer: pb-1 lost its data when it restarted, so it '
             f"must not continue as primary"
         )
-    get.cancel()
+    cluster.cancel(get)
 
 
 # --- old primaries ---------------------------------------------------------------------------------------------------
@@ -405,8 +405,7 @@ async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
             "1",
             "pb-1 answered that Put before the view service knew of its acknowledgement, and then lost it in a restart",
         )
-    get.cancel()
-    put.cancel()
+    cluster.cancel(get, put)
     await service.check_new_service()
 
 
@@ -512,7 +511,7 @@ async def test_few_calls(cluster: Cluster) -> None:
     service.corner(ck, "pb-1")
     get = cluster.spawn(ck.get("a"))
     await check("while pb-1 was an old primary that could not reach the view service")
-    get.cancel()
+    cluster.cancel(get)
     await cluster.kill("pb-2")
     await cluster.restart("pb-2")
     await cluster.kill("ck-1")
@@ -521,7 +520,7 @@ async def test_few_calls(cluster: Cluster) -> None:
     cluster.join("ck-1", "pb-2")
     get = cluster.spawn(ck.get("a"))
     await check("after pb-2, the only server with the data, had restarted")
-    get.cancel()
+    cluster.cancel(get)
 
 
 @graded(part="B+", points=1, within=90.0)
@@ -705,8 +704,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
         # The data may be lost, so the Get may stay unanswered. But if it is answered, the value must be correct.
         get = cluster.spawn(reader.get("a"))
         await cluster.finishes(get, A_WHILE)
-        for task in (get, *busy):
-            task.cancel()
+        cluster.cancel(get, *busy)
         await service.check_new_service()
         return
     for task in busy:

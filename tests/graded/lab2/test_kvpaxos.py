@@ -159,8 +159,7 @@ async def test_no_progress_in_minority(cluster: Cluster) -> None:
     majority.
     """
     _, _, put, get = await minority(cluster, "01")
-    put.cancel()
-    get.cancel()
+    cluster.cancel(put, get)
 
 
 @graded(part="B", points=1, within=90.0)

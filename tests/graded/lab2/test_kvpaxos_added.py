@@ -70,8 +70,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     await cluster.kill("kv-1")
     await service.unanswered(put, 'Put("a", "3") by ck-1', "two of three servers are dead", within=2 * A_WHILE)
     await service.unanswered(get, 'Get("a") by ck-2', "two of three servers are dead", within=0.0)
-    put.cancel()
-    get.cancel()
+    cluster.cancel(put, get)
 
 
 @graded(part="B+", points=1, within=60.0)
@@ -242,7 +241,7 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
     for key, value in {"k": "D", **values}.items():
         get = cluster.spawn(reader.get(key))
         if not await cluster.finishes(get, 3 * A_WHILE):
-            get.cancel()
+            cluster.cancel(get)
             break  # a restarted server does not have to answer
         expect_equal(
             f'Get("{key}") by ck-at-4',
@@ -250,7 +249,7 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
             value,
             "kv-4 has restarted, and must answer correctly or not at all",
         )
-    append.cancel()
+    cluster.cancel(append)
 
 
 @graded(part="B+", points=1, within=60.0)
@@ -616,7 +615,4 @@ async def test_attack_on_servers(cluster: Cluster) -> None:
     else:
         gets = [cluster.spawn(ck.get(key)) for ck, key in zip(readers, "abc", strict=False)]
         await cluster.sleep(A_WHILE)  # the Gets may stay unanswered, but any answer must be correct
-        for task in busy:
-            task.cancel()
-        for get in gets:
-            get.cancel()
+        cluster.cancel(*busy, *gets)

@@ -641,8 +641,6 @@ async def test_attack_on_replicas(cluster: Cluster) -> None:
         await replicas.until_same(reliable)
     else:
         await cluster.sleep(A_WHILE / 2)
-    for task in busy.values():
-        if not task.cancel():
-            task.result()  # it may have seen a wrong index
+    cluster.cancel(*busy.values())  # one of them may have seen a wrong index
     for name in replicas.names:
         await replicas.applied(name)

@@ -75,7 +75,7 @@ async def test_shards_really_move(cluster: Cluster) -> None:
         if config.shards[shard] == A:
             hint = f"its shard {shard} belongs to group {A}, which cannot be reached"
             await service.unanswered(get, f'Get("{key}")', hint, within=0.0)
-            get.cancel()
+            cluster.cancel(get)
 
 
 @graded(part="B", points=4, within=150.0)

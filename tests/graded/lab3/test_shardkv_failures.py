@@ -439,7 +439,7 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     reading = cluster.spawn(read_on(ck))
     of_reader = [(ck.name, master) for master in service.masters]
     await cluster.gather(*(expect_rest(cluster, A_WHILE, 50, links) for links in (to_masters, between, of_reader)))
-    reading.cancel()
+    cluster.cancel(reading)
 
     for src, dst in to_masters:
         if service.group_of(src) == B:
@@ -588,7 +588,7 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     courier.deliver_kept()
     service.part(service.groups[A])
     await cluster.sleep(A_WHILE)
-    carrying.cancel()
+    cluster.cancel(carrying)
     for src, dst in courier.links:
         cluster.release(src, dst)
         cluster.release(dst, src)
@@ -725,8 +725,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
         # Data may be lost, so the Get may stay unanswered. But any answer must be correct.
         get = cluster.spawn(reader.get(KEYS[0]))
         await cluster.finishes(get, A_WHILE)
-        for task in (get, *changing, *busy):
-            task.cancel()
+        cluster.cancel(get, *changing, *busy)
         return
     for task in (*changing, *busy):
         await service.finish(

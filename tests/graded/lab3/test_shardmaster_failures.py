@@ -371,8 +371,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     await cluster.kill("sm-1")
     await masters.unanswered(join, "Join(3) by mck-1", "two of three masters are dead", within=2 * A_WHILE)
     await masters.unanswered(query, "Query(-1) by mck-2", "two of three masters are dead", within=0.0)
-    join.cancel()
-    query.cancel()
+    cluster.cancel(join, query)
 
 
 @graded(part="A+", points=1, within=60.0)
@@ -501,9 +500,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     reader = await masters.clerk("reader")
     query = cluster.spawn(reader.ask(NEWEST))
     await cluster.finishes(query, A_WHILE)
-    query.cancel()
-    for task in busy:
-        task.cancel()
+    cluster.cancel(query, *busy)
     told: dict[int, Config] = {}
     for config in (asked.config for asked in masters.asked if asked.config is not None):
         expect_equal(f"a Query for configuration {config.num}", config, told.setdefault(config.num, config))
