@@ -70,10 +70,10 @@ def params_text(params: bytes | msgspec.Raw) -> str:
         return f"{size} bytes"
     try:
         values = msgspec.msgpack.decode(params)
-    except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):
+        fields = values if isinstance(values, list) else [values]
+        return shown_part(", ".join(shown(field) if isinstance(field, str) else f"{field}" for field in fields))
+    except (msgspec.DecodeError, RecursionError, ValueError, TypeError):  # for example, a map as the key of a map
         return f"{size} bytes"
-    fields = values if isinstance(values, list) else [values]
-    return shown_part(", ".join(shown(field) if isinstance(field, str) else f"{field}" for field in fields))
 
 
 def contrast(came: object, expected: object) -> tuple[str, str]:
