@@ -148,7 +148,7 @@ def _find(options: TestOptions) -> tuple[list[Suite], list[str]]:
     files: list[str] = []
     for target in options.targets:
         name, _, test = target.partition("::")
-        if Path(name).is_file():
+        if name.endswith(".py") and Path(name).is_file():  # a student could hand in a file called lab1
             meant = [suite_of(Path(name))]
             files.append(target)
         else:
