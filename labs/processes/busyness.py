@@ -130,10 +130,11 @@ class Watch:
 
     def _watch(self) -> None:
         counters = deque([read_counters()], maxlen=STEPS)
+        used = self.used()
         while not self._stopped.is_set():
-            clock, ours, used = time.monotonic(), time.process_time(), self.used()
+            clock, ours, before = time.monotonic(), time.process_time(), used
             self._stopped.wait(TICK)
-            self._ticked(time.monotonic() - clock, time.process_time() - ours, self.used() - used)
+            self._ticked(time.monotonic() - clock, time.process_time() - ours, (used := self.used()) - before)
             if time.monotonic() - counters[-1].clock >= WINDOW / STEPS or self._stopped.is_set():
                 now = read_counters()
                 if now.clock - counters[0].clock >= (WINDOW / 2 if self._stopped.is_set() else WINDOW):

@@ -661,9 +661,8 @@ class ProcessCluster(Cluster):
         # If this delayed the event loop, the harness would believe that the machine is too busy for a verdict.
         used = await asyncio.to_thread(measured)
         # The searches come last, because a server can delay them.
-        searches = {
-            name: asyncio.create_task(asyncio.to_thread(consumption.hidden_files, tree)) for name, tree in trees.items()
-        }
+        loop = asyncio.get_running_loop()
+        searches = {name: loop.run_in_executor(None, consumption.hidden_files, tree) for name, tree in trees.items()}
         await asyncio.wait(searches.values(), timeout=SEARCH_LIMIT)
         for name, search in searches.items():
             hidden = used[name].hidden or (search.result() if search.done() else "")
