@@ -380,9 +380,9 @@ from labs.processes.sandbox import kernel, namespaces
 shown, root, linux = sys.argv[1:]
 if linux == "old":
     kernel.MOUNT_SETATTR = -1
-namespaces.unshare_for_server()
-if os.fork():
+if namespaces.fork_server():
     sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
+namespaces.keep_user()
 kernel.mount("none", "/", "none", kernel.MS_REC | kernel.MS_PRIVATE)
 kernel.mount("tmpfs", f"{shown}/a mount", "tmpfs", 0)
 namespaces.enter_root(root, [shown], [])

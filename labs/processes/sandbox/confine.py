@@ -94,32 +94,24 @@ def start(plan: SandboxSettings, place: Place, body: Callable[[], NoReturn]) -> 
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     keeper = os.getpid()
     try:
-        first = os.fork()
+        pid = namespaces.fork_server() if "processes" in plan.layers else os.fork()
     except OSError as error:
         raise Unconfined(f"no new process: {error}") from None
-    if first == 0:
+    if pid == 0:
         ours.close()
         _live(plan, place, body, theirs, keeper)
     theirs.close()
     with ours:
         ours.settimeout(ANSWER_LIMIT)
         try:
-            return _accompany(plan, first, ours)
+            return _accompany(pid, ours)
         except OSError as error:
-            system.kill(first)
+            system.kill(pid)
             raise Unconfined(f"the new process does not answer: {error}") from None
 
 
-def _accompany(plan: SandboxSettings, first: int, ours: socket.socket) -> Started:
+def _accompany(pid: int, ours: socket.socket) -> Started:
     """Wait in the keeper until the child is confined."""
-    pid = first
-    if "processes" in plan.layers:
-        said = ours.recv(MOST_WORDS).decode()
-        os.waitpid(first, 0)  # when the first process has ended, we inherit the one that it started
-        if not said.isdigit():
-            raise Unconfined(said)
-        pid = int(said)
-        ours.send(b"go")
     said = ours.recv(MOST_WORDS).decode()
     if not said.startswith(CONFINED):
         os.waitpid(pid, 0)
@@ -138,17 +130,11 @@ def _live(
     This function does not return, so the child never runs the keeper's code.
     """
     try:
-        if "processes" in plan.layers:
-            namespaces.unshare_for_server()
-            second = os.fork()  # the PID namespace applies only to new children, and this is its first process
-            if second:
-                keeper.send(str(second).encode())
-                os._exit(0)
-            keeper.recv(2)  # the keeper sends this when it has become our parent
         signal.set_wakeup_fd(-1)
         os.setsid()
         system.redirect(place.log)
         if "processes" in plan.layers:
+            namespaces.keep_user()
             namespaces.enter_root(str(place.root), plan.readable, [str(place.folder), *DEVICES])
         os.chdir(place.folder)
         if sys.platform == "linux":

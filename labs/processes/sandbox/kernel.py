@@ -3,6 +3,7 @@
 import ctypes
 import os
 import platform
+import signal
 import struct
 import sys
 from typing import Any, Final, NamedTuple
@@ -35,12 +36,14 @@ class Numbers(NamedTuple):
     capget: int
     capset: int
     seccomp: int
+    clone: int
 
 
-NUMBERS: Final = {"x86_64": Numbers(125, 126, 317), "aarch64": Numbers(90, 91, 277)}
+NUMBERS: Final = {"x86_64": Numbers(125, 126, 317, 56), "aarch64": Numbers(90, 91, 277, 220)}
 """The sandbox supports these system calls only on these architectures."""
 
 _libc = ctypes.CDLL(None, use_errno=True) if sys.platform == "linux" else None
+_libc_with_gil = ctypes.PyDLL(None, use_errno=True)
 
 
 def call(name: str, *arguments: Any) -> int:
@@ -74,6 +77,21 @@ def prctl(option: int, *arguments: int) -> None:
 def unshare(flags: int) -> None:
     """Move this process into new namespaces. A new PID namespace (CLONE_NEWPID) applies only to its later children."""
     call("unshare", flags)
+
+
+def fork(flags: int) -> int:
+    """Like `os.fork`, but the child is in new namespaces. This process must have only one thread.
+
+    With `unshare`, a new PID namespace would need a second fork, because it applies only to later children.
+    """
+    arguments = [*map(ctypes.c_long, (numbers().clone, flags | signal.SIGCHLD, 0, 0, 0, 0))]
+    ctypes.pythonapi.PyOS_BeforeFork()
+    pid: int = _libc_with_gil.syscall(*arguments)
+    error = ctypes.get_errno()
+    (ctypes.pythonapi.PyOS_AfterFork_Parent if pid else ctypes.pythonapi.PyOS_AfterFork_Child)()
+    if pid < 0:
+        raise OSError(error, f"clone: {os.strerror(error)}")
+    return pid
 
 
 def mount(source: str, target: str, kind: str, flags: int, options: str = "") -> None:

@@ -29,6 +29,7 @@ from labs.processes.sandbox.kernel import (
     MS_REC,
     MS_RELATIME,
     MS_REMOUNT,
+    fork,
     make_read_only,
     mount,
     unshare,
@@ -36,6 +37,8 @@ from labs.processes.sandbox.kernel import (
 
 OF_A_SERVER: Final = CLONE_NEWPID | CLONE_NEWIPC | CLONE_NEWNS | CLONE_NEWUTS
 """The namespaces of each server. When the first process in a PID namespace ends, the kernel kills all others in it."""
+USER, GROUP = os.geteuid(), os.getegid()
+"""The user and the group of the harness. A process in a new user namespace cannot ask for them."""
 
 OCTAL: Final = re.compile(rb"\\([0-7]{3})")
 ST_RELATIME: Final = 4096
@@ -51,31 +54,26 @@ def enter() -> None:
     more namespaces. So only the first call creates a user namespace. Raises `OSError`.
     """
     global _entered
-    if _entered:
+    if USER == 0 or _entered:
         unshare(CLONE_NEWNET)
-        _raise_loopback()
     else:
-        enter_if_ordinary(network=True)
+        unshare(CLONE_NEWNET | CLONE_NEWUSER)
+        keep_user()
         _entered = True
+    _raise_loopback()
 
 
-def enter_if_ordinary(network: bool) -> None:
-    """Enter a user namespace if this user needs one to create others.
+def fork_server() -> int:
+    """Like `os.fork`, but the child has the namespaces of a server. It has to call `keep_user`. Raises `OSError`."""
+    return fork(OF_A_SERVER if USER == 0 else OF_A_SERVER | CLONE_NEWUSER)
 
-    If `network` is true, also enter a network namespace.
-    """
-    flags = CLONE_NEWNET if network else 0
-    user, group = os.geteuid(), os.getegid()
-    if user != 0:
-        flags |= CLONE_NEWUSER
-    if flags:
-        unshare(flags)
-    if user != 0:
+
+def keep_user() -> None:
+    """Keep the same user and group in a new user namespace. Root needs no such namespace."""
+    if USER != 0:
         Path("/proc/self/setgroups").write_text("deny")
-        Path("/proc/self/uid_map").write_text(f"{user} {user} 1")
-        Path("/proc/self/gid_map").write_text(f"{group} {group} 1")
-    if network:
-        _raise_loopback()
+        Path("/proc/self/uid_map").write_text(f"{USER} {USER} 1")
+        Path("/proc/self/gid_map").write_text(f"{GROUP} {GROUP} 1")
 
 
 def mount_own_disk(folder: Path, size: int) -> None:
@@ -92,7 +90,7 @@ def mount_own_disk(folder: Path, size: int) -> None:
 def enter_root(root: str, readable: Iterable[str], writable: Iterable[str]) -> None:
     """Replace the file system by one with only these files and folders, and a new /proc. All paths are absolute.
 
-    The process must already have its own namespaces, see `unshare_for_server`.
+    The process must already have its own namespaces, see `fork_server`.
 
     `root` is an empty folder, in which the new file system is built. Missing files are ignored.
     """
@@ -162,12 +160,3 @@ def _raise_loopback() -> None:
         request = struct.pack("16sh14x", b"lo", 0)
         flags = struct.unpack("16sh14x", fcntl.ioctl(any_socket, SIOCGIFFLAGS, request))[1]
         fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sh14x", b"lo", flags | IFF_UP))
-
-
-def unshare_for_server() -> None:
-    """Create new namespaces for the next child of this process. Raises `OSError`."""
-    try:
-        unshare(OF_A_SERVER)
-    except PermissionError:
-        enter_if_ordinary(network=False)
-        unshare(OF_A_SERVER)
