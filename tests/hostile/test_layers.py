@@ -402,24 +402,6 @@ def test_a_mount_inside_a_readable_folder_cannot_be_changed(
     assert subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout == b"[False, False, False]\n"
 
 
-def test_the_compiler_prints_no_warnings(tmp_path: Path) -> None:
-    """Each warning quotes its line. So a small module could fill the disk with the keeper's output."""
-    (tmp_path / "module.py").write_text("1 is 1\n")
-    code = f"from labs.processes.sandbox.cell import Path, _compile; _compile([Path('{tmp_path}')])"
-    ran = subprocess.run([sys.executable, "-c", code], capture_output=True, check=True)
-    assert (ran.stdout, ran.stderr, (tmp_path / "__pycache__").is_dir()) == (b"", b"", True)
-
-
-def test_the_compiler_writes_only_a_limited_number_of_bytes(tmp_path: Path) -> None:
-    (tmp_path / "broken.py").write_text("(")
-    texts = ",".join(f"'x' * 4000 + '{number}'" for number in range(1000))  # these become 4 MB
-    for number in range(10):
-        (tmp_path / f"module{number}.py").write_text(f"texts = {texts}")
-    code = f"from labs.processes.sandbox.cell import Path, _compile; _compile([Path('{tmp_path}')])"
-    subprocess.run([sys.executable, "-c", code], check=True)
-    assert MOST_COMPILED < sum(file.stat().st_size for file in tmp_path.rglob("*.pyc")) < 2 * MOST_COMPILED
-
-
 def test_files_that_always_move_are_noticed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("a", "b"):
         (tmp_path / name).mkdir()

@@ -2,8 +2,6 @@
 
 import importlib
 import os
-import py_compile
-import resource
 import shutil
 import subprocess
 import sys
@@ -15,9 +13,9 @@ from typing import Final, NoReturn
 import msgspec
 
 from common import main as common_main
-from labs.processes import system
 from labs.processes.leftovers import cell_prefix
 from labs.processes.sandbox import confine, users
+from labs.processes.sandbox.compiled import CompiledModules
 from labs.processes.sandbox.confine import Place, SandboxSettings, Started
 from labs.processes.sandbox.files import remove_tree
 from labs.processes.sandbox.users import User
@@ -29,15 +27,6 @@ PRELOADED: Final = (
     *("common.clerk", "common.protocol", "common.workload"),
 )
 """Modules that most servers import. They are loaded before the fork. None of them comes from a submission."""
-MOST_COMPILED: Final = 8 * 2**20
-"""Compiling in advance ends when it has written this many bytes. Small modules can give very large files."""
-COMPILER_LIMITS: Final = {
-    resource.RLIMIT_CPU: 10,
-    resource.RLIMIT_DATA: 2**29,
-    resource.RLIMIT_FSIZE: MOST_COMPILED,
-    resource.RLIMIT_CORE: 0,
-}
-"""The limits of the process that compiles a submission, in seconds and bytes."""
 FUTURE: Final = 4_000_000_000
 """A Unix time in the year 2096, for the files of the code, see `_share`."""
 LEFT_OUT: Final = shutil.ignore_patterns(".git", ".venv", "__pycache__", "runs")
@@ -63,7 +52,7 @@ class Cell:
             shutil.copytree(packages_folder() / package, borrowed / package, ignore=LEFT_OUT)
         self._module_path = [*self._copies.values(), str(borrowed)]
         copies = [folder for folder in map(Path, self._module_path) if folder.exists()]
-        _compile([folder / package for package in packages for folder in copies])
+        self._compiled = CompiledModules([folder / package for package in packages for folder in copies])
         for code in copies:
             _share(code)
         self._root = self.home / "root"
@@ -94,6 +83,7 @@ class Cell:
         def with_their_modules() -> NoReturn:
             # Only in the server: the keeper is not confined, so it must not load modules that a submission has written.
             sys.path[:0] = self._module_path
+            sys.meta_path.insert(0, self._compiled)
             body()
 
         owner = folder.stat()
@@ -103,31 +93,6 @@ class Cell:
     def remove(self) -> None:
         """Delete all files of the cell."""
         remove_tree(self.home)
-
-
-def _compile(packages: list[Path]) -> None:
-    """Compile the modules of these packages, so that not every server has to do it. None of their code is run.
-
-    A module can be made to exhaust the compiler. So this happens in another process, and errors are ignored. Servers
-    find the same errors again when they import the module.
-    """
-    found = (file for package in packages if not package.is_symlink() for file in package.rglob("*.py"))
-    modules = [file for file in found if not file.is_symlink()]  # a link could lead to a file that is secret
-    if not modules:
-        return
-    compiler = os.fork()
-    if compiler == 0:
-        try:
-            system.die_with_parent(os.getppid())
-            system.redirect(Path(os.devnull))  # each warning would quote a line, which can be very long
-            system.lower_limits(COMPILER_LIMITS)
-            room = MOST_COMPILED
-            for module in modules:
-                compiled = py_compile.compile(str(module), quiet=2) if room > 0 and module.is_file() else None
-                room -= os.path.getsize(compiled) if compiled else 0
-        finally:
-            os._exit(0)
-    os.waitpid(compiler, 0)
 
 
 def _share(copy: Path) -> None:

@@ -1,0 +1,93 @@
+"""Compile a submission's modules once for all of its servers. None of their code is run here.
+
+In the sandbox, each server imports the submission itself, and that is the largest part of its start. So the keeper
+finds and reads the compiled modules in advance, and its servers inherit them.
+"""
+
+import contextlib
+import os
+import py_compile
+import resource
+from collections import Counter
+from collections.abc import Sequence
+from importlib.machinery import ModuleSpec, SourceFileLoader, SourcelessFileLoader
+from importlib.util import cache_from_source, spec_from_file_location
+from pathlib import Path
+from types import CodeType
+from typing import Final
+
+from labs.processes import system
+
+MOST_COMPILED: Final = 2 * 2**20
+"""Compiling in advance ends when it has written this many bytes. Small modules can give very large files."""
+COMPILER_LIMITS: Final = {
+    resource.RLIMIT_CPU: 10,
+    resource.RLIMIT_DATA: 2**29,
+    resource.RLIMIT_FSIZE: MOST_COMPILED,
+    resource.RLIMIT_CORE: 0,
+}
+"""The limits of the process that compiles a submission, in seconds and bytes."""
+
+
+class CompiledModules:
+    """A finder for `sys.meta_path`. Modules that it does not know are imported in the usual way."""
+
+    def __init__(self, packages: Sequence[Path]) -> None:
+        """Compile the modules in these folders, and read the results."""
+        self._specs: dict[str, ModuleSpec | None] = {}
+        files = {file: package for package in packages if not package.is_symlink() for file in package.rglob("*")}
+        modules = [
+            file for file in files if file.suffix == ".py" and not file.is_symlink()
+        ]  # links can lead to secrets
+        if modules:
+            _compile(modules)
+        namesakes = Counter(map(_without_ending, files))
+        for file in modules:
+            parts = file.relative_to(files[file].parent).with_suffix("").parts
+            name = ".".join(parts).removesuffix(".__init__")
+            if namesakes[_without_ending(file)] == 1:  # Python prefers the folder `x` and the library `x.so` to `x.py`
+                with contextlib.suppress(OSError, ValueError, EOFError, ImportError):  # it could not be compiled
+                    self._specs[name] = spec_from_file_location(name, file, loader=_Loader(name, str(file)))
+
+    def find_spec(self, fullname: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        """Return what Python needs to import this module, or None if it was not compiled."""
+        return self._specs.get(fullname)
+
+
+class _Loader(SourceFileLoader):
+    """Reads the compiled code of a module now, and runs it when the module is imported."""
+
+    def __init__(self, fullname: str, path: str) -> None:
+        super().__init__(fullname, path)
+        self._code = SourcelessFileLoader(fullname, cache_from_source(path)).get_code(fullname)
+
+    def get_code(self, fullname: str) -> CodeType | None:
+        return self._code
+
+
+def _without_ending(file: Path) -> Path:
+    return file.parent / file.name.partition(".")[0]
+
+
+def _compile(modules: list[Path]) -> None:
+    """Write the compiled code of these modules to `__pycache__`.
+
+    A module can be made to exhaust the compiler. So this happens in another process, and errors are ignored. Servers
+    find the same errors again when they import the module.
+    """
+    compiler = os.fork()
+    if compiler == 0:
+        try:
+            system.die_with_parent(os.getppid())
+            system.redirect(Path(os.devnull))  # each warning would quote a line, which can be very long
+            system.lower_limits(COMPILER_LIMITS)
+            room = MOST_COMPILED
+            for module in modules:
+                compiled = py_compile.compile(str(module), quiet=2) if room > 0 and module.is_file() else None
+                size = os.path.getsize(compiled) if compiled else 0
+                if compiled and size >= MOST_COMPILED:  # the file is incomplete, and some Pythons do not notice that
+                    os.unlink(compiled)
+                room -= size
+        finally:
+            os._exit(0)
+    os.waitpid(compiler, 0)
