@@ -38,7 +38,7 @@ from labs.processes.sandbox import (
     probing,
     seccomp,
 )
-from labs.processes.sandbox.cell import MOST_COMPILED, _share
+from labs.processes.sandbox.cell import _share
 from labs.processes.sandbox.consumption import Usage, excess
 from labs.processes.sandbox.limits import Limits, parse_size, show_size
 from labs.processes.sandbox.plan import Sandbox, _without, harmless
