@@ -56,11 +56,12 @@ def _make(root: Path, folder: Path) -> None:
             elif entry.name != "lock":
                 entry.unlink()
         venv.create(folder, with_pip=True)
-    files = sorted(root.glob("requirements*.txt"))
-    _say(f"installing the packages in {' and '.join(file.name for file in files)}")
     pip = [str(python), "-I", "-m", "pip", "-qq", "--disable-pip-version-check", "install"]
-    named = [word for file in files for word in ("--requirement", str(file))]
-    subprocess.run([*pip, *named], check=True)
+    # The tools for development are large, and most of their modules are never imported. Compiling them takes long.
+    for name, options in (("requirements.txt", []), ("requirements-dev.txt", ["--no-compile"])):
+        if (root / name).exists():
+            _say(f"installing the packages in {name}")
+            subprocess.run([*pip, *options, "--requirement", str(root / name)], check=True)
     _say("installing this checkout")
     subprocess.run([*pip, "--no-deps", "--no-build-isolation", "--editable", str(root)], check=True)
     _say(f"ready after {time.monotonic() - started:.0f} s")

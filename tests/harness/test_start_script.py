@@ -15,7 +15,7 @@ import pytest
 from labs import make_venv
 
 ROOT: Final = Path(__file__).parents[2]
-REQUIREMENTS: Final = ("requirements-dev.txt", "requirements.txt")
+REQUIREMENTS: Final = ("requirements.txt", "requirements-dev.txt")
 
 
 # --- the script ------------------------------------------------------------------------------------------------------
