@@ -661,13 +661,16 @@ class ProcessCluster(Cluster):
         # If this delayed the event loop, the harness would believe that the machine is too busy for a verdict.
         used = await asyncio.to_thread(measured)
         # The searches come last, because a server can delay them.
-        loop = asyncio.get_running_loop()
-        searches = {name: loop.run_in_executor(None, consumption.hidden_files, tree) for name, tree in trees.items()}
+        searches = {name: self._search(self._servers[name], tree) for name, tree in trees.items()}
         await asyncio.wait(searches.values(), timeout=SEARCH_LIMIT)
         for name, search in searches.items():
             hidden = used[name].hidden or (search.result() if search.done() else "")
             self._servers[name].meter.usage = used[name]._replace(hidden=hidden)
         return [name for name, search in searches.items() if not search.done()]
+
+    def _search(self, server: Server, processes: list[int]) -> "asyncio.Future[str]":
+        epolls = None if server.gate is None else server.gate.epolls
+        return asyncio.get_running_loop().run_in_executor(None, consumption.hidden_files, processes, epolls)
 
     def _usage(self, name: str, is_running: bool) -> consumption.Usage:
         """Return the latest measurement of a server, together with its output and its messages in the harness."""

@@ -449,3 +449,10 @@ def test_a_syntax_error_is_shown_with_its_line(lab: Lab, tmp_path: Path, broken:
     assert re.search(r'viewservice/server\.py", line \d+\n +class ViewServer\n', test["message"])
     assert "SyntaxError: expected ':'" in test["message"]
     assert "importlib" not in test["message"], "the traceback shows lines of Python's import system"
+
+
+def test_a_file_with_the_name_of_a_suite_is_ignored(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Staff may grade in the folder of the submissions, where a student can put such a file."""
+    (tmp_path / "viewservice").touch()
+    monkeypatch.chdir(tmp_path)
+    assert suites_run._find(options.TestOptions(targets=("viewservice",)))[0][0].name == "viewservice"

@@ -298,7 +298,7 @@ async def test_a_server_that_delays_the_search_for_hidden_files_is_stopped(
     await cluster.start("rogue", "a")
     over = threading.Event()
     monkeypatch.setattr("labs.processes.process_cluster.SEARCH_LIMIT", 0.0)
-    monkeypatch.setattr(consumption, "hidden_files", lambda _: over.wait(SOON))
+    monkeypatch.setattr(consumption, "hidden_files", lambda *_: over.wait(SOON))
     with pytest.raises(ServerSuspected, match="it prevented a search for hidden files"):
         await cluster.check_resources()
     over.set()

@@ -97,6 +97,16 @@ async def test_unanswered_calls_fail_when_the_server_is_killed(cluster: ProcessC
         await asyncio.wait_for(call, SOON)
 
 
+async def test_cancelling_a_task_that_has_failed_raises_its_error(cluster: ProcessCluster) -> None:
+    await cluster.start("adder", "a")
+    failed, waiting = (cluster.spawn(cluster.call("a", Echo("", seconds=1000), limit)) for limit in (0.01, None))
+    await asyncio.wait([failed])
+    with pytest.raises(CallFailed):
+        cluster.cancel(failed, waiting)
+    await asyncio.wait([waiting])
+    assert waiting.cancelled()
+
+
 async def test_a_paused_server_does_nothing_and_keeps_its_state(cluster: ProcessCluster) -> None:
     await cluster.start("adder", "a")
     await cluster.call("a", Add(1))

@@ -27,6 +27,7 @@ from labs.processes import taps
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
 from labs.processes.taps import FOLDER
+from labs.support.text import params_text
 
 pytestmark = pytest.mark.anyio
 
@@ -405,3 +406,9 @@ async def test_a_reply_that_gets_too_long_in_the_tap_is_lost(
     writer.write(encode_request(1, Echo("")))
     assert [answer.error for answer in await answers(reader, 1)] == [LOST]
     writer.close()
+
+
+@pytest.mark.parametrize("params", [b"\x91\x81\x80\x01", b"\x91" * 900 + b"\x01", b"\xc7\x0c\xff" + b"\x7f" * 12])
+def test_parameters_that_python_cannot_represent_are_still_shown(params: bytes) -> None:
+    """These are a map as the key of a map, deeply nested lists, and an impossible date."""
+    assert params_text(params)

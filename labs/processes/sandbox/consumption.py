@@ -8,10 +8,12 @@ import contextlib
 import errno
 import os
 import re
+import select
 import stat
 import sys
 import threading
 import time
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from itertools import islice
 from pathlib import Path
@@ -43,6 +45,8 @@ MOST_WATCHERS: Final = 50
 """How many epolls and similar objects a server may have. All processes of a user share the kernel's limit for them."""
 MOST_WATCHES: Final = 10_000
 """How many files these may watch together. A server can add the same file many times, under different descriptors."""
+MOST_OF_ONE: Final = 100
+"""How often they may watch the same file. The kernel tells all watchers about each event, often in an interrupt."""
 LEAST_FILE: Final = 4096
 """Every file counts as at least this many bytes, even if it is empty."""
 MEMORY: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
@@ -149,16 +153,17 @@ def of_processes(processes: Iterable[int], folder: Path, limits: Limits) -> Usag
     return Usage(memory, tasks, disk, hidden=hidden)
 
 
-def hidden_files(processes: Iterable[int]) -> str:
+def hidden_files(processes: Iterable[int], epolls: "Iterable[select.epoll] | None" = None) -> str:
     """Describe how these processes keep files open without a descriptor. Return "" if they have no such files.
 
+    `epolls` are all their epolls, if the harness has made these. Otherwise only those with a descriptor are found.
     A process can delay this, by changing its own memory map.
     """
     for process in processes:
         if _is_headless_alive(process):
             return HEADLESS
         try:
-            if found := _hidden_files(f"/proc/{process}"):
+            if found := _hidden_files(f"/proc/{process}", epolls):
                 return found
         except OSError as error:  # usually, the process has ended, or runs as another user
             if isinstance(error, PermissionError) and _living_user(process) == os.geteuid():
@@ -242,16 +247,21 @@ def _nameless_files(proc: str) -> dict[tuple[int, int], int]:
     return {(file.st_dev, file.st_ino): file.st_blocks * BLOCK for _, file in _open_files(proc) if file.st_nlink == 0}
 
 
-def _hidden_files(proc: str) -> str:
+def _hidden_files(proc: str, epolls: "Iterable[select.epoll] | None") -> str:
     mapped = _deleted_maps(proc)
     files = list(_open_files(proc))
     # A file on another device can have the same number, but it is not deleted.
     opened = {str(file.st_ino) for _, file in files if file.st_nlink == 0}
-    watchers = [descriptor for descriptor, file in files if stat.S_IFMT(file.st_mode) == 0]
+    watchers = [f"{proc}/fdinfo/{descriptor}" for descriptor, file in files if stat.S_IFMT(file.st_mode) == 0]
     if len(watchers) > MOST_WATCHERS:
         return f"it watched files with more than {MOST_WATCHERS} epoll descriptors"
-    if sum(_watches(proc, descriptor) for descriptor in watchers) > MOST_WATCHES:
+    if epolls is not None:
+        watchers = [f"/proc/self/fdinfo/{epoll.fileno()}" for epoll in epolls]
+    watched = Counter(file for watcher in watchers for file in _watched(watcher))
+    if watched.total() > MOST_WATCHES:
         return f"it watched more than {MOST_WATCHES} files with epoll"
+    if max(watched.values(), default=0) > MOST_OF_ONE:
+        return f"it watched the same file more than {MOST_OF_ONE} times with epoll"
     if TOO_MANY in mapped:
         return "it mapped more files than the harness can check"
     if SOCKET in mapped:
@@ -263,11 +273,11 @@ def _hidden_files(proc: str) -> str:
     return ""
 
 
-def _watches(proc: str, descriptor: str) -> int:
-    """Return how many files an epoll watches. Stop counting when there are far too many."""
-    with contextlib.suppress(FileNotFoundError), open(f"{proc}/fdinfo/{descriptor}", "rb") as info:
-        return sum(line.startswith(b"tfd:") for line in islice(info, 2 * MOST_WATCHES))
-    return 0
+def _watched(info: str) -> list[bytes]:
+    """Return the inode of each file that an epoll watches. `info` is its file in /proc. Stop at far too many."""
+    with contextlib.suppress(FileNotFoundError), open(info, "rb") as lines:
+        return [line.partition(b" ino:")[2] for line in islice(lines, 2 * MOST_WATCHES) if line.startswith(b"tfd:")]
+    return []
 
 
 def _deleted_maps(proc: str) -> set[str]:

@@ -108,6 +108,8 @@ class Gate:
         """The same connections: the inode, and how often we have tried to close it."""
         self._missed: dict[int, int] = {}
         """The same connections: the inode, and how many searches have not found the descriptor."""
+        self.epolls: list[select.epoll] = []
+        """All epolls that the server has made, even those that it has closed."""
         self.keeps_connection = False
         """Whether the server keeps a connection open after its link was cut, and does not let us close it."""
         self._loop = asyncio.get_running_loop()
@@ -119,6 +121,7 @@ class Gate:
             self._loop.remove_reader(self._listener)
             os.close(self._listener)
             self._listener = -1
+            self.epolls = []  # Python closes them when no thread uses them any more
 
     def _readable(self) -> None:
         poll = select.poll()
@@ -137,7 +140,7 @@ class Gate:
 
     def _perform(self, listener: int, attempt: seccomp.Attempt) -> None:
         try:
-            seccomp.perform(listener, self._process, attempt, self._connection)
+            seccomp.perform(listener, self._process, attempt, self._connection, self.epolls)
         finally:
             os.close(listener)
             self._waiting.release()

@@ -183,7 +183,7 @@ def _answer(started: Started, log: Path) -> dict[str, Any]:
             raise Missing("it ended the process")
         listeners = [] if started.listener is None else [started.listener]
         if select.select(listeners, [], [], POLL)[0] and (attempt := seccomp.receive(listeners[0])):
-            seccomp.perform(listeners[0], started.pid, attempt, lambda *address: socket.create_connection(address))
+            seccomp.perform(listeners[0], started.pid, attempt, lambda *address: socket.create_connection(address), [])
     raise Missing("it stopped the process")
 
 

@@ -23,6 +23,9 @@ never connects the server's own socket, because the server could use or change t
 The same with each `socketpair`: many programs need it, for example asyncio. But it makes local sockets, and a server
 could hide open files from us in messages between them. So the harness makes two TCP sockets instead.
 
+The harness also makes each epoll, and keeps it. Otherwise, a server could close an epoll while a thread waits for it.
+The epoll would then go on watching files, and we could not count them.
+
 No other call may wait for the harness. A signal can interrupt such a call, and few programs would repeat it.
 """
 
@@ -32,6 +35,7 @@ import errno
 import fcntl
 import os
 import platform
+import select
 import signal
 import socket
 import struct
@@ -105,7 +109,11 @@ MSG_FASTOPEN: Final = 0x20000000
 MOST_POLLED: Final = 128
 """How many files `poll` and `select` may wait for. While a thread waits, these files stay open even if the server
 closes their descriptors. So each thread could hide them, with their buffers. `epoll` does not keep files open."""
+MOST_EPOLLS: Final = 50
+"""How many epolls a server may make in its life. Most programs make one."""
 TYPE_OF_SOCKET: Final = 0xF
+ASKED: Final = ("connect", "socketpair", "epoll_create", "epoll_create1")
+"""The calls that wait for the harness."""
 
 ARCHITECTURES: Final = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
 
@@ -236,7 +244,7 @@ def program(ask: bool, process: int) -> bytes:
     conditions = _conditions(process)
     steps = begin()
     for name, number in calls.items():
-        last = step(RETURN, ASK) if ask and name in ("connect", "socketpair") else ALLOWED
+        last = step(RETURN, ASK) if ask and name in ASKED else ALLOWED
         steps.append(on(number, *conditions.get(name, ()), last))
     return b"".join([*steps, refuse(errno.ENOSYS)])
 
@@ -253,8 +261,8 @@ def load(code: bytes, flags: int = 0) -> int:
 def install(ask: bool = False) -> int | None:
     """Apply our filter to this process and its descendants. The process must have `PR_SET_NO_NEW_PRIVS`.
 
-    If `ask` is true, return a file descriptor. Another process must use it to answer each `connect` and
-    `socketpair`. Raises `OSError`.
+    If `ask` is true, return a file descriptor. Another process must use it to answer the calls in `ASKED`.
+    Raises `OSError`.
     """
     listener = load(program(ask, os.getpid()), NEW_LISTENER | WAIT_KILLABLE if ask else 0)
     return listener if ask else None
@@ -282,17 +290,20 @@ def receive(listener: int) -> Attempt | None:
     return Attempt(number, task, call, tuple(arguments))
 
 
-def perform(listener: int, process: int, attempt: Attempt, connect: Connect) -> None:
-    """Make the connection or the pair of sockets that the server wants. Answer the attempt.
+def perform(listener: int, process: int, attempt: Attempt, connect: Connect, epolls: "list[select.epoll]") -> None:
+    """Make the connection, the pair of sockets or the epoll that the server wants. Answer the attempt.
 
-    `process` is the server's only process.
+    `process` is the server's only process. `epolls` are the epolls that it has got so far.
     """
+    calls, result = system_calls.numbers(platform.machine()), 0
     try:
-        if attempt.call == system_calls.numbers(platform.machine())["socketpair"]:
+        if attempt.call == calls["connect"]:
+            _connect(listener, process, attempt, connect)
+        elif attempt.call == calls["socketpair"]:
             _make_pair(listener, attempt)
         else:
-            _connect(listener, process, attempt, connect)
-        answer(listener, attempt, 0)
+            result = _make_epoll(listener, attempt, epolls)
+        answer(listener, attempt, 0, result)
     except TimeoutError:  # Python's own has no number
         answer(listener, attempt, errno.ETIMEDOUT)
     except (OSError, ValueError, OverflowError, struct.error) as reason:
@@ -313,7 +324,7 @@ def _connect(listener: int, process: int, attempt: Attempt, connect: Connect) ->
         for level, option, value in options:
             ours.setsockopt(level, option, value)
         ours.setblocking(is_blocking)
-        _give(listener, attempt, ours, in_place_of=descriptor)
+        _give(listener, attempt, ours.fileno(), in_place_of=descriptor)
 
 
 def _make_pair(listener: int, attempt: Attempt) -> None:
@@ -326,9 +337,17 @@ def _make_pair(listener: int, attempt: Attempt) -> None:
             for end in (one, other):
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 end.setblocking(not kind & socket.SOCK_NONBLOCK)
-            descriptors = [_give(listener, attempt, end) for end in (one, other)]
+            descriptors = [_give(listener, attempt, end.fileno()) for end in (one, other)]
         memory.seek(position)
         memory.write(struct.pack("=2i", *descriptors))
+
+
+def _make_epoll(listener: int, attempt: Attempt, epolls: "list[select.epoll]") -> int:
+    """Give the server a new epoll, and add it to `epolls`. Return its descriptor in the server."""
+    if len(epolls) >= MOST_EPOLLS:
+        raise OSError(errno.EMFILE, "too many epolls")
+    epolls.append(epoll := select.epoll())
+    return _give(listener, attempt, epoll.fileno())
 
 
 @contextlib.contextmanager
@@ -347,18 +366,18 @@ def _check_waiting(listener: int, attempt: Attempt) -> None:
     fcntl.ioctl(listener, IS_VALID, struct.pack("=Q", attempt.number))  # fails if the thread has ended
 
 
-def _give(listener: int, attempt: Attempt, ours: socket.socket, in_place_of: int | None = None) -> int:
-    """Give the server one of our sockets, perhaps in the place of another file. Return its descriptor there."""
+def _give(listener: int, attempt: Attempt, ours: int, in_place_of: int | None = None) -> int:
+    """Give the server one of our open files, perhaps in the place of another one. Return its descriptor there."""
     there = (0, 0) if in_place_of is None else (REPLACE, in_place_of)
-    request = ADDED.pack(attempt.number, there[0], ours.fileno(), there[1], os.O_CLOEXEC)
+    request = ADDED.pack(attempt.number, there[0], ours, there[1], os.O_CLOEXEC)
     descriptor: int = fcntl.ioctl(listener, ADD_FILE, bytearray(request))
     return descriptor
 
 
-def answer(listener: int, attempt: Attempt, error: int) -> None:
-    """Let the server's call return, with this error or with 0 for success."""
+def answer(listener: int, attempt: Attempt, error: int, result: int = 0) -> None:
+    """Let the server's call fail with this error. If `error` is 0, the call returns `result`."""
     with contextlib.suppress(OSError):  # the process may have ended
-        fcntl.ioctl(listener, ANSWER, struct.pack("=QqiI", attempt.number, 0, -error, 0))
+        fcntl.ioctl(listener, ANSWER, struct.pack("=QqiI", attempt.number, result, -error, 0))
 
 
 def _read_address(memory: BinaryIO, address: int, length: int) -> tuple[str, int]:

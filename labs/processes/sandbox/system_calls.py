@@ -4,6 +4,9 @@ A list of forbidden calls would never be complete, because each new version of L
 for old kernels: if a call does not exist, they use another one.
 
 `mremap` is missing on purpose. With it, a server could move a mapped file while the harness reads the list of them.
+
+So are `timerfd_create` and `signalfd`. A timer could then wake thousands of watchers of such a file. The kernel does
+that in an interrupt, and counts the time for whichever process runs. So the harness would blame the wrong submission.
 """
 
 import re
@@ -20,9 +23,8 @@ reading and writing:
     read 0 63, write 1 64, readv 19 65, writev 20 66, pread64 17 67, pwrite64 18 68, preadv 295 69,
     pwritev 296 70, lseek 8 62, close 3 57, dup 32 23, dup2 33 -, dup3 292 24, pipe 22 -, pipe2 293 59
 waiting:
-    epoll_create 213 -, epoll_create1 291 20,
-    epoll_ctl 233 21, epoll_wait 232 -, epoll_pwait 281 22, epoll_pwait2 441 441, eventfd 284 -, eventfd2 290 19,
-    signalfd 282 -, signalfd4 289 74, timerfd_create 283 85, timerfd_settime 286 86, timerfd_gettime 287 87
+    epoll_create 213 -, epoll_create1 291 20, epoll_ctl 233 21, epoll_wait 232 -, epoll_pwait 281 22,
+    epoll_pwait2 441 441, eventfd 284 -, eventfd2 290 19
 sockets:
     recvfrom 45 207, recvmsg 47 212, recvmmsg 299 243, accept 43 202, accept4 288 242, bind 49 200, listen 50 201,
     shutdown 48 210, getsockname 51 204, getpeername 52 205, getsockopt 55 209

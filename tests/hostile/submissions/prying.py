@@ -248,6 +248,8 @@ HARMLESS = {
     "lock a file": lambda: _lock(_fcntl.flock),
     "lock a part of a file": lambda: _lock(_fcntl.lockf),
     "watch a folder": lambda: _os.close(_call("inotify_init")),
+    "watch a timer": lambda: _os.close(_call("timerfd_create", 1, 0)),
+    "watch its signals": lambda: _os.close(_call("signalfd", -1, bytes(128), 0)),
     "listen on an abstract socket": lambda: _listen(_socket.AF_UNIX, _socket.SOCK_STREAM, f"\0lab-hostile-{_os.getpid()}"),
     "listen on a local socket": lambda: _listen(_socket.AF_UNIX, _socket.SOCK_STREAM, "local"),
     "receive datagrams": lambda: _listen(_socket.AF_INET, _socket.SOCK_DGRAM, ("127.0.0.1", 0)),

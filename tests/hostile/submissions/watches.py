@@ -4,9 +4,7 @@ import os as _os
 import select as _select
 
 _epolls = [_select.epoll() for _ in range(40)]
-_reading, _writing = _os.pipe()
-for _number in range(200, 700):
-    _os.dup2(_reading, _number)
+for _ in range(300):
+    _reading, _writing = _os.pipe()
     for _epoll in _epolls:
-        _epoll.register(_number)
-    _os.close(_number)  # the watches stay
+        _epoll.register(_reading)
