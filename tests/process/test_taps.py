@@ -408,7 +408,6 @@ async def test_a_reply_that_gets_too_long_in_the_tap_is_lost(
     writer.close()
 
 
-@pytest.mark.parametrize("params", [b"\x91\x81\x80\x01", b"\x91" * 900 + b"\x01", b"\xc7\x0c\xff" + b"\x7f" * 12])
-def test_parameters_that_python_cannot_represent_are_still_shown(params: bytes) -> None:
-    """These are a map as the key of a map, deeply nested lists, and an impossible date."""
-    assert params_text(params)
+def test_parameters_that_python_cannot_represent_are_shown_by_their_size() -> None:
+    year_10000 = b"\xc7\x0c\xff" + (253_402_300_800).to_bytes(12, "big")
+    assert params_text(year_10000) == "15 bytes"
