@@ -67,6 +67,7 @@ async def test_an_endless_log_is_cut_but_keeps_its_last_lines(
     await cluster.call("a", Flood(1000), timeout=SOON)
     monkeypatch.setattr(logs, "MOST_BYTES", 500_000)
     await cluster.until(is_cut, SOON, "the log to be cut")
+    await cluster._change_log("a", logs.size_of)  # we may have seen the note while the lines behind it were written
     assert "line 999 x" in cluster.log("a").splitlines()[-1]
 
 
