@@ -36,9 +36,8 @@ class CompiledModules:
         """Compile the modules in these folders, and read the results."""
         self._specs: dict[str, ModuleSpec | None] = {}
         files = {file: package for package in packages if not package.is_symlink() for file in package.rglob("*")}
-        modules = [
-            file for file in files if file.suffix == ".py" and not file.is_symlink()
-        ]  # links can lead to secrets
+        # A link could lead to a file that is secret.
+        modules = [file for file in files if file.suffix == ".py" and not file.is_symlink()]
         if modules:
             _compile(modules)
         namesakes = Counter(map(_without_ending, files))

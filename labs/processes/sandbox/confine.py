@@ -1,6 +1,6 @@
 """Confine a new process before it runs the first line of a submission.
 
-Grading starts thousands of servers. So the new process uses strings for its paths: `Path` would double its work.
+Grading starts thousands of servers. So the new process uses strings for its paths, because `Path` is slower.
 """
 
 import contextlib

@@ -8,6 +8,8 @@ import struct
 import sys
 from typing import Any, Final, NamedTuple
 
+from labs.processes.sandbox import system_calls
+
 CLONE_NEWNS: Final = 0x00020000
 CLONE_NEWUTS: Final = 0x04000000
 CLONE_NEWIPC: Final = 0x08000000
@@ -36,10 +38,9 @@ class Numbers(NamedTuple):
     capget: int
     capset: int
     seccomp: int
-    clone: int
 
 
-NUMBERS: Final = {"x86_64": Numbers(125, 126, 317, 56), "aarch64": Numbers(90, 91, 277, 220)}
+NUMBERS: Final = {"x86_64": Numbers(125, 126, 317), "aarch64": Numbers(90, 91, 277)}
 """The sandbox supports these system calls only on these architectures."""
 
 _libc = ctypes.CDLL(None, use_errno=True) if sys.platform == "linux" else None
@@ -84,7 +85,8 @@ def fork(flags: int) -> int:
 
     With `unshare`, a new PID namespace would need a second fork, because it applies only to later children.
     """
-    arguments = [*map(ctypes.c_long, (numbers().clone, flags | signal.SIGCHLD, 0, 0, 0, 0))]
+    clone = system_calls.numbers(platform.machine())["clone"]
+    arguments = [*map(ctypes.c_long, (clone, flags | signal.SIGCHLD, 0, 0, 0, 0))]
     ctypes.pythonapi.PyOS_BeforeFork()
     pid: int = _libc_with_gil.syscall(*arguments)
     error = ctypes.get_errno()
