@@ -175,7 +175,7 @@ def _refuse(place: Place) -> None:
     steps = seccomp.begin()
     if not place.namespaces:
         refused |= dict.fromkeys(NAMESPACE_CALLS[machine], errno.EPERM)
-        clone = system_calls.numbers(machine)["clone"]
+        clone = system_calls.number_of("clone")
         steps.append(seccomp.on(clone, *seccomp.without(0, seccomp.NEW_NAMESPACES), seccomp.ALLOWED))
     if SYS_PTRACE not in place.capabilities:
         refused |= dict.fromkeys(TRACE_CALLS[machine], errno.EPERM)

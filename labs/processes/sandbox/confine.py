@@ -89,7 +89,7 @@ def start(plan: SandboxSettings, place: Place, body: Callable[[], NoReturn]) -> 
 
     The child has its own session, and dies with this process. Raises `Unconfined`.
     """
-    if "calls" in plan.layers:  # make the filter only once, for all children that are the first of their namespace
+    if "calls" in plan.layers and "processes" in plan.layers:  # all children have the id 1, and share one filter
         seccomp.program("links" in plan.layers, 1)
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     keeper = os.getpid()

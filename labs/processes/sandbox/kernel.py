@@ -2,11 +2,10 @@
 
 import ctypes
 import os
-import platform
 import signal
 import struct
 import sys
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from labs.processes.sandbox import system_calls
 
@@ -31,18 +30,6 @@ MOUNT_SETATTR, AT_FDCWD, AT_RECURSIVE = 442, -100, 0x8000
 CAPABILITY_VERSION: Final = 0x20080522
 LAST_CAPABILITY: Final = 63
 
-
-class Numbers(NamedTuple):
-    """The system calls whose numbers differ between architectures."""
-
-    capget: int
-    capset: int
-    seccomp: int
-
-
-NUMBERS: Final = {"x86_64": Numbers(125, 126, 317), "aarch64": Numbers(90, 91, 277)}
-"""The sandbox supports these system calls only on these architectures."""
-
 _libc = ctypes.CDLL(None, use_errno=True) if sys.platform == "linux" else None
 _libc_with_gil = ctypes.PyDLL(None, use_errno=True)
 
@@ -63,13 +50,6 @@ def syscall(number: int, *arguments: Any) -> int:
     return call("syscall", number, *(ctypes.c_long(each) if isinstance(each, int) else each for each in arguments))
 
 
-def numbers() -> Numbers:
-    """Return the numbers of the system calls on this machine."""
-    if platform.machine() not in NUMBERS:
-        raise OSError(f"this works only on {' and '.join(NUMBERS)}, not on {platform.machine()}")
-    return NUMBERS[platform.machine()]
-
-
 def prctl(option: int, *arguments: int) -> None:
     """Change a setting of this process."""
     call("prctl", option, *(ctypes.c_ulong(each) for each in (*arguments, 0, 0, 0, 0)[:4]))
@@ -85,8 +65,7 @@ def fork(flags: int) -> int:
 
     With `unshare`, a new PID namespace would need a second fork, because it applies only to later children.
     """
-    clone = system_calls.numbers(platform.machine())["clone"]
-    arguments = [*map(ctypes.c_long, (clone, flags | signal.SIGCHLD, 0, 0, 0, 0))]
+    arguments = [*map(ctypes.c_long, (system_calls.number_of("clone"), flags | signal.SIGCHLD, 0, 0, 0, 0))]
     ctypes.pythonapi.PyOS_BeforeFork()
     pid: int = _libc_with_gil.syscall(*arguments)
     error = ctypes.get_errno()
@@ -128,11 +107,11 @@ def bar_capabilities() -> None:
 def drop_capabilities() -> None:
     """Give up all capabilities of this process."""
     none = (_Capabilities * 2)()
-    syscall(numbers().capset, ctypes.byref(_Header(CAPABILITY_VERSION, 0)), none)
+    syscall(system_calls.number_of("capset"), ctypes.byref(_Header(CAPABILITY_VERSION, 0)), none)
 
 
 def has_capabilities() -> bool:
     """Whether this process has any special privileges."""
     held = (_Capabilities * 2)()
-    syscall(numbers().capget, ctypes.byref(_Header(CAPABILITY_VERSION, 0)), held)
+    syscall(system_calls.number_of("capget"), ctypes.byref(_Header(CAPABILITY_VERSION, 0)), held)
     return any(each.permitted for each in held)

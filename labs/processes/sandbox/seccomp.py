@@ -240,7 +240,7 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
 @cache
 def program(ask: bool, process: int) -> bytes:
     """Return the filter for a server with this process id, as instructions for the kernel."""
-    calls = system_calls.numbers(platform.machine())
+    calls = system_calls.allowed()
     conditions = _conditions(process)
     steps = begin()
     for name, number in calls.items():
@@ -255,7 +255,7 @@ def load(code: bytes, flags: int = 0) -> int:
     The process must have `PR_SET_NO_NEW_PRIVS` or root's privileges.
     """
     filter_ = ctypes.byref(_Program(len(code) // 8, code))
-    return kernel.syscall(kernel.numbers().seccomp, SET_MODE_FILTER, flags, filter_)
+    return kernel.syscall(system_calls.number_of("seccomp"), SET_MODE_FILTER, flags, filter_)
 
 
 def install(ask: bool = False) -> int | None:
@@ -295,7 +295,7 @@ def perform(listener: int, process: int, attempt: Attempt, connect: Connect, epo
 
     `process` is the server's only process. `epolls` are the epolls that it has got so far.
     """
-    calls, result = system_calls.numbers(platform.machine()), 0
+    calls, result = system_calls.allowed(), 0
     try:
         if attempt.call == calls["connect"]:
             _connect(listener, process, attempt, connect)

@@ -9,6 +9,7 @@ So are `timerfd_create` and `signalfd`. A timer could then wake thousands of wat
 that in an interrupt, and counts the time for whichever process runs. So the harness would blame the wrong submission.
 """
 
+import platform
 import re
 from functools import cache
 from typing import Final
@@ -52,17 +53,29 @@ the process itself:
     uname 63 160, getrandom 318 278
 """
 """The name of each call, and its numbers on x86_64 and on aarch64. Some calls exist only on x86_64."""
+ONLY_OURS: Final = "capset 126 91, seccomp 317 277"
+"""The harness needs these calls to confine a server. The server itself may not make them."""
 MACHINES: Final = ("x86_64", "aarch64")
 
 
+def allowed() -> dict[str, int]:
+    """Return the number of each allowed call on this machine. Raises `OSError` if we do not know its architecture."""
+    return _numbers(ALLOWED)
+
+
+def number_of(name: str) -> int:
+    """Return the number of a call on this machine. Raises `OSError` if we do not know its architecture."""
+    return _numbers(ALLOWED + ONLY_OURS)[name]
+
+
 @cache
-def numbers(machine: str) -> dict[str, int]:
-    """Return the number of each allowed call on this architecture. Raises `OSError` if we do not know them."""
+def _numbers(table: str) -> dict[str, int]:
+    machine = platform.machine()
     if machine not in MACHINES:
         raise OSError(f"this works only on {' and '.join(MACHINES)}, not on {machine}")
     column = MACHINES.index(machine)
     return {
         name: int(number[column])
-        for name, *number in re.findall(r"(\w+) (\d+) (\d+|-)", ALLOWED)
+        for name, *number in re.findall(r"(\w+) (\d+) (\d+|-)", table)
         if number[column] != "-"
     }
