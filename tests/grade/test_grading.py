@@ -195,6 +195,15 @@ def test_only_a_changed_submission_is_graded_again(tmp_path: Path) -> None:
     assert [each["points"] for each in results(tmp_path / "out").values()] == [2, 0]
 
 
+def test_late_work_that_is_named_by_another_column_of_the_roster_changes_no_other_grade(tmp_path: Path) -> None:
+    (tmp_path / "class.csv").write_text("id,login\n101,alice\n104,eve\n")
+    options = ("--roster", tmp_path / "class.csv", "--out", tmp_path / "out", "--lab", "viewservice")
+    for place in ("class/alice", "late/104"):
+        lab("grade", right(tmp_path / place).parent, *options, "-k", "first_primary")
+    assert list(results(tmp_path / "out")) == ["alice", "eve"]
+    assert (tmp_path / "out/import.csv").read_text().split()[1:] == ["101,alice,2", "104,eve,2"]
+
+
 def test_late_work_in_a_folder_of_its_own_changes_no_other_grade_unnoticed(tmp_path: Path) -> None:
     (tmp_path / "class.csv").write_text("id\nalice\nbob\ncarol\n")
     options = ("--roster", tmp_path / "class.csv", "--out", tmp_path / "out", "--lab", "viewservice")

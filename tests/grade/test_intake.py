@@ -278,6 +278,22 @@ def test_a_submission_with_a_path_in_the_roster_belongs_only_to_that_row(tmp_pat
     ]
 
 
+@pytest.mark.parametrize(
+    ("earlier", "expected"),
+    [
+        (["alice", "eve"], ["alice", "eve"]),
+        (["alice"], ["alice", "eve"]),
+        (["somebody"], ["101", "104"]),
+        (["A"], ["101", "104"]),
+    ],
+)
+def test_students_keep_the_ids_of_their_earlier_grades(tmp_path: Path, earlier: list[str], expected: list[str]) -> None:
+    (tmp_path / "class.csv").write_text("id,login,section\n101,alice,A\n104,eve,A\n")
+    late = submission(tmp_path / "104")
+    found = intake.find([late], tmp_path / "class.csv", earlier=earlier)
+    assert [(entry.id, entry.source) for entry in found] == list(zip(expected, (None, late), strict=True))
+
+
 def test_a_roster_of_another_class_is_an_error(tmp_path: Path) -> None:
     file = roster(tmp_path, "id", "carol")
     with pytest.raises(BadUsage, match="no row for these submissions: alice, bob"):

@@ -218,7 +218,7 @@ class Grader:
         return "" if (sandbox.has_namespaces and sandbox.has("landlock")) or self._plan.at_once else COULD_DISTURB
 
     def _handed_in(self) -> list[Path]:
-        """Return the folders and archives from which submissions were taken, now or earlier.
+        """Return the folders and archives from which submissions were taken, now or earlier, and the rosters.
 
         Only a student can have put a link into these paths. It can lead anywhere, so we do not follow it. If we closed
         its target, such as /tmp, no server could start any more.

@@ -54,7 +54,8 @@ def grade(request: GradeOptions) -> int:
     if request.github:
         classroom.check()
     single = request.gradescope is not None or request.github
-    entries = intake.find(request.sources, request.roster, single)
+    earlier = Journal(request.out).grades if request.roster and (request.out / FILE).is_file() else {}
+    entries = intake.find(request.sources, request.roster, single, earlier)
     handed_in = list(intake.real_paths(request.sources, entries))
     _make_folder(request.out, handed_in)
     with locked(request.out):
@@ -64,6 +65,7 @@ def grade(request: GradeOptions) -> int:
         opened = open_folder(journal, request, there)
         journal.add_sources(handed_in)
         if request.roster is not None:
+            journal.add_sources([request.roster.resolve()])  # it may contain other grades
             result_files.write_roster(request.out, request.roster)
         grader = Grader(request.out, journal, opened, request.plan, request.gradescope)
         todo = [each for each in there if grader.wants(each)]

@@ -9,7 +9,7 @@ Paths are checked with `os.path`, because the methods of `Path` raise errors for
 import hashlib
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from os.path import abspath, commonpath, exists, isdir, isfile, islink, lexists, realpath
 from pathlib import Path
@@ -73,17 +73,19 @@ class StudentEntry:
         return f"{plain or '_'}~{hashlib.sha256(self.id.encode()).hexdigest()[:16]}"
 
 
-def find(sources: Sequence[Path], class_list: Path | None, single: bool = False) -> list[StudentEntry]:
+def find(
+    sources: Sequence[Path], class_list: Path | None, single: bool = False, earlier: Collection[str] = ()
+) -> list[StudentEntry]:
     """Return all submissions, sorted by id. Raises `BadUsage`. If the roster has a mistake, the message names the line.
 
     A source can contain several submissions only if no other source is given. If `single` is true, even this source is
-    one submission.
+    one submission. `earlier` are the ids that have a grade already.
     """
     if single and (len(sources) != 1 or class_list is not None):
         raise BadUsage(f"expected a single submission, got {'a roster' if class_list else len(sources)}")
     entries = list(_found(sources, single or len(sources) > 1))
     if class_list is not None:
-        entries = _listed(class_list, entries)
+        entries = _listed(class_list, entries, earlier)
     elif not entries:
         raise BadUsage("expected submissions: folders, archives, a folder that holds them, or --roster FILE")
     entries = sorted(_without_links([*_unique(entries)]), key=lambda entry: entry.id)
@@ -304,14 +306,14 @@ def _link_in(path: Path, trusted: Path) -> Path | None:
 # --- the roster ------------------------------------------------------------------------------------------------------
 
 
-def _listed(file: Path, handed_in: list[StudentEntry]) -> list[StudentEntry]:
+def _listed(file: Path, handed_in: list[StudentEntry], earlier: Collection[str]) -> list[StudentEntry]:
     """Return an entry for each row of a roster, and for each submission without a row. Raises `BadUsage`.
 
     A submission belongs to the row with its id, or else to the row with its name. If several submissions belong to one
     row, none of them is graded. Otherwise, a student who names an archive `copy 4711.zip` could replace the work of
     student 4711.
     """
-    rows = {entry.id: entry for entry in _rows(file, handed_in)}
+    rows = dict(_rows(file, handed_in, earlier))
     with_path = {abspath(entry.source) for entry in rows.values() if entry.source}
     found: dict[str, list[StudentEntry]] = defaultdict(list)
     unknown = []
@@ -326,16 +328,21 @@ def _listed(file: Path, handed_in: list[StudentEntry]) -> list[StudentEntry]:
     if unknown and len(unknown) == len(handed_in):
         raise BadUsage(f"{file} has no row for these submissions: {', '.join(entry.id for entry in unknown)}")
     reason = f"{file.name} has no row for this submission. Staff can add its id there and run the same command again"
-    return [_matched(row, found[row.id]) for row in rows.values()] + [replace(each, refused=reason) for each in unknown]
+    listed = [_matched(row, found[name]) for name, row in rows.items()]
+    return listed + [replace(each, refused=reason) for each in unknown]
 
 
-def _rows(file: Path, handed_in: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
-    """Yield the rows of a roster. A row may contain the path of the submission, relative to the roster's folder.
+def _rows(
+    file: Path, handed_in: Iterable[StudentEntry], earlier: Collection[str]
+) -> Iterator[tuple[str, StudentEntry]]:
+    """Yield the rows of a roster, each with the name that the student's submission should have.
 
-    If there is no submission at a path, only this student is refused, because the student may have deleted it. If there
-    is none at any path, the roster is wrong.
+    A row may contain the path of the submission, relative to the roster's folder. If there is no submission at a path,
+    only this student is refused, because the student may have deleted it. If there is none at any path, the roster is
+    wrong.
     """
     table = roster.read(file)
+    kept = table.ids_like(earlier)
     lines: dict[str, int] = {}
     mistakes, found = [], 0
     for row, name in table.students((entry.id, entry.name) for entry in handed_in):
@@ -345,15 +352,16 @@ def _rows(file: Path, handed_in: Iterable[StudentEntry]) -> Iterator[StudentEntr
         if name in lines:
             raise BadUsage(f"{where}: the id {name!r} is there already, in line {lines[name]}")
         lines[name] = row.line
+        entry = StudentEntry(kept.get(row.line, name), table.name(row), None)
         path = table.cell(row, "path")
         source = file.parent / path if path else None
         if source is not None and not isdir(source) and not unpacking.is_archive(source):
             there = "no archive that can be unpacked" if exists(source) else "not there"
             mistakes.append(f"{where}: expected a folder or an archive, but {source} is {there}")
-            yield StudentEntry(name, table.name(row), None, refused=f"{readable(path)} is {there}")
+            yield name, replace(entry, refused=f"{readable(path)} is {there}")
         else:
             found += source is not None
-            yield StudentEntry(name, table.name(row), source)
+            yield name, replace(entry, source=source)
     if mistakes and not found:
         raise BadUsage(mistakes[0])
 

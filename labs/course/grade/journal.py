@@ -46,7 +46,7 @@ class JournalHeader(msgspec.Struct, tag="opened", tag_field="event"):
 
 
 class SourcesFound(msgspec.Struct, tag="found", tag_field="event"):
-    """Submissions were found in these folders and archives. Servers must not read them, also in later calls."""
+    """Submissions or a roster were found at these paths. Servers must not read them, also in later calls."""
 
     paths: list[bytes]
     """The paths from `intake.real_paths`. They are bytes, because a file name need not be valid text."""
@@ -89,7 +89,7 @@ class Journal:
         self._file = folder / FILE
         self.opened: JournalHeader | None = None
         self.sources: set[Path] = set()
-        """All folders and archives in which submissions were found."""
+        """All folders and archives in which submissions were found, and all rosters."""
         self.grades: dict[str, Grade] = {}
         """The newest grade of each submission."""
         self.begun: dict[str, list[GradingStarted]] = {}

@@ -6,7 +6,7 @@ import io
 import math
 import re
 import unicodedata
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from itertools import chain
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -82,6 +82,16 @@ class Roster(NamedTuple):
         for row, name in zip(rows, ids, strict=True):
             if self.name(row) != TEST_STUDENT or any(name in names for names in submissions):
                 yield row, name
+
+    def ids_like(self, earlier: Collection[str]) -> dict[int, str]:
+        """Return the id in each line, from the column that has these earlier ids, or {} if there is no such column.
+
+        Students must keep their ids, even if late work is named by number and the other submissions by login.
+        Otherwise, each of them would get a second grade, for a missing submission.
+        """
+        ids = {row.line: name for row, name in self.students([name] for name in earlier)}
+        names = set(ids.values()) - {""}
+        return ids if len(names) == len(ids) and not names.isdisjoint(earlier) else {}
 
     def _id(self, row: Row, column: int | None) -> str:
         """Return a student's id if the ids are in this column. None stands for the whole name.
