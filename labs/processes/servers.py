@@ -143,7 +143,10 @@ class ServerStarter:
                 await asyncio.shield(self._ready)
         except TimeoutError:
             self.close()
-            raise KeeperFailed(f"the keeper of {self.package} was not ready in time: {self._output}") from None
+            self._ready.exception()  # otherwise, asyncio would report that nobody has looked at this error
+            # In the sandbox, no code of this submission has run yet. But another one may keep a folder locked.
+            error = KeeperFailed if self.sandbox is None else NotConfined
+            raise error(f"the keeper of {self.package} was not ready in time: {self._output}") from None
 
     async def start(self, role: str, name: str, arguments: dict[str, Any], net: Path, log: Path) -> ServerProcess:
         """Start a role as a process. Its output is appended to `log`.

@@ -33,7 +33,7 @@ from labs.processes.sandbox.files import TamperedFile
 from labs.processes.sandbox.gate import GRACE, is_pending, socket_at
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
-from labs.processes.servers import ServerProcess, ServerStarter
+from labs.processes.servers import ANSWER_LIMIT, NotConfined, ServerProcess, ServerStarter
 from labs.processes.taps import MOST_HELD
 
 HERE: Final = Path(__file__).parent / "rogues"
@@ -694,3 +694,10 @@ async def test_a_restarted_server_can_be_called(cluster: ProcessCluster) -> None
         took.append(time.monotonic() - began)
         assert await cluster.call("a", Call("b")) == "b"
     print("restarts in milliseconds:", *(round(1000 * each, 1) for each in took))
+
+
+async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submission(keeper: ServerStarter) -> None:
+    """Another submission can keep a folder locked that the keeper has to read."""
+    late = ServerStarter(keeper.package, keeper.run, [HERE], import_limit=-ANSWER_LIMIT, sandbox=keeper.sandbox)
+    with pytest.raises(NotConfined, match="was not ready in time"):
+        await late.open()

@@ -215,6 +215,26 @@ def test_a_late_submission_cannot_read_those_that_are_graded_already(new_folder:
     assert "PermissionError" in came.grade("late")["tests"][0]["message"], came.said
 
 
+def test_a_server_cannot_read_the_roster(new_folder: Callable[[], Path]) -> None:
+    folder = new_folder()
+    folder.chmod(0o755)
+    submission, roster = make_submission(folder / "submissions"), folder / "class.csv"
+    roster.write_text(f"id,midterm\n{submission.name},37\n")
+    (submission / "lab1_pbservice/roles.py").write_text(f"open('{roster}')")
+    came = grade_in(BAREST, folder, "--roster", str(roster), "--lab", "viewservice", "-k", "test_first_primary")
+    assert f"Permission denied: '{roster}'" in came.grade("good")["tests"][0]["message"], came.said
+
+
+def test_a_server_cannot_see_which_results_exist(new_folder: Callable[[], Path]) -> None:
+    """The names of these files tell which tests others have failed. Landlock alone does not hide them."""
+    folder = new_folder()
+    folder.chmod(0o755)
+    roles = make_submission(folder / "submissions") / "lab1_pbservice/roles.py"
+    roles.write_text(f"import os; os.stat('{folder}'); os.stat('{folder}/out/runs')")
+    came = grade_in("docker", folder, "--lab", "viewservice", "-k", "test_first_primary")
+    assert f"Permission denied: '{folder}/out/runs'" in came.grade("good")["tests"][0]["message"], came.said
+
+
 def test_a_link_that_is_handed_in_closes_no_folder_to_others(new_folder: Callable[[], Path]) -> None:
     folder = new_folder()
     make_submission(folder / "submissions")

@@ -40,6 +40,12 @@ def close(secret: Iterable[Path]) -> None:
             _take(path, stat.S_IWOTH)
 
 
+def hide(folder: Path) -> None:
+    """Until this process ends, do not let other users enter this folder, if its permissions can be changed."""
+    with contextlib.suppress(OSError):
+        _take(folder, stat.S_IRWXO)
+
+
 def _take(path: Path, rights: int) -> None:
     mode = stat.S_IMODE(path.stat().st_mode)
     if mode & rights:

@@ -131,6 +131,8 @@ class Sandbox(msgspec.Struct, frozen=True):
                 if not any(path.is_relative_to(each) or each.is_relative_to(path) for each in allowed)
             ]
             permissions.close([*ours, *secret])
+        elif self.has("user") and not self.has("processes") and self.results:
+            permissions.hide(Path(self.results))  # Landlock does not hide which files exist, and how large they are
 
     def check_secret(self, *secret: Path) -> None:
         """Raise `BadUsage` if one of these files or folders is in a folder that every server may read."""
