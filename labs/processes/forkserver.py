@@ -39,7 +39,6 @@ import faulthandler
 import gc
 import json
 import os
-import resource
 import select
 import signal
 import socket
@@ -57,6 +56,7 @@ from common import main as common_main
 from labs.processes import system
 from labs.processes.sandbox.confine import Unconfined
 from labs.processes.sandbox.files import remove_tree
+from labs.processes.sandbox.limits import UNCHECKED
 from labs.support.suites import BORROWS
 from labs.support.tracebacks import own_traceback
 
@@ -65,8 +65,6 @@ if TYPE_CHECKING:
 
 BLOCK: Final = 512
 """The unit in which the system counts what a process reads from the disk and writes to it, in bytes."""
-UNCHECKED: Final = 1.5
-"""In the sandbox, servers are paused after this many seconds without a check of their resources."""
 
 
 class ForkServer:
@@ -84,6 +82,11 @@ class ForkServer:
 
         The keeper does that only at its end. Otherwise, the names of the files would stay in its memory, and the
         servers of the next test could read them there.
+        """
+        self._awaited: dict[int, list[int]] = {}
+        """The servers that were killed for each unanswered command, by the command's id.
+
+        We do not wait for them. One server can keep another one from ending, and meanwhile we could pause nobody.
         """
         self._pause_at = 0.0
         """When the servers in the sandbox are paused, unless the harness has checked them by then."""
@@ -111,8 +114,9 @@ class ForkServer:
 
     def clear_up(self) -> None:
         """Kill all processes and delete all socket files."""
-        with contextlib.suppress(BrokenPipeError, ConnectionResetError):
-            self._kill(list(self._servers))
+        for pid in self._servers:
+            system.kill(pid)
+        system.kill_children(lambda _: True)
         for net in self._nets:
             remove_tree(Path(net))
         if self._cell is not None:
@@ -133,6 +137,10 @@ class ForkServer:
             *lines, self._received = (self._received + data).split(b"\n")
             for line in lines:
                 self._obey(json.loads(line))
+        for number, pids in list(self._awaited.items()):
+            if self._servers.keys().isdisjoint(pids):
+                del self._awaited[number]
+                self.say(id=number)
         return True
 
     def _until_pause(self) -> float | None:
@@ -173,11 +181,12 @@ class ForkServer:
                 self.say(paused=True)
             self._pause_at, self._paused = time.monotonic() + UNCHECKED, False
             return
-        if command["do"] == "kill":
-            self._kill([command["pid"]])
-        else:
-            self._kill([pid for pid, net in self._servers.items() if net == command["net"]])
-        self.say(id=command["id"])
+        doomed = [pid for pid, net in self._servers.items() if pid == command.get("pid") or net == command.get("net")]
+        for pid in doomed:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(pid, signal.SIGKILL)
+            system.kill(pid)  # the server may not have its own process group yet
+        self._awaited[command["id"]] = doomed
 
     def _start(self, command: dict[str, Any]) -> tuple[int, int | None]:
         """Start a server. Return its process id and, in the sandbox, its listener (sandbox/seccomp.py) or None."""
@@ -241,40 +250,17 @@ class ForkServer:
             os._exit(status & 0xFF)
 
     def _reap(self) -> None:
-        """Report the servers that have ended by themselves, and kill the processes that they left behind."""
-        ended = False
+        """Kill the processes that servers have left behind when they ended. Then report these servers."""
+        ended = []
         with contextlib.suppress(ChildProcessError):
-            while True:
-                pid, status, usage = os.wait4(-1, os.WNOHANG)
-                if pid == 0:
-                    break
-                ended = self._note(pid, status, usage) or ended
+            while (child := os.wait4(-1, os.WNOHANG))[0]:
+                if self._servers.pop(child[0], None) is not None:
+                    ended.append(child)
         if ended:
-            self._kill_strays()
-
-    def _note(self, pid: int, status: int, usage: resource.struct_rusage) -> bool:
-        if pid not in self._servers:
-            return False
-        del self._servers[pid]
-        how = system.describe_end(os.waitstatus_to_exitcode(status))
-        self.say(ended=pid, how=how, read=BLOCK * usage.ru_inblock, written=BLOCK * usage.ru_oublock)
-        return True
-
-    def _kill(self, pids: list[int]) -> None:
-        """Kill servers and all their descendants. Return when they are gone."""
-        there = [pid for pid in pids if pid in self._servers]
-        for pid in there:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(pid, signal.SIGKILL)
-            system.kill(pid)  # the server may not have its own process group yet
-        ended = [os.wait4(pid, 0) for pid in there]
-        self._kill_strays()
+            system.kill_children(lambda pid: pid not in self._servers)
         for pid, status, usage in ended:
-            self._note(pid, status, usage)
-
-    def _kill_strays(self) -> None:
-        """Kill every child that is not a server, and all its descendants."""
-        system.kill_children(lambda pid: pid not in self._servers)
+            how = system.describe_end(os.waitstatus_to_exitcode(status))
+            self.say(ended=pid, how=how, read=BLOCK * usage.ru_inblock, written=BLOCK * usage.ru_oublock)
 
 
 def _execute(argv: list[str], folder: str) -> NoReturn:

@@ -9,9 +9,11 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
+import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from signal import SIGCONT, Signals
+from signal import SIGCONT, SIGSTOP, Signals
 from typing import Any, ClassVar, Final
 
 import msgspec
@@ -19,6 +21,7 @@ import msgspec
 from common import links
 from labs.processes import leftovers, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
+from labs.processes.sandbox.limits import UNCHECKED
 from labs.processes.sandbox.plan import Sandbox, harmless
 from labs.support.paths import python_path
 from labs.support.submission import SubmissionCommand
@@ -123,6 +126,10 @@ class ServerStarter:
         self._descriptors: list[int] = []
         """The open files from messages that were received, but not processed yet."""
         self._is_ready = False
+        self._checks = 0
+        """How often the servers' resources were checked."""
+        self._has_paused = False
+        """Whether `_pause_unchecked` has paused servers since the last check."""
 
     # --- for the cluster ---------------------------------------------------------------------------------------------
 
@@ -177,6 +184,10 @@ class ServerStarter:
 
         This does not wait for the keeper, because a server can delay it, and with it the next check.
         """
+        self._checks += 1
+        if self._has_paused:
+            self._has_paused = False
+            self._resume()
         if self._processes:
             with contextlib.suppress(OSError):  # other calls notice if the keeper has ended or does not answer
                 self._socket.send(b'{"do": "checked"}\n')
@@ -226,6 +237,29 @@ class ServerStarter:
         self._descriptors.clear()
         self._loop = None
         self._is_ready = False
+        if self.sandbox is not None:
+            threading.Thread(target=self._pause_unchecked, args=(self._process,), daemon=True).start()
+
+    def _pause_unchecked(self, keeper: "subprocess.Popen[bytes]") -> None:
+        """Pause servers whose resources were not checked for a while. This runs in a thread, as long as the keeper.
+
+        The keeper does this, too. But servers can hold a lock of the kernel that the keeper needs to start a server.
+        """
+        while self._process is keeper:
+            checks, processes = self._checks, list(self._processes.values())
+            time.sleep(UNCHECKED)
+            if processes and self._checks == checks and self._process is keeper:
+                living = system.children(keeper.pid)
+                for process in processes:
+                    if process.pid in living:
+                        process.signal(SIGSTOP)
+                self._has_paused = True
+
+    def _resume(self) -> None:
+        """Resume all servers, except those that the test has paused."""
+        for process in self._processes.values():
+            if not process.paused:
+                process.signal(SIGCONT)
 
     def _attach(self) -> None:
         """Read the keeper's messages on the running event loop."""
@@ -272,9 +306,7 @@ class ServerStarter:
         elif "ended" in message:
             self._processes.pop(message["ended"]).end(message["how"], Traffic(message["read"], message["written"]))
         elif "paused" in message:
-            for process in self._processes.values():
-                if not process.paused:
-                    process.signal(SIGCONT)
+            self._resume()
         elif "ready" in message:
             self._is_ready = True
             self._ready.set_result(None)
@@ -301,6 +333,8 @@ class ServerStarter:
             return
         self._detach()
         self._socket.close()
+        for server in system.children(process.pid):  # they may block the keeper, and nobody checks them while we wait
+            system.kill(server)
         try:
             process.wait(ANSWER_LIMIT)
         except subprocess.TimeoutExpired:

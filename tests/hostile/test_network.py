@@ -4,6 +4,8 @@ import asyncio
 import ctypes
 import errno
 import os
+import platform
+import signal
 import socket
 import subprocess
 import sys
@@ -28,13 +30,14 @@ from labs.cluster.faults import Faults
 from labs.processes import logs
 from labs.processes.leftovers import Leftovers, sweep
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
-from labs.processes.sandbox import consumption, files, foreign, gate, layers, seccomp
+from labs.processes.sandbox import consumption, files, foreign, gate, kernel, layers, seccomp
 from labs.processes.sandbox.files import TamperedFile
 from labs.processes.sandbox.gate import GRACE, is_pending, socket_at
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
 from labs.processes.servers import ANSWER_LIMIT, NotConfined, ServerProcess, ServerStarter
 from labs.processes.taps import MOST_HELD
+from tests.hostile.places import TRACE_CALLS
 
 HERE: Final = Path(__file__).parent / "rogues"
 sys.path.insert(0, str(HERE))
@@ -45,6 +48,7 @@ SOON: Final = 20.0
 """Seconds after which something that should happen at once has certainly failed."""
 IMPATIENT: Final = 0.5
 """Tests in which a server never starts to listen multiply their time limits by this."""
+PTRACE_SEIZE: Final = 0x4206
 
 pytestmark = pytest.mark.anyio
 
@@ -381,6 +385,59 @@ async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster
     wait = f'timeout {SOON} sh -c "until {is_paused}; do sleep 0.1; done"'
     assert ctypes.PyDLL(None).system(wait.encode()) == 0  # unlike CDLL, this keeps the interpreter's lock
     assert await cluster.call("a", Hello()) == "a"
+
+
+async def test_servers_are_paused_while_both_the_harness_and_the_keeper_are_blocked(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    keeper = psutil.Process(psutil.Process(cluster.pid("a")).ppid())
+    keeper.suspend()
+    try:
+        block_until_paused(cluster, "a")
+        assert await cluster.call("a", Hello()) == "a"
+    finally:
+        keeper.resume()
+
+
+async def test_a_server_that_cannot_end_does_not_block_the_keeper(cluster: ProcessCluster) -> None:
+    """A killed server may wait for a lock that another one holds. Here, a tracer keeps it from ending instead."""
+    await cluster.start("rogue", "a")
+    pid = cluster.pid("a")
+    try:
+        kernel.syscall(TRACE_CALLS[platform.machine()][0], PTRACE_SEIZE, pid, 0, 0)
+    except PermissionError:
+        pytest.skip("this process may not trace others")
+    kill = asyncio.create_task(cluster.kill("a"))
+    try:
+        await cluster.until(lambda: psutil.Process(pid).status() == psutil.STATUS_ZOMBIE, SOON, "a to be killed")
+        await asyncio.wait_for(cluster.start("rogue", "b"), SOON)
+        assert not kill.done()
+    finally:
+        os.kill(pid, signal.SIGKILL)
+        await asyncio.to_thread(os.waitpid, pid, 0)  # only now does its parent learn that it has ended
+    await kill
+
+
+async def test_servers_are_killed_before_the_harness_waits_for_a_blocked_keeper(
+    keeper: ServerStarter, tmp_path: Path
+) -> None:
+    own = ServerStarter(keeper.package, keeper.run, [HERE], sandbox=keeper.sandbox)
+    async with ProcessCluster("rogue_lab", own, folder=tmp_path) as cluster:
+        await cluster.start("rogue", "a")
+        server = psutil.Process(cluster.pid("a"))
+        blocked = psutil.Process(server.ppid())
+        blocked.suspend()
+
+        def resume_when_it_has_ended() -> bool:
+            deadline = time.monotonic() + SOON
+            while server.status() != psutil.STATUS_ZOMBIE and time.monotonic() < deadline:
+                time.sleep(0.01)
+            has_ended: bool = server.status() == psutil.STATUS_ZOMBIE
+            blocked.resume()
+            return has_ended
+
+        has_ended = asyncio.get_running_loop().run_in_executor(None, resume_when_it_has_ended)
+        own.close()
+        assert await has_ended
 
 
 async def test_a_server_that_is_paused_while_it_starts_is_resumed(cluster: ProcessCluster) -> None:

@@ -7,6 +7,8 @@ import msgspec
 
 from labs.support.usage import BadUsage
 
+UNCHECKED: Final = 1.5
+"""In the sandbox, servers are paused after this many seconds without a check of their resources."""
 UNITS: Final = {"": 1, "KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "TiB": 2**40}
 _SIZE: Final = re.compile(r"(\d+(?:\.\d+)?) ?([KMGT]iB)?")
 
