@@ -5,12 +5,16 @@ import tempfile
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Final
 
 import psutil
 
 from labs.processes import system
 from labs.processes.sandbox.files import remove_tree
 from labs.processes.sandbox.users import group_of
+
+KEEPER: Final = "labs.processes.forkserver"
+"""The module that a keeper runs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,6 +92,17 @@ def kill_orphans(run: str, servers: Collection[int], keepers: Collection[int]) -
         return pid in servers or (pid not in keepers and _belongs(pid, run))
 
     system.kill_children(is_orphan)
+
+
+def kill_servers(harness: int) -> None:
+    """Kill the servers of another process of the harness. Its keepers stay, because they have to delete files."""
+    for child in system.children(harness):
+        with contextlib.suppress(psutil.Error):  # it has just ended
+            if KEEPER not in psutil.Process(child).cmdline():
+                kill_servers(child)
+                continue
+            for server in system.children(child):
+                system.kill(server)
 
 
 def _belongs(pid: int, run: str) -> bool:

@@ -323,6 +323,8 @@ class ProcessCluster(Cluster):
 
     async def _launch(self, name: str) -> None:
         server = self._servers[name]
+        if self._sandboxed:  # servers can delay this, so the keeper must not do it: it has to be able to pause them
+            (self.net / name).mkdir(0o700, exist_ok=True)
         if name in self.disks:
             await self._serve_disk(name, server)
         await self._mark(name, f"start as {server.role}")

@@ -224,7 +224,7 @@ class ServerStarter:
         arguments = [package, str(theirs.fileno()), str(self._import_limit), said, *map(str, self._folders)]
         with theirs:
             self._process = subprocess.Popen(
-                [sys.executable, "-P", "-m", "labs.processes.forkserver", *arguments],
+                [sys.executable, "-P", "-m", leftovers.KEEPER, *arguments],
                 env=environment,
                 stdin=subprocess.DEVNULL,
                 stdout=self._log,

@@ -5,8 +5,10 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
+import psutil
 
 from labs.course.grade.job import GradingJob, Running, told
+from labs.processes.leftovers import KEEPER
 from labs.scoring.results import ATTEMPTS, Attempt, Status
 from labs.support import jsonlines
 from tests.grade.classes import right, runs_of, until
@@ -55,6 +57,24 @@ def test_finished_tests_count_after_a_timeout(tmp_path: Path) -> None:
     assert came.points == 2
     assert came.tests[1].message == came.note
     assert not runs_of(tmp_path)
+
+
+def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_path: Path) -> None:
+    waits = job(attempt("test_backup_takes_over"), patience=1000.0)
+    running = Running(waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1")
+    assert running._process is not None
+    harness = psutil.Process(running._process.pid)
+    try:
+        until(lambda: any(tmp_path.glob("runs/1/*/*/net/vs*/vs*")), "the view service to listen")
+        (keeper,) = (child for child in harness.children() if KEEPER in child.cmdline())
+        keeper.suspend()
+    finally:
+        running.kill()
+    try:
+        assert keeper.children()
+        until(lambda: all(each.status() == psutil.STATUS_ZOMBIE for each in keeper.children()), "the servers to end")
+    finally:
+        keeper.resume()
 
 
 def test_a_repeated_test_gives_no_points_until_all_its_runs_are_over(tmp_path: Path) -> None:

@@ -16,6 +16,7 @@ from typing import Final
 import msgspec
 
 from labs.course.grade.grades import Outcome, Points, TestGrade, points, test_grades
+from labs.processes import leftovers
 from labs.processes.sandbox.layers import FOUND, Findings, Layer, Name
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import missing_layers
@@ -148,7 +149,7 @@ class Running:
         if self._told is None and self.seconds > self.job.seconds:
             self.stop()
         elif self._told is not None and time.monotonic() - self._told > GRACE:
-            self._process.kill()
+            _kill(self._process)
         return None
 
     def wait(self) -> GradingResult:
@@ -166,7 +167,7 @@ class Running:
     def kill(self) -> None:
         """Kill the job."""
         if self._process is not None:
-            self._process.kill()
+            _kill(self._process)
             self._process.wait()
 
     # --- the process -------------------------------------------------------------------------------------------------
@@ -257,6 +258,13 @@ class Running:
         for folder in map(str, (self._folder, self._out)):
             words = words.replace(f"{folder}{os.sep}", "").replace(folder, "the submission")
         return words
+
+
+def _kill(harness: "subprocess.Popen[bytes]") -> None:
+    """Kill a `lab test` and its servers. We cannot leave them to their keeper, because they may be blocking it."""
+    if harness.poll() is None:
+        leftovers.kill_servers(harness.pid)
+        harness.kill()
 
 
 def _replay(test: TestGrade) -> str:

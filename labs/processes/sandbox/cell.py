@@ -70,7 +70,8 @@ class Cell:
 
     def make_folder(self, folder: Path) -> Path:
         """Create a folder for one server. With the layer "user", it belongs to the new user who runs the server."""
-        folder.mkdir(parents=True, exist_ok=True)
+        if not folder.is_dir():  # even if it exists, `mkdir` would need a lock that servers can hold
+            folder.mkdir(parents=True)
         if self._has_users and folder.stat().st_uid == os.geteuid():
             user = users.new_user(self._run)
             os.chown(folder, user.number, user.group)
