@@ -193,7 +193,7 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
 
 
 @lab.command()
-@click.argument("sources", nargs=-1, type=FOLDER, metavar="[SUBMISSION]...")
+@click.argument("sources", nargs=-1, type=click.Path(readable=False, path_type=Path), metavar="[SUBMISSION]...")
 @click.option("--out", type=FOLDER, required=True, metavar="DIR", help="Folder for all results.")
 @click.option(
     "--lab",

@@ -44,9 +44,15 @@ def _prefix(run: str) -> str:
     return f"lab-{run}-net-"
 
 
-def cell_prefix(run: str) -> str:
-    """Return the prefix of a run's folders with copies of submissions."""
-    return f"lab-{run}-cell-"
+def cell_prefix(run: str, keeper: int | str) -> str:
+    """Return the prefix of the folder in which a keeper has its copy of the submission. `keeper` is its process id."""
+    return f"lab-{run}-cell-{keeper}-"
+
+
+def remove_cells(run: str, keeper: int | str = "*") -> None:
+    """Delete the copy of the submission that a keeper has left behind. By default, delete those of all keepers."""
+    for cell in Path(tempfile.gettempdir()).glob(f"{cell_prefix(run, keeper)}*"):
+        remove_tree(cell)
 
 
 def sweep(run: str, *folders: Path) -> Leftovers:
@@ -67,8 +73,7 @@ def sweep(run: str, *folders: Path) -> Leftovers:
     psutil.wait_procs(processes, timeout=5)
     for file in sockets:
         file.unlink(missing_ok=True)
-    for cell in Path(tempfile.gettempdir()).glob(f"{cell_prefix(run)}*"):
-        remove_tree(cell)
+    remove_cells(run)
     return Leftovers(len(processes), len(sockets))
 
 

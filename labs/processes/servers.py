@@ -342,6 +342,8 @@ class ServerStarter:
             process.wait()
         self._pids.discard(process.pid)
         leftovers.kill_orphans(self.run, self._processes, self._pids)
+        if process.returncode != 0:  # otherwise, a submission that ends each keeper could fill the disk with its copies
+            leftovers.remove_cells(self.run, process.pid)
         self._log.seek(0)
         self._output = self._log.read().decode(errors="replace")
         self._log.close()

@@ -297,8 +297,7 @@ async def test_the_connection_to_a_peer_that_does_not_read_is_closed(
     peers: list[asyncio.StreamWriter] = []
 
     def never_read(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        writer.transport.pause_reading()  # type: ignore[attr-defined]  # a WriteTransport by type only
-        peers.append(writer)
+        peers.append(writer)  # asyncio stops reading when the buffer of `reader` is full
 
     silent = await asyncio.start_server(never_read, "127.0.0.1", 0)
     links.publish(world.net, "b", "b", links.Endpoint("127.0.0.1", silent.sockets[0].getsockname()[1]))

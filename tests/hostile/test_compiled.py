@@ -45,6 +45,11 @@ def test_a_package_is_preferred_to_a_module_with_the_same_name(tmp_path: Path) -
     assert imported(tmp_path, files, "theirs.a") == "package SourceFileLoader\n"
 
 
+def test_odd_names_of_files_do_no_harm(tmp_path: Path) -> None:
+    files = dict.fromkeys(("..py", "...py", ".py", "b.py/c.py", "a.py"), "said = 1")
+    assert imported(tmp_path, files, "theirs.a") == "1 _Loader\n"
+
+
 def test_a_module_that_is_too_large_is_compiled_by_the_server(tmp_path: Path) -> None:
     assert imported(tmp_path, {"a.py": long_texts(1000)}, "theirs.a") == "1000 SourceFileLoader\n"
 

@@ -1,5 +1,6 @@
 """Tests of each layer of the sandbox: it must prevent what it should, and still allow what servers need."""
 
+import atexit
 import contextlib
 import ctypes
 import errno
@@ -684,6 +685,22 @@ def test_a_secret_that_cannot_be_closed_stops_the_grading(monkeypatch: pytest.Mo
     monkeypatch.setattr(Path, "chmod", read_only)
     with pytest.raises(BadUsage, match="Every submission could read /usr"):
         permissions.close([Path("/usr")])
+
+
+def test_permissions_are_restored_but_not_through_a_link(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    at_exit: list[Callable[[], None]] = []
+    monkeypatch.setattr(atexit, "register", lambda *call: at_exit.append(partial(*call)))
+    for name, mode in (("alice", 0o755), ("eve", 0o777), ("python", 0o755)):
+        (tmp_path / name).mkdir()
+        (tmp_path / name).chmod(mode)
+    permissions.hide(tmp_path / "alice")
+    permissions.hide(tmp_path / "eve")
+    (tmp_path / "eve").rmdir()
+    (tmp_path / "eve").symlink_to("python")
+    assert (tmp_path / "alice").stat().st_mode & 0o777 == 0o750
+    for restore in at_exit:
+        restore()
+    assert [(tmp_path / name).stat().st_mode & 0o777 for name in ("alice", "python")] == [0o755, 0o755]
 
 
 def test_a_socket_cannot_hide_in_a_mapping() -> None:

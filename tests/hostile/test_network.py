@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import uuid
@@ -758,3 +759,13 @@ async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submis
     late = ServerStarter(keeper.package, keeper.run, [HERE], import_limit=-ANSWER_LIMIT, sandbox=keeper.sandbox)
     with pytest.raises(NotConfined, match="was not ready in time"):
         await late.open()
+
+
+async def test_the_copy_of_the_submission_is_deleted_as_soon_as_its_keeper_has_died(keeper: ServerStarter) -> None:
+    own = ServerStarter(keeper.package, f"test-{uuid.uuid4().hex}", [HERE], sandbox=keeper.sandbox)
+    await own.open()
+    (copy,) = (name for name in os.listdir(tempfile.gettempdir()) if own.run in name)
+    assert own._process is not None
+    own._process.kill()
+    own.close()
+    assert copy not in os.listdir(tempfile.gettempdir())

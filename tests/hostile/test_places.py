@@ -225,6 +225,18 @@ def test_a_server_cannot_read_the_roster(new_folder: Callable[[], Path]) -> None
     assert f"Permission denied: '{roster}'" in came.grade("good")["tests"][0]["message"], came.said
 
 
+def test_a_server_cannot_write_to_a_folder_above_its_submission(new_folder: Callable[[], Path]) -> None:
+    """If staff unpack a student's archive as root, it keeps the permissions that the student has chosen."""
+    folder = new_folder()
+    folder.chmod(0o777)
+    (folder / "out").mkdir(0o755)
+    roles = make_submission(folder / "submissions") / "lab1_pbservice/roles.py"
+    roles.write_text(f"open('{folder}/new', 'w')")
+    came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", "test_first_primary")
+    assert f"Permission denied: '{folder}/new'" in came.grade("good")["tests"][0]["message"], came.said
+    assert folder.stat().st_mode & 0o777 == 0o777
+
+
 def test_a_server_cannot_see_which_results_exist(new_folder: Callable[[], Path]) -> None:
     """The names of these files tell which tests others have failed. Landlock alone does not hide them."""
     folder = new_folder()
@@ -241,6 +253,17 @@ def test_a_link_that_is_handed_in_closes_no_folder_to_others(new_folder: Callabl
     (folder / "submissions" / "eve").symlink_to("/tmp")
     came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", "test_first_primary")
     assert (came.grade("good")["points"], came.grade("eve")["outcome"]) == (2, "refused"), came.said
+
+
+def test_unreadable_submissions_do_not_stop_the_others(new_folder: Callable[[], Path]) -> None:
+    folder = new_folder()
+    make_submission(folder / "submissions")
+    (folder / "eve").mkdir(0)
+    (folder / "mallory.zip").touch(0)
+    others = (str(folder / "eve"), str(folder / "mallory.zip"))
+    came = grade_in("new machine", folder, *others, "--lab", "viewservice", "-k", "test_first_primary")
+    outcomes = [came.grade(name)["outcome"] for name in ("submissions", "eve", "mallory")]
+    assert outcomes == ["graded", "refused", "refused"], came.said
 
 
 def test_a_server_cannot_hide_its_files_by_running_an_unreadable_program(new_folder: Callable[[], Path]) -> None:

@@ -232,7 +232,7 @@ def test_a_sweep_kills_a_process_that_has_the_pid_of_an_older_one(monkeypatch: p
 
 def test_a_sweep_removes_the_copy_of_a_submission_whose_keeper_was_killed() -> None:
     run = uuid.uuid4().hex
-    own, other = (Path(tempfile.mkdtemp(prefix=cell_prefix(each))) for each in (run, f"{run}-another"))
+    own, other = (Path(tempfile.mkdtemp(prefix=cell_prefix(each, 1))) for each in (run, f"{run}-another"))
     (own / "code-0").mkdir()
     assert sweep(run) == Leftovers(0, 0)
     assert not own.exists()

@@ -40,7 +40,7 @@ class Cell:
         """Copy the code in `folders`, so that only the servers of this submission can read it. Compile `packages`."""
         self._run = os.environ["LAB_RUN"]
         self._has_users = "user" in plan.layers
-        self.home = Path(tempfile.mkdtemp(prefix=cell_prefix(self._run)))
+        self.home = Path(tempfile.mkdtemp(prefix=cell_prefix(self._run, os.getpid())))
         if self._has_users:
             os.chown(self.home, -1, users.group_of(self._run))
             self.home.chmod(0o750)

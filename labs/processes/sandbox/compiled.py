@@ -42,8 +42,8 @@ class CompiledModules:
             _compile(modules)
         namesakes = Counter(map(_without_ending, files))
         for file in modules:
-            parts = file.relative_to(files[file].parent).with_suffix("").parts
-            name = ".".join(parts).removesuffix(".__init__")
+            parts = file.relative_to(files[file].parent).parts
+            name = ".".join(parts).removesuffix(".py").removesuffix(".__init__")
             if namesakes[_without_ending(file)] == 1:  # Python prefers the folder `x` and the library `x.so` to `x.py`
                 with contextlib.suppress(OSError, ValueError, EOFError, ImportError):  # it could not be compiled
                     self._specs[name] = spec_from_file_location(name, file, loader=_Loader(name, str(file)))

@@ -7,6 +7,7 @@ could also exchange data through public folders such as /tmp.
 
 import atexit
 import contextlib
+import os
 import stat
 import tempfile
 from collections.abc import Iterable
@@ -22,9 +23,12 @@ PUBLIC: Final = ("/tmp", "/var/tmp", "/dev/shm", "/dev/mqueue", "/run/lock", "/d
 def close(secret: Iterable[Path]) -> None:
     """Until this process ends, do not let other users read the files in `secret`, or write to public folders.
 
-    Raises `BadUsage` if a file in `secret` stays readable.
+    The folders above `secret` count as public, too: a student may have made one of them, and allowed everybody to write
+    to it. Raises `BadUsage` if a file in `secret` stays readable.
     """
+    public = {*map(Path, PUBLIC), Path(tempfile.gettempdir())}
     for path in secret:
+        public.update(path.resolve().parents)
         try:
             _take(path, stat.S_IRWXO)
         except FileNotFoundError:
@@ -35,7 +39,7 @@ def close(secret: Iterable[Path]) -> None:
                     f"Every submission could read {path}, because its permissions cannot be changed "
                     f"({error.strerror}). Make it writable, or move it into a folder that only root can enter."
                 ) from None
-    for path in {*map(Path, PUBLIC), Path(tempfile.gettempdir())}:
+    for path in public:
         with contextlib.suppress(OSError):  # it does not exist, or nobody can write to it
             _take(path, stat.S_IWOTH)
 
@@ -50,9 +54,18 @@ def _take(path: Path, rights: int) -> None:
     mode = stat.S_IMODE(path.stat().st_mode)
     if mode & rights:
         path.chmod(mode & ~rights)
-        atexit.register(_give_back, path, mode)
+        atexit.register(_give_back, path.resolve(), mode)
 
 
 def _give_back(path: Path, mode: int) -> None:
-    with contextlib.suppress(OSError):
-        path.chmod(mode)
+    """Restore the permissions of a file, unless its path now leads through a link.
+
+    A student can choose the permissions of a submission. If a server could replace it by a link, any file would get
+    these permissions.
+    """
+    with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
+        descriptor = os.open(path, os.O_PATH)
+        stack.callback(os.close, descriptor)
+        opened = Path(f"/proc/self/fd/{descriptor}")
+        if opened.readlink() == path:
+            opened.chmod(mode)
