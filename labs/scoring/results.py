@@ -8,7 +8,7 @@ import msgspec
 
 from labs.scoring.confidence import Decision, Policy, RunCounts, interval, judge
 from labs.support import jsonlines
-from labs.support.text import printable, shortened
+from labs.support.text import LONGEST, printable, shortened
 
 Status = Literal["passed", "failed", "error", "skipped", "inconclusive"]
 
@@ -26,6 +26,8 @@ _TRACEBACK: Final = "Traceback (most recent call last):"
 
 CATCHES: Final = "This test catches:"
 STORY: Final = "What happened:"
+ALL_LOGS: Final = 30_000
+"""How many characters of all servers' logs a failure keeps. The grader has the failures of a whole class in memory."""
 
 
 class Failure(msgspec.Struct):
@@ -60,8 +62,12 @@ class Failure(msgspec.Struct):
 
     def tidy(self) -> None:
         """Shorten long texts, and make control characters visible, because servers may have written them."""
-        self.message, self.stuck = printable(shortened(self.message)), printable(shortened(self.stuck))
-        self.logs = {name: printable(shortened(log)) for name, log in self.logs.items()}
+
+        def tidied(text: str, most: int = LONGEST) -> str:
+            return shortened(printable(shortened(text, most)), most)  # escaping makes a text up to six times as long
+
+        self.message, self.stuck = tidied(self.message), tidied(self.stuck)
+        self.logs = {name: tidied(log, min(LONGEST, ALL_LOGS // len(self.logs))) for name, log in self.logs.items()}
 
     def text(self) -> str:
         """Return the whole failure as plain text."""

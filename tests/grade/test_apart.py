@@ -1,11 +1,12 @@
 """Tests of `apart`: if the separate process crashes, the calling process continues, and gets a `SubmissionRefused`."""
 
+import mmap
 import os
 import signal
 
 import pytest
 
-from labs.course.grade.apart import SubmissionRefused, apart
+from labs.course.grade.apart import MEMORY, SubmissionRefused, apart
 
 
 def test_the_result_is_returned() -> None:
@@ -24,3 +25,9 @@ def test_the_result_is_returned() -> None:
 def test_a_failure_is_raised_with_its_reason(work: type, argument: object, reason: str) -> None:
     with pytest.raises(SubmissionRefused, match=reason):
         apart(work, argument)
+
+
+def test_the_memory_of_the_grader_does_not_count_towards_the_limit() -> None:
+    """Otherwise, all submissions would be refused once the grades of a class need much memory."""
+    with mmap.mmap(-1, MEMORY, flags=mmap.MAP_PRIVATE):
+        assert apart(lambda: len(bytes(MEMORY // 4))) == MEMORY // 4

@@ -9,7 +9,7 @@ import psutil
 
 from labs.course.grade.job import GradingJob, Running, told
 from labs.processes.leftovers import KEEPER
-from labs.scoring.results import ATTEMPTS, Attempt, Status
+from labs.scoring.results import ATTEMPTS, Attempt, Failure, Status
 from labs.support import jsonlines
 from tests.grade.classes import right, runs_of, until
 
@@ -161,3 +161,11 @@ def test_a_killed_run_is_reported_as_broken(tmp_path: Path) -> None:
     assert came.note.startswith("lab test ended with status -9 after 1 of 2 tests")
     assert [test.ran for test in came.tests] == [True, False]
     assert came.tests[1].message == "it did not run"  # students see this, and the note may have hidden tests in it
+
+
+def test_the_texts_of_a_failure_stay_short_if_they_have_to_be_escaped() -> None:
+    text = "\u202a" * 20_000
+    failure = Failure(text, 1, "", "", stuck=text, logs={f"kv-{number}": text for number in range(30)})
+    failure.tidy()
+    assert "\u202a" not in failure.text()
+    assert len(failure.text()) < 51_000

@@ -8,13 +8,15 @@ from multiprocessing import get_context
 from multiprocessing.connection import Connection
 from typing import Any, Final, TypeVar
 
+import psutil
+
 from labs.processes import system
 from labs.support.text import shortened, visible
 
 T = TypeVar("T")
 
-LIMITS: Final = {resource.RLIMIT_CPU: 30, resource.RLIMIT_DATA: 2**30}
-"""The limits of the process: seconds of processor time, and bytes of memory."""
+SECONDS, MEMORY = 30, 2**30
+"""The limits of the process: its processor time, and the bytes that it may add to the memory that it inherits."""
 PATIENCE: Final = 600
 """The time limit in seconds. It is high, because the machine may be busy."""
 
@@ -50,7 +52,8 @@ def _run(sender: Connection, work: Callable[..., object], arguments: tuple[Any, 
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C, the grader ends this process itself
     system.die_with_parent(os.getppid())
     signal.alarm(PATIENCE)
-    system.lower_limits(LIMITS)
+    inherited = getattr(psutil.Process().memory_info(), "data", 0)  # only Linux reports it
+    system.lower_limits({resource.RLIMIT_CPU: SECONDS, resource.RLIMIT_DATA: inherited + MEMORY})
     try:
         sender.send((work(*arguments), ""))
     except MemoryError:

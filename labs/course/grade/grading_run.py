@@ -54,7 +54,7 @@ def grade(request: GradeOptions) -> int:
     if request.github:
         classroom.check()
     single = request.gradescope is not None or request.github
-    earlier = Journal(request.out).grades if request.roster and (request.out / FILE).is_file() else {}
+    earlier = list(Journal(request.out).grades) if request.roster and (request.out / FILE).is_file() else []
     entries = intake.find(request.sources, request.roster, single, earlier)
     handed_in = list(intake.real_paths(request.sources, entries))
     _make_folder(request.out, handed_in)
