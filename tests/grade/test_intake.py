@@ -404,3 +404,9 @@ def test_a_plain_file_among_several_submissions_does_not_stop_the_others(tmp_pat
     ann, eve = intake.find([submission(tmp_path / "ann"), tmp_path / "eve"], None)
     assert not ann.refused
     assert eve.refused.startswith("expected a folder or an archive")
+
+
+def test_a_repository_is_secret_unless_servers_need_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(intake, "root", lambda: tmp_path / "staff" / "checkout")
+    sources = [submission(tmp_path / place) for place in ("eve/labs/mine", "bob", "staff/example")]
+    assert list(intake.repositories(intake.find(sources, None))) == [tmp_path / "eve"]

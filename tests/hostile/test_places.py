@@ -65,7 +65,8 @@ def grade_in(place: str, folder: Path, *words: str, **environment: str) -> Grade
     folder.parent.chmod(0o755)
     for path in (folder, *folder.rglob("*")):
         os.chown(path, user, user, follow_symlinks=False)
-    command = [sys.executable, "-m", "tests.hostile.places", place, folder, *LAB, "grade", folder / "submissions"]
+    command = [sys.executable, "-m", "tests.hostile.places", place, folder, *LAB, "grade"]
+    command += [folder / "submissions"] * any((folder / "submissions").iterdir())  # otherwise, a roster has the paths
     done = subprocess.run(
         [*map(str, command), "--out", str(folder / "out"), *words],
         cwd=ROOT,
@@ -234,7 +235,23 @@ def test_a_server_cannot_write_to_a_folder_above_its_submission(new_folder: Call
     roles.write_text(f"open('{folder}/new', 'w')")
     came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", "test_first_primary")
     assert f"Permission denied: '{folder}/new'" in came.grade("good")["tests"][0]["message"], came.said
+    assert not (folder / "new").exists()
     assert folder.stat().st_mode & 0o777 == 0o777
+
+
+def test_all_of_a_repository_is_closed_if_the_submission_is_a_part_of_it(new_folder: Callable[[], Path]) -> None:
+    folder = new_folder()
+    folder.chmod(0o755)
+    for name in ("alice", "eve"):
+        (folder / "repos" / name).mkdir(parents=True)
+        make_submission(folder).rename(folder / "repos" / name / "mine")
+    (folder / "repos/alice/notes").touch()
+    (folder / "repos/eve/mine/lab1_pbservice/roles.py").write_text(f"open('{folder}/repos/alice/notes')")
+    (folder / "class.csv").write_text("id,path\nalice,repos/alice/mine\neve,repos/eve/mine\n")
+    words = ("--roster", str(folder / "class.csv"), "--lab", "viewservice", "-k", "test_first_primary")
+    came = grade_in(BAREST, folder, *words)
+    assert came.grade("alice")["points"] == 2, came.said
+    assert "PermissionError" in came.grade("eve")["tests"][0]["message"], came.said
 
 
 def test_a_server_cannot_see_which_results_exist(new_folder: Callable[[], Path]) -> None:

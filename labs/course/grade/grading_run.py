@@ -63,7 +63,7 @@ def grade(request: GradeOptions) -> int:
         entries = [entry for entry in entries if not _was_handed_in_elsewhere(entry, journal, request.sources)]
         there = [_take_in(entry, request.out) for entry in entries]
         opened = open_folder(journal, request, there)
-        journal.add_sources(handed_in)
+        journal.add_sources([*handed_in, *intake.repositories(entries)])
         if request.roster is not None:
             journal.add_sources([request.roster.resolve()])  # it may contain other grades
             result_files.write_roster(request.out, request.roster)

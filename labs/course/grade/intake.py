@@ -8,6 +8,8 @@ Paths are checked with `os.path`, because the methods of `Path` raise errors for
 
 import hashlib
 import re
+import sys
+import tempfile
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -18,6 +20,7 @@ from typing import Final
 from labs.course.grade import roster, unpacking
 from labs.course.grade.apart import SubmissionRefused, apart
 from labs.starter.update import HARNESS, LIST
+from labs.support.paths import root
 from labs.support.submission import FILE, PACKAGES
 from labs.support.text import readable, visible
 from labs.support.usage import BadUsage
@@ -104,6 +107,20 @@ def real_paths(sources: Sequence[Path], entries: Sequence[StudentEntry]) -> Iter
         path = Path(abspath(each))
         trusted = next((folder for folder in (path, *path.parents) if folder in of_staff), Path("/"))
         yield Path(realpath(trusted), path.relative_to(trusted))
+
+
+def repositories(entries: Iterable[StudentEntry]) -> Iterator[Path]:
+    """Yield `repos/eve` for each submission such as `repos/eve/mine`. The rest of that folder is secret, too.
+
+    Folders with files that servers need are left out.
+    """
+    needed = [Path(realpath(path)) for path in (root(), sys.prefix, sys.base_prefix, tempfile.gettempdir())]
+    for entry in entries:
+        for folder in Path(abspath(entry.source)).parents[:-2] if entry.source else ():
+            if folder.parent == entry.trusted:
+                real = Path(realpath(folder.parent), folder.name)
+                if not any(path.is_relative_to(real) for path in needed):
+                    yield real
 
 
 def _found(sources: Sequence[Path], one_each: bool) -> Iterator[StudentEntry]:
