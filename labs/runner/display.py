@@ -154,6 +154,7 @@ class Reporter:
         elif report.failed and report.nodeid not in self._attempts:  # for example, its worker died
             self._attempts[report.nodeid] = attempt = self._expected[report.nodeid]
             attempt.failure = Failure(report.longreprtext, seed=0, replay="", folder=str(self.folder))
+            attempt.failure.tidy()
 
     def pytest_runtest_logfinish(self, nodeid: str) -> None:
         """Write the result of a test to `attempts.jsonl`, and print it if there is no terminal."""
