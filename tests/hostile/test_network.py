@@ -116,6 +116,20 @@ async def test_an_open_connection_is_closed_when_its_link_is_cut(cluster: Proces
     assert await cluster.call("a", Call("b")) == "b"
 
 
+async def test_a_connection_is_closed_even_if_another_link_has_the_same_address(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A server can stop listening, so that the next one gets its port. The link to it then still has this address."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    linked = cluster._servers["a"].linked
+    linked["former"] = linked["b"][0], 1
+    monkeypatch.setattr(gate.Gate, "end", lambda *_: None)  # a server can hide the connection at the moment of the cut
+    cluster.cut("a", "b")
+    await closed(cluster, "a")
+
+
 async def test_a_new_tap_closes_the_connections_past_it(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -82,6 +82,12 @@ class Connection(NamedTuple):
     own: Endpoint
     """The address of the server's end."""
     peer: Endpoint
+    listener: int | None = None
+    """The inode of the socket that listened at `peer`, as in `Links`."""
+
+    def has_link(self, links: Links) -> bool:
+        """Whether its link still exists. The address is not enough, because two servers may have named the same one."""
+        return (self.peer, self.listener) in links.items()
 
 
 class Gate:
@@ -148,23 +154,24 @@ class Gate:
     @contextlib.contextmanager
     def _connection(self, host: str, port: int) -> Iterator[socket.socket]:
         """Connect to this address. Raises `OSError` if the server may not do that."""
-        self._check(host, port)
+        peer = Endpoint(host, port)
+        listener = self._links().get(peer)
+        self._check(peer, listener)
         with socket.socket() as connection:
             connection.settimeout(CONNECT_WITHIN)
             connection.connect((host, port))
             if is_pending(connection):
                 raise TimeoutError("nobody accepts the connection")
-            self._check(host, port)  # meanwhile, another server may have taken the port
-            own = Endpoint(*connection.getsockname())
-            self._made[os.fstat(connection.fileno()).st_ino] = Connection(own, Endpoint(host, port))
+            self._check(peer, listener)  # meanwhile, another server may have taken the port
+            made = Connection(Endpoint(*connection.getsockname()), peer, listener)
+            self._made[os.fstat(connection.fileno()).st_ino] = made
             yield connection
-            if Endpoint(host, port) not in self._links():  # cut just before the server got the connection
+            if not made.has_link(self._links()):  # cut just before the server got the connection
                 disconnect(connection.fileno())
 
-    def _check(self, host: str, port: int) -> None:
-        """Raise an error unless there is a link to this address, and the right server listens there."""
-        links, endpoint = self._links(), Endpoint(host, port)
-        if endpoint not in links or not is_right(port, links[endpoint]):
+    def _check(self, peer: Endpoint, listener: int | None) -> None:
+        """Raise an error unless there is a link to this address and socket, and the socket listens there."""
+        if (peer, listener) not in self._links().items() or not is_right(peer.port, listener):
             raise ConnectionRefusedError(errno.ECONNREFUSED, "there is no link to this address")
 
     def end(self, peer: Endpoint) -> None:
@@ -179,11 +186,11 @@ class Gate:
         If the server does not let us close a connection, `keeps_connection` becomes true.
         """
         links = self._links()
-        if any(made.peer not in links for made in list(self._made.values())):
+        if not all(made.has_link(links) for made in list(self._made.values())):
             _in_thread(self._end_outlived, links)
 
     def _end_outlived(self, links: Links) -> None:
-        gone = {inode: made for inode, made in list(self._made.items()) if made.peer not in links}
+        gone = {inode: made for inode, made in list(self._made.items()) if not made.has_link(links)}
         if not gone:
             return
         still_open = _still_open(gone)
@@ -251,7 +258,7 @@ def _destroy(connection: Connection) -> bool:
 
 def _ask(request: int, connection: Connection) -> bytes:
     """Send the kernel a request about the socket at the own end of a connection. Return b"" if it does not answer."""
-    (host, port), (to_host, to_port) = connection
+    (host, port), (to_host, to_port), _ = connection
     ports, hosts = (port.to_bytes(2, "big"), to_port.to_bytes(2, "big")), map(socket.inet_aton, (host, to_host))
     with contextlib.suppress(OSError), socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, SOCK_DIAG) as kernel:
         message = (72, request, ANSWER_ME, 0, 0, socket.AF_INET, socket.IPPROTO_TCP, 0, 0)
