@@ -1,13 +1,16 @@
 """Grading one submission: which results count if the submission is refused, or if its run is stopped or fails."""
 
+import resource
 import shutil
+import signal
 from pathlib import Path
 from typing import Any
 
 import msgspec
 import psutil
+import pytest
 
-from labs.course.grade.job import GradingJob, Running, told
+from labs.course.grade.job import CRASHED, GradingJob, Running, told
 from labs.processes.leftovers import KEEPER
 from labs.scoring.results import ATTEMPTS, Attempt, Failure, Status
 from labs.support import jsonlines
@@ -161,6 +164,25 @@ def test_a_killed_run_is_reported_as_broken(tmp_path: Path) -> None:
     assert came.note.startswith("lab test ended with status -9 after 1 of 2 tests")
     assert [test.ran for test in came.tests] == [True, False]
     assert came.tests[1].message == "it did not run"  # students see this, and the note may have hidden tests in it
+
+
+@pytest.mark.parametrize("repeat", [None, 2])
+def test_a_test_during_which_the_harness_crashes_gets_no_other_try(tmp_path: Path, repeat: int | None) -> None:
+    waits = job(attempt("test_backup_takes_over"), attempt("test_dead_backup_is_removed"), repeat=repeat, patience=1e3)
+    running = Running(waits, without_failure_detection(tmp_path / "alice"), tmp_path / "1")
+    assert running._process is not None
+    try:
+        until(lambda: any(tmp_path.glob("1/*/*/net/vs*/vs*")), "the view service to listen")
+        resource.prlimit(running._process.pid, resource.RLIMIT_CORE, (0, 0))
+        running._process.send_signal(signal.SIGSEGV)
+        came = running.wait()
+    finally:
+        running.kill()
+    assert sorted((test.status, test.message) for test in came.tests) == [
+        ("error", CRASHED),
+        ("skipped", "it did not run"),
+    ]
+    assert len(told(tmp_path / "1")) == (repeat or 1)  # the next run continues with the other test
 
 
 def test_the_texts_of_a_failure_stay_short_if_they_have_to_be_escaped() -> None:

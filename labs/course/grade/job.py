@@ -9,11 +9,13 @@ import signal
 import subprocess
 import sys
 import time
+from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from labs.course.grade.grades import Outcome, Points, TestGrade, points, test_grades
 from labs.processes import leftovers
@@ -22,7 +24,8 @@ from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import missing_layers
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Policy
-from labs.scoring.results import ATTEMPTS, Attempt, by_test, read_attempts
+from labs.scoring.results import ATTEMPTS, Attempt, Failure, by_test, folder_name, read_attempts
+from labs.support import jsonlines
 from labs.support.paths import root
 from labs.support.submission import packages
 from labs.support.suites import EVERY_SUITE
@@ -32,6 +35,9 @@ GRACE: Final = 10.0
 """After `lab test` was told to stop, it has this many seconds to clean up."""
 WORDS: Final = 2000
 """If `lab test` itself fails, this many characters from the end of its output are shown."""
+CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
+"""A process ends with one of these signals if it crashes."""
+CRASHED: Final = "the harness crashed during this test. Perhaps the servers made it use too much memory."
 
 
 class GradingJob(msgspec.Struct):
@@ -223,7 +229,24 @@ class Running:
 
     # --- the result --------------------------------------------------------------------------------------------------
 
+    def _count_crash(self) -> None:
+        """If `lab test` has crashed during a test, count that as an error of this test.
+
+        Servers can cause a crash, by using up the harness's memory. That must not give a failed test another try.
+        """
+        if self._process is None or -self._process.returncode not in CRASHES:
+            return
+        finished = Counter(attempt.test for attempt in told(self._out))
+        for test in self.job.tests:
+            folder = self._out / folder_name(test.test)
+            begun = folder.exists() + len(list(folder.parent.glob(f"{folder.name}.*")))  # repeats have a number
+            if begun > finished[test.test]:
+                failure = Failure(CRASHED, seed=0, replay="", folder=str(folder))
+                for _ in range((self.job.repeat or 1) - finished[test.test]):
+                    jsonlines.append(self._out / ATTEMPTS, replace(test, status="error", failure=failure))
+
     def _came(self) -> GradingResult:
+        self._count_crash()
         attempts = self._whole(self.attempts)  # a server could pass once, and then use up the time for the other runs
         outcome, note = self._ending(attempts)
         otherwise = note if outcome in ("refused", "timed out") else "it did not run"
