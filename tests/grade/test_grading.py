@@ -204,6 +204,15 @@ def test_late_work_that_is_named_by_another_column_of_the_roster_changes_no_othe
     assert (tmp_path / "out/import.csv").read_text().split()[1:] == ["101,alice,2", "104,eve,2"]
 
 
+def test_a_loose_file_among_the_submissions_is_not_run_with_the_hidden_tests(tmp_path: Path) -> None:
+    (tmp_path / "hidden").mkdir()
+    (tmp_path / "hidden/test_more.py").touch()
+    (tmp_path / "__init__.py").write_text(f"open('{tmp_path}/ran', 'w').close()")
+    done = lab("grade", right(tmp_path / "alice"), "--tests", tmp_path / "hidden", "--out", tmp_path / "out", *QUICK)
+    assert (done.returncode, "would run outside of the sandbox" in done.stderr) == (2, True), done.stderr
+    assert not (tmp_path / "ran").exists()
+
+
 def test_late_work_in_a_folder_of_its_own_changes_no_other_grade_unnoticed(tmp_path: Path) -> None:
     (tmp_path / "class.csv").write_text("id\nalice\nbob\ncarol\n")
     options = ("--roster", tmp_path / "class.csv", "--out", tmp_path / "out", "--lab", "viewservice")
