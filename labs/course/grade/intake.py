@@ -112,7 +112,7 @@ def real_paths(sources: Sequence[Path], entries: Sequence[StudentEntry]) -> Iter
 def repositories(entries: Iterable[StudentEntry]) -> Iterator[Path]:
     """Yield `repos/eve` for each submission such as `repos/eve/mine`. The rest of that folder is secret, too.
 
-    Folders with files that servers need are left out.
+    Folders directly below `/`, and those with files that servers need, are left out.
     """
     needed = [Path(realpath(path)) for path in (root(), sys.prefix, sys.base_prefix, tempfile.gettempdir())]
     for entry in entries:

@@ -49,7 +49,7 @@ class SourcesFound(msgspec.Struct, tag="found", tag_field="event"):
     """Submissions or a roster were found at these paths. Servers must not read them, also in later calls."""
 
     paths: list[bytes]
-    """The paths from `intake.real_paths`. They are bytes, because a file name need not be valid text."""
+    """The paths are bytes, because a file name need not be valid text."""
     time: float
 
 

@@ -89,7 +89,7 @@ def start(plan: SandboxSettings, place: Place, body: Callable[[], NoReturn]) -> 
 
     The child has its own session, and dies with this process. Raises `Unconfined`.
     """
-    if "calls" in plan.layers and "processes" in plan.layers:  # all children have the id 1, and share one filter
+    if "calls" in plan.layers:  # all children inherit the parsed table of calls, and those with the id 1 the filter
         seccomp.program("links" in plan.layers, 1)
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     keeper = os.getpid()

@@ -2,7 +2,7 @@
 
 This is needed if the harness is root in a container whose kernel has no Landlock. In that case, each server runs as a
 different user. Without this module, it could still read every public file, such as the reference solution. Servers
-could also exchange data through public folders such as /tmp.
+could also exchange data through public folders such as /tmp. With Landlock, only `hide` is needed.
 """
 
 import atexit

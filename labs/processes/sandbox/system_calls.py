@@ -65,7 +65,7 @@ def allowed() -> dict[str, int]:
 
 def number_of(name: str) -> int:
     """Return the number of a call on this machine. Raises `OSError` if we do not know its architecture."""
-    return _numbers(ALLOWED + ONLY_OURS)[name]
+    return (allowed() | _numbers(ONLY_OURS))[name]
 
 
 @cache
