@@ -1,15 +1,12 @@
 """Find graded tests without pytest, for commands that run them themselves."""
 
-import sys
-from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 
 from labs.cluster.grading import grade_of
 from labs.runner.one_test import GradedItem
+from labs.support.loading import load_tests
 from labs.support.paths import tests_of
 from labs.support.suites import EVERY_SUITE, Suite, find_suites
-
-_items: dict[Path, dict[str, GradedItem]] = {}
 
 
 def graded_items(suite: Suite) -> dict[str, GradedItem]:
@@ -19,19 +16,11 @@ def graded_items(suite: Suite) -> dict[str, GradedItem]:
 
 def items_in(file: Path, suite: Suite) -> dict[str, GradedItem]:
     """Return the graded tests in one file by name."""
-    if file not in _items:
-        spec = spec_from_file_location(f"graded_{file.stem}", file)
-        assert spec is not None
-        assert spec.loader is not None
-        module = module_from_spec(spec)
-        sys.modules[spec.name] = module
-        spec.loader.exec_module(module)
-        _items[file] = {
-            name: GradedItem(name, file, function, grade, suite)
-            for name, function in vars(module).items()
-            if (grade := grade_of(function)) is not None
-        }
-    return _items[file]
+    return {
+        name: GradedItem(name, file, function, grade, suite)
+        for name, function in vars(load_tests(file)).items()
+        if (grade := grade_of(function)) is not None
+    }
 
 
 def is_called(name: str, suite: str, test: str, title: str) -> bool:

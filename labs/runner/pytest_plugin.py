@@ -14,7 +14,7 @@ import sys
 import time
 from dataclasses import replace
 from pathlib import Path
-from types import FrameType
+from types import FrameType, ModuleType
 from typing import Any, Final, NamedTuple, cast
 
 import click
@@ -30,6 +30,7 @@ from labs.runner.discovery import is_called
 from labs.runner.one_test import GradedItem, Runner, World
 from labs.runner.options import OPTIONS, TestOptions
 from labs.scoring.results import Attempt, folder_name
+from labs.support.loading import load_tests
 from labs.support.runfolders import Run, RunLock
 from labs.support.submission import packages
 from labs.support.suites import find_suites
@@ -151,6 +152,28 @@ def pytest_configure_node(node: Any) -> None:
     node.workerinput["lab_sandbox"] = msgspec.json.encode(sandbox)
     if sandbox is not None:
         sandbox.enter()  # this worker's process exists already, so this gives the next worker its own network
+
+
+# --- collecting ------------------------------------------------------------------------------------------------------
+
+
+class _TestFile(pytest.Module):
+    """A file of tests that is imported without the packages above it."""
+
+    def _getobj(self) -> ModuleType:
+        return load_tests(self.path)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_pycollect_makemodule(module_path: Path, parent: pytest.Collector) -> pytest.Module | None:
+    """With `--noconftest`, which `lab test` uses, import only the files of tests themselves."""
+    return _TestFile.from_parent(parent, path=module_path) if parent.config.getoption("noconftest") else None
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collect_directory(path: Path, parent: pytest.Collector) -> pytest.Dir | None:
+    """With `--noconftest`, treat no folder as a package. Pytest would run its `__init__.py` before the tests."""
+    return pytest.Dir.from_parent(parent, path=path) if parent.config.getoption("noconftest") else None
 
 
 @pytest.hookimpl(tryfirst=True)

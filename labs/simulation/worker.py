@@ -4,14 +4,12 @@ The harness itself never imports a submission. Each line of standard input is a 
 worker writes its `Outcome` as one line of JSON. It ends when standard input ends, or when its parent dies.
 """
 
-import ast
 import ctypes
 import importlib
 import importlib.util
 import os
 import signal
 import sys
-import types
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, BinaryIO, Final, NoReturn
@@ -23,6 +21,7 @@ from labs.cluster.grading import Inconclusive
 from labs.simulation import guard
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import LIMIT, NOT_IMPORTED, NOT_REPEATABLE, Outcome, Test, run
+from labs.support.loading import load_tests
 from labs.support.tracebacks import own_traceback
 from labs.traces.events import Header
 
@@ -113,7 +112,7 @@ def load(job: SimJob) -> Test:
         for folder in reversed(job.path):
             if folder not in sys.path:
                 sys.path.insert(0, folder)
-        test: Test = getattr(_module(job.file), job.test)
+        test: Test = getattr(load_tests(Path(job.file)), job.test)
         importlib.import_module(f"{job.package}.roles")
     except BaseException as error:
         raise NotImported(NOT_IMPORTED + own_traceback(error)) from None
@@ -146,29 +145,6 @@ def _run(job: SimJob, test: Test, seed: int, after: Sequence[Callable[[Cluster],
     if outcome.status == "passed" and seed not in job.histories:
         outcome.operations = []
     return outcome
-
-
-_modules: dict[str, types.ModuleType] = {}
-
-
-def _module(file: str) -> types.ModuleType:
-    """Import a test module, once. Its assertions show the compared values, as with pytest."""
-    found = _modules.get(file)
-    if found is not None:
-        return found
-    name = f"simulated_{len(_modules)}_{Path(file).stem}"
-    module = types.ModuleType(name)
-    module.__file__ = file
-    source = Path(file).read_bytes()
-    tree = ast.parse(source, file)
-    if b"assert " in source:
-        from _pytest.assertion.rewrite import rewrite_asserts  # this takes longer than all other imports here
-
-        rewrite_asserts(tree, source)
-    sys.modules[name] = module
-    exec(compile(tree, file, "exec"), module.__dict__)
-    _modules[file] = module
-    return module
 
 
 def checks() -> list[Callable[[Cluster], None]]:

@@ -206,10 +206,15 @@ def test_late_work_that_is_named_by_another_column_of_the_roster_changes_no_othe
 
 def test_a_loose_file_among_the_submissions_is_not_run_with_the_hidden_tests(tmp_path: Path) -> None:
     (tmp_path / "hidden").mkdir()
-    (tmp_path / "hidden/test_more.py").touch()
-    (tmp_path / "__init__.py").write_text(f"open('{tmp_path}/ran', 'w').close()")
-    done = lab("grade", right(tmp_path / "alice"), "--tests", tmp_path / "hidden", "--out", tmp_path / "out", *QUICK)
-    assert (done.returncode, "would run outside of the sandbox" in done.stderr) == (2, True), done.stderr
+    (tmp_path / "hidden/test_more.py").write_text(
+        "from labs.cluster.grading import graded\nSUITE = 'viewservice'\n"
+        "@graded(part='A', points=7, within=9)\nasync def test_more(cluster): 'One more test.'"
+    )
+    for folder in (tmp_path, tmp_path / "hidden"):
+        (folder / "__init__.py").write_text(f"open('{tmp_path}/ran', 'w').close()")
+    options = ("--tests", tmp_path / "hidden", "--out", tmp_path / "out", "--lab", "viewservice", "-k", "test_more")
+    done = lab("grade", right(tmp_path / "alice"), *options)
+    assert "7 of 7 points" in done.stdout, done.stderr
     assert not (tmp_path / "ran").exists()
 
 

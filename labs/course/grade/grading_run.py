@@ -57,7 +57,6 @@ def grade(request: GradeOptions) -> int:
     earlier = list(Journal(request.out).grades) if request.roster and (request.out / FILE).is_file() else []
     entries = intake.find(request.sources, request.roster, single, earlier)
     handed_in = list(intake.real_paths(request.sources, entries))
-    _check_no_code_above(request.tests, handed_in)
     _make_folder(request.out, handed_in)
     with locked(request.out):
         journal = Journal(request.out)
@@ -78,17 +77,6 @@ def grade(request: GradeOptions) -> int:
 
 
 # --- preparation -----------------------------------------------------------------------------------------------------
-
-
-def _check_no_code_above(hidden: Path | None, handed_in: list[Path]) -> None:
-    """Raise `BadUsage` if pytest would run a file `__init__.py` that lies above the tests, and among submissions."""
-    tests = [folder.resolve() for folder in (root(), hidden) if folder is not None]
-    for folder in {*handed_in, *(path.parent for path in handed_in)}:
-        if os.path.lexists(folder / "__init__.py") and any(each.is_relative_to(folder) for each in tests):
-            raise BadUsage(
-                f"{folder / '__init__.py'} would run outside of the sandbox, and a student may have handed it in. "
-                "Move it and the submissions into a folder of their own"
-            )
 
 
 def _make_folder(out: Path, handed_in: list[Path]) -> None:
