@@ -233,6 +233,10 @@ class Cluster(ABC):
     async def sleep(self, seconds: float) -> None:
         """Sleep for `seconds`."""
 
+    def processor_time(self) -> float:
+        """Return the seconds for which the servers and the harness have computed. The simulation counts none."""
+        return 0.0
+
     def spawn(self, coroutine: Coroutine[Any, Any, T]) -> "asyncio.Task[T]":
         """Run a coroutine of the test in the background. Await the task, or give it to `cancel`."""
         return asyncio.get_running_loop().create_task(coroutine)

@@ -292,6 +292,9 @@ class ProcessCluster(Cluster):
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
+    def processor_time(self) -> float:
+        return self.processors.seconds() + time.process_time()
+
     # --- servers -----------------------------------------------------------------------------------------------------
 
     async def _start(self, role: str, name: str, arguments: dict[str, Any]) -> None:

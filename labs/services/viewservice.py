@@ -58,11 +58,11 @@ class Players:
         return view
 
     async def wait(self, seconds: float) -> None:
-        """Wait, and record how much longer this took because the machine was busy."""
-        began = self.cluster.now()
+        """Wait, and record how much longer this took because the machine was busy with other programs."""
+        began, used = self.cluster.now(), self.cluster.processor_time()
         await self.cluster.sleep(seconds)
         self.waits += 1
-        self.late += self.cluster.now() - began - seconds
+        self.late += max(0.0, self.cluster.now() - began - seconds - (self.cluster.processor_time() - used))
 
     def silence(self, *names: str) -> None:
         """Let these servers die. If they ping again later, they no longer know any view."""

@@ -20,6 +20,7 @@ from labs.processes.leftovers import belonging
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.sandbox import consumption
 from labs.processes.servers import PackageNotImported, ServerStarter
+from labs.services.viewservice import Players
 from labs.support.submission import SubmissionCommand
 from tests.clocks import Hurried
 
@@ -35,6 +36,18 @@ async def test_a_server_answers_as_soon_as_it_has_started(cluster: ProcessCluste
     assert await cluster.call("a", Echo("world")) == "hello world"
     assert cluster.running("a")
     assert cluster.memory("a") > 100_000
+
+
+async def test_work_that_a_server_gives_the_harness_is_not_taken_for_a_busy_machine(cluster: ProcessCluster) -> None:
+    def work() -> None:
+        until = time.process_time() + 0.3
+        while time.process_time() < until:
+            pass
+
+    players, began = Players(cluster, "vs-1"), cluster.now()
+    asyncio.get_running_loop().call_soon(work)
+    await players.wait(0.01)
+    assert players.late <= cluster.now() - began - 0.3
 
 
 async def test_memory_is_not_reported_as_0_if_the_first_thread_has_ended(
