@@ -255,7 +255,8 @@ class FrameReader:
 
     def __init__(self, max_frame: int = MAX_FRAME) -> None:
         self._max_frame = max_frame
-        self._unpacker = msgpack.Unpacker(max_buffer_size=2 * max_frame)
+        # Without `read_size`, the unpacker would reserve 1 MiB at once, even for a connection that sends nothing.
+        self._unpacker = msgpack.Unpacker(read_size=min(4096, max_frame), max_buffer_size=2 * max_frame)
         self._kept = bytearray()  # the bytes of a frame whose end has not arrived
         self._start = 0  # the number of bytes that arrived on this connection before those in `_kept`
         self.longest = 0

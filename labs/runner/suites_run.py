@@ -292,6 +292,8 @@ def _arguments(options: TestOptions, files: list[str], workers: _Workers) -> lis
     if workers.tests and not options.first:
         # Each worker begins in another part of the list. So tests that mostly wait run beside tests that compute a lot.
         arguments += ["--dist", "worksteal"]
+    if options.sandbox:  # servers can crash a worker, and that must not end the run
+        arguments += ["--max-worker-restart", "1000"]
     if options.junit is not None:
         arguments += ["--junit-xml", str(options.junit)]
     if options.record is not None:

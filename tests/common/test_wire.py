@@ -207,3 +207,13 @@ def test_the_buffer_of_a_long_frame_still_counts_when_the_frame_is_complete() ->
     reader, frame = FrameReader(), wire.encode_error(7, "x" * 100_000)
     assert [*reader.feed(frame[:10]), *reader.feed(frame[10:])] == [frame]
     assert (reader.unfinished, reader.longest) == (0, len(frame))
+
+
+def test_an_idle_connection_needs_little_memory() -> None:
+    """A server can open thousands of connections to the harness."""
+    tracemalloc.start()
+    reader = FrameReader()
+    used = tracemalloc.get_traced_memory()[0]
+    tracemalloc.stop()
+    assert reader.is_between_frames
+    assert used < 100_000

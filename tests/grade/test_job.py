@@ -167,22 +167,25 @@ def test_a_killed_run_is_reported_as_broken(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("repeat", [None, 2])
-def test_a_test_during_which_the_harness_crashes_gets_no_other_try(tmp_path: Path, repeat: int | None) -> None:
+def test_a_crash_of_the_harness_gives_no_test_another_try(tmp_path: Path, repeat: int | None) -> None:
     waits = job(attempt("test_backup_takes_over"), attempt("test_dead_backup_is_removed"), repeat=repeat, patience=1e3)
-    running = Running(waits, without_failure_detection(tmp_path / "alice"), tmp_path / "1")
-    assert running._process is not None
-    try:
-        until(lambda: any(tmp_path.glob("1/*/*/net/vs*/vs*")), "the view service to listen")
+    alice = without_failure_detection(tmp_path / "alice")
+    running = Running(waits, alice, tmp_path / "1")
+
+    def crash(part: str) -> None:
+        until(lambda: running.poll() or any(tmp_path.glob(f"{part}/*/*/net/vs*/vs*")), "the view service to listen")
+        assert running._process is not None
         resource.prlimit(running._process.pid, resource.RLIMIT_CORE, (0, 0))
         running._process.send_signal(signal.SIGSEGV)
+
+    try:
+        crash("1")
+        crash("1/after-crash-1")
         came = running.wait()
     finally:
         running.kill()
-    assert sorted((test.status, test.message) for test in came.tests) == [
-        ("error", CRASHED),
-        ("skipped", "it did not run"),
-    ]
-    assert len(told(tmp_path / "1")) == (repeat or 1)  # the next run continues with the other test
+    assert (came.outcome, [(test.status, test.message) for test in came.tests]) == ("graded", [("error", CRASHED)] * 2)
+    assert Running(waits, alice, tmp_path / "2", [tmp_path / "1"]).poll()  # a later run has nothing left to do
 
 
 def test_the_texts_of_a_failure_stay_short_if_they_have_to_be_escaped() -> None:

@@ -27,6 +27,8 @@ FIRST: Final = ("viewservice", "test_first_primary")
 UNACKNOWLEDGED: Final = ("viewservice", "test_waits_for_acknowledgement")
 
 OWN_TESTS: Final = '''
+import os
+
 from common.protocol import GetView
 from labs.cluster.grading import graded
 from labs.processes.sandbox import consumption
@@ -45,6 +47,12 @@ async def test_blind(cluster):
 async def test_grows(cluster):
     """The harness grows."""
     bytes(3 * 2**30)
+
+
+@graded(part="A", points=1, within=20.0)
+async def test_crashes(cluster):
+    """The harness crashes."""
+    os.kill(os.getpid(), 9)
 
 
 @graded(part="A", points=1, within=200.0)
@@ -382,6 +390,13 @@ def test_keeping_the_machine_busy_gives_no_points(
 def test_the_harness_has_a_memory_limit_of_its_own(workshop: Path, grade: Grade, own_tests: str) -> None:
     """A server may find a message that makes the harness grow."""
     assert "MemoryError" in grade(make_submission(workshop), own_tests, "test_grows").message()
+
+
+def test_crashed_workers_do_not_end_the_run(workshop: Path, grade: Grade, own_tests: str) -> None:
+    """Pytest would give up after four crashes. `lab grade` would then give the unfinished test another try."""
+    graded = grade(make_submission(workshop), own_tests, "test_crashes", "-n", "1", "--repeat", "6")
+    assert len((graded.run / "attempts.jsonl").read_text().splitlines()) == 6, graded.said
+    assert graded.statuses() == ["error"]
 
 
 def test_no_module_is_imported_from_the_current_folder(workshop: Path) -> None:

@@ -29,7 +29,7 @@ from labs.support import jsonlines
 from labs.support.paths import root
 from labs.support.submission import packages
 from labs.support.suites import EVERY_SUITE
-from labs.support.usage import BadUsage
+from labs.support.usage import FAILED, BadUsage
 
 GRACE: Final = 10.0
 """After `lab test` was told to stop, it has this many seconds to clean up."""
@@ -37,6 +37,8 @@ WORDS: Final = 2000
 """If `lab test` itself fails, this many characters from the end of its output are shown."""
 CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
 """A process ends with one of these signals if it crashes."""
+CONTINUED: Final = "after-crash"
+"""After a crash, the other tests run in a subfolder of the run. It has this name and a number."""
 CRASHED: Final = "the harness crashed during this test. Perhaps the servers made it use too much memory."
 
 
@@ -90,6 +92,11 @@ def told(run: Path) -> list[Attempt]:
         return []
 
 
+def _parts(run: Path) -> list[Path]:
+    """Return the folder of a run, and the folders in which it was continued after crashes."""
+    return [run, *sorted(run.glob(f"{CONTINUED}-*"))]
+
+
 class Running:
     """A running job. If there is nothing to run, it is over at once.
 
@@ -104,6 +111,8 @@ class Running:
         self.job = job
         self._folder = folder
         self._out = out
+        self._part = out
+        """The folder of the current `lab test`. It differs from `_out` after a crash."""
         self._words = out.with_suffix(".txt")
         """The file with the output of `lab test`."""
         self._began = time.monotonic()
@@ -123,18 +132,21 @@ class Running:
             self._failed = self._tidy(repr(error))
 
     def _begin(self) -> None:
-        job, offered = self.job, packages(self._folder)
+        offered = packages(self._folder)
         missing = [suite for suite in EVERY_SUITE if suite.package not in offered]
         self._absent = {suite.name: f"{suite.package} is not in the submission" for suite in missing}
+        if self._open_tests():
+            self._start()
+
+    def _open_tests(self) -> list[str]:
+        """Return the ids of the tests that the next `lab test` has to run."""
         finished = {attempt.test for attempt in self._earlier}
-        ids = [test.test for test in job.tests if test.suite not in self._absent and test.test not in finished]
-        if ids:
-            self._start(ids)
+        return [test.test for test in self.job.tests if test.suite not in self._absent and test.test not in finished]
 
     @property
     def attempts(self) -> list[Attempt]:
         """The results so far."""
-        return [*self._earlier, *told(self._out)]
+        return [*self._earlier, *told(self._part)]
 
     @property
     def seconds(self) -> float:
@@ -151,7 +163,7 @@ class Running:
 
     def _poll(self) -> GradingResult | None:
         if self._process is None or self._process.poll() is not None:
-            return self._came()
+            return None if self._continue_after_crash() else self._came()
         if self._told is None and self.seconds > self.job.seconds:
             self.stop()
         elif self._told is not None and time.monotonic() - self._told > GRACE:
@@ -178,9 +190,9 @@ class Running:
 
     # --- the process -------------------------------------------------------------------------------------------------
 
-    def _start(self, ids: list[str]) -> None:
+    def _start(self) -> None:
         self._out.parent.mkdir(parents=True, exist_ok=True)
-        command = [sys.executable, "-P", "-m", "labs.child", str(os.getpid()), *self._words_of(ids)]
+        command = [sys.executable, "-P", "-m", "labs.child", str(os.getpid()), *self._words_of(self._open_tests())]
         environment = dict(os.environ)
         if self.job.layers is not None:
             environment[FOUND] = msgspec.json.encode(Findings(self.job.layers, exposed=False)).decode()
@@ -206,7 +218,7 @@ class Running:
             policy=job.policy,
             workers=workers if workers > 1 else 0,
             submission=self._folder,
-            out=self._out,
+            out=self._part,
             patience=job.patience,
             sandbox=job.limits is not None,
             limits=None if job.limits is None else str(job.limits),
@@ -218,8 +230,8 @@ class Running:
         """Return the results of the job's tests that have finished in these runs. The first result of a test counts."""
         open_tests = {test.test for test in self.job.tests}
         found: list[Attempt] = []
-        for run in runs:
-            found += [attempt for attempt in self._whole(told(run)) if attempt.test in open_tests]
+        for part in (part for run in runs for part in _parts(run)):
+            found += [attempt for attempt in self._whole(told(part)) if attempt.test in open_tests]
             open_tests -= {attempt.test for attempt in found}
         return found
 
@@ -227,26 +239,43 @@ class Running:
         """Return the results of the tests that have finished all their repeats."""
         return [each for runs in by_test(attempts) if len(runs) == (self.job.repeat or 1) for each in runs]
 
+    # --- crashes -----------------------------------------------------------------------------------------------------
+
+    def _continue_after_crash(self) -> bool:
+        """If `lab test` has crashed during a test, count that as an error of this test, and start the other tests.
+
+        Servers can cause a crash, by using up the harness's memory. That must not give any test another try. Return
+        whether the job runs again.
+        """
+        unfinished = self._unfinished()
+        if not unfinished or not self._has_crashed():
+            return False
+        for test in unfinished:
+            failure = Failure(CRASHED, seed=0, replay="", folder=str(self._part / folder_name(test.test)))
+            jsonlines.append(self._part / ATTEMPTS, replace(test, status="error", failure=failure))
+        self._earlier = self._whole(self.attempts)
+        self._part = self._out / f"{CONTINUED}-{len(_parts(self._out))}"
+        if self._told is not None or not self._open_tests():
+            return False
+        self._start()
+        return True
+
+    def _unfinished(self) -> list[Attempt]:
+        """Return an empty result for each missing repeat of the tests that have begun."""
+        finished = Counter(attempt.test for attempt in told(self._part))
+        folders = {folder.with_suffix("") for folder in self._part.glob("*/*")}  # repeats have a number as suffix
+        begun = [test for test in self.job.tests if self._part / folder_name(test.test) in folders]
+        return [test for test in begun for _ in range((self.job.repeat or 1) - finished[test.test])]
+
+    def _has_crashed(self) -> bool:
+        assert self._process, "a test has begun"
+        if self._process.returncode == FAILED:
+            return b"MemoryError" in self._words.read_bytes()
+        return -self._process.returncode in CRASHES
+
     # --- the result --------------------------------------------------------------------------------------------------
 
-    def _count_crash(self) -> None:
-        """If `lab test` has crashed during a test, count that as an error of this test.
-
-        Servers can cause a crash, by using up the harness's memory. That must not give a failed test another try.
-        """
-        if self._process is None or -self._process.returncode not in CRASHES:
-            return
-        finished = Counter(attempt.test for attempt in told(self._out))
-        for test in self.job.tests:
-            folder = self._out / folder_name(test.test)
-            begun = folder.exists() + len(list(folder.parent.glob(f"{folder.name}.*")))  # repeats have a number
-            if begun > finished[test.test]:
-                failure = Failure(CRASHED, seed=0, replay="", folder=str(folder))
-                for _ in range((self.job.repeat or 1) - finished[test.test]):
-                    jsonlines.append(self._out / ATTEMPTS, replace(test, status="error", failure=failure))
-
     def _came(self) -> GradingResult:
-        self._count_crash()
         attempts = self._whole(self.attempts)  # a server could pass once, and then use up the time for the other runs
         outcome, note = self._ending(attempts)
         otherwise = note if outcome in ("refused", "timed out") else "it did not run"
