@@ -512,6 +512,7 @@ class TcpHost:
         """Close all connections and cancel all tasks of this host. The process itself continues."""
         for server in self._servers:
             server.close()
+        await asyncio.sleep(0)  # a connection that was just accepted joins `connections` in the next iteration
         for channel in [*self.connections, *self._clients.values()]:
             channel.abort()
         for task in list(self.tasks):

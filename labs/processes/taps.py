@@ -189,6 +189,7 @@ class Tap:
     async def close(self) -> None:
         """Close the tap and its connections."""
         (await self._listening).close()
+        await asyncio.sleep(0)  # a connection that was just accepted joins `callers` in the next iteration
         for channel in [*self.callers, self._upstream]:
             if channel is not None:
                 channel.abort()

@@ -3,8 +3,10 @@ message."""
 
 import asyncio
 import contextlib
+import socket
 import time
 from pathlib import Path
+from random import Random
 
 import pytest
 from toy_lab.messages import Add, Echo, Numbers, Send
@@ -26,7 +28,7 @@ from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
 from labs.processes import taps
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
-from labs.processes.taps import FOLDER
+from labs.processes.taps import FOLDER, Tap
 from labs.support.text import params_text
 
 pytestmark = pytest.mark.anyio
@@ -411,3 +413,15 @@ async def test_a_reply_that_gets_too_long_in_the_tap_is_lost(
 def test_parameters_that_python_cannot_represent_are_shown_by_their_size() -> None:
     year_10000 = b"\xc7\x0c\xff" + (253_402_300_800).to_bytes(12, "big")
     assert params_text(year_10000) == "15 bytes"
+
+
+@pytest.mark.parametrize("iterations", range(4))
+async def test_a_tap_closes_a_connection_that_it_is_just_accepting(tmp_path: Path, iterations: int) -> None:
+    tap = Tap(tmp_path, "a", "b", lambda: None, Random(1))
+    await tap._listening
+    with socket.create_connection(tap.endpoint):
+        for _ in range(iterations):
+            await asyncio.sleep(0)
+        await tap.close()
+        await asyncio.sleep(0.01)
+        assert not tap.callers
