@@ -188,6 +188,17 @@ def test_a_crash_of_the_harness_gives_no_test_another_try(tmp_path: Path, repeat
     assert Running(waits, alice, tmp_path / "2", [tmp_path / "1"]).poll()  # a later run has nothing left to do
 
 
+def test_a_crash_during_a_hidden_test_counts_too(tmp_path: Path) -> None:
+    (tmp_path / "test_secret.py").write_text(
+        "import os, resource\nfrom labs.cluster.grading import graded\nSUITE = 'viewservice'\n"
+        "@graded(part='A', points=2, within=9)\nasync def test_crash(cluster):\n"
+        "    'It crashes.'\n    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))\n    os.abort()"
+    )
+    hidden = msgspec.structs.replace(FIRST, test=f"{tmp_path}/test_secret.py::test_crash")
+    came = Running(job(hidden), right(tmp_path / "alice"), tmp_path / "1").wait()
+    assert (came.outcome, came.tests[0].message) == ("graded", CRASHED)
+
+
 def test_the_texts_of_a_failure_stay_short_if_they_have_to_be_escaped() -> None:
     text = "\u202a" * 20_000
     failure = Failure(text, 1, "", "", stuck=text, logs={f"kv-{number}": text for number in range(30)})

@@ -17,7 +17,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from labs.course.grade.grades import Outcome, Points, TestGrade, points, test_grades
+from labs.course.grade.grades import Outcome, Points, TestGrade, is_hidden, points, test_grades
 from labs.processes import leftovers
 from labs.processes.sandbox.layers import FOUND, Findings, Layer, Name
 from labs.processes.sandbox.limits import Limits
@@ -251,7 +251,7 @@ class Running:
         if not unfinished or not self._has_crashed():
             return False
         for test in unfinished:
-            failure = Failure(CRASHED, seed=0, replay="", folder=str(self._part / folder_name(test.test)))
+            failure = Failure(CRASHED, seed=0, replay="", folder=str(self._folder_of(test)))
             jsonlines.append(self._part / ATTEMPTS, replace(test, status="error", failure=failure))
         self._earlier = self._whole(self.attempts)
         self._part = self._out / f"{CONTINUED}-{len(_parts(self._out))}"
@@ -263,9 +263,13 @@ class Running:
     def _unfinished(self) -> list[Attempt]:
         """Return an empty result for each missing repeat of the tests that have begun."""
         finished = Counter(attempt.test for attempt in told(self._part))
-        folders = {folder.with_suffix("") for folder in self._part.glob("*/*")}  # repeats have a number as suffix
-        begun = [test for test in self.job.tests if self._part / folder_name(test.test) in folders]
+        there = {each.with_suffix("") for depth in ("*", "*/*") for each in self._part.glob(depth)}  # repeats: name.2
+        begun = [test for test in self.job.tests if self._folder_of(test) in there]
         return [test for test in begun for _ in range((self.job.repeat or 1) - finished[test.test])]
+
+    def _folder_of(self, test: Attempt) -> Path:
+        folder = folder_name(test.test)
+        return self._part / (folder.name if is_hidden(test.test) else folder)  # pytest's id of such a test has no file
 
     def _has_crashed(self) -> bool:
         assert self._process, "a test has begun"
