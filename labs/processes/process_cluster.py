@@ -703,6 +703,9 @@ class ProcessCluster(Cluster):
         return f"The end of {self.logs / name}.log:\n" + "\n".join(f"    {line[-MAX_LINE:]}" for line in lines)
 
     async def peek(self, address: str, request: Request[R], timeout: float | None) -> R:
+        # If a link was just cut, the request must not reach a server that can still pass it on over this link.
+        while any(each.gate is not None and each.gate.is_closing for each in self._confined().values()):
+            await asyncio.sleep(0.001)
         server = self._servers[address]
         if server.endpoint is None:
             self.check()

@@ -14,7 +14,7 @@ import threading
 import time
 import uuid
 from collections.abc import AsyncIterator, Iterable, Iterator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import Any, Final
 from unittest.mock import Mock
@@ -107,13 +107,46 @@ async def test_an_open_connection_is_closed_when_its_link_is_cut(cluster: Proces
     assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
     assert await cluster.call("a", Redial()) == "answered"
     cluster.cut("a", "b")
-    cut = time.monotonic()
-    while await cluster.call("a", Redial()) == "answered":
-        assert time.monotonic() - cut < 20 * GRACE, "the connection still works long after the link was cut"
-        await asyncio.sleep(0.05)
+    assert await cluster.call("a", Redial()) != "answered"
     cluster.join("a", "b")
     assert await cluster.call("a", Redial()) != "answered"  # a closed connection stays closed
     assert await cluster.call("a", Call("b")) == "b"
+
+
+@pytest.mark.parametrize("too_long", [False, True])
+async def test_a_server_gains_nothing_if_it_delays_a_cut(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch, too_long: bool
+) -> None:
+    """For example, it can give the threads of the harness so much work that they have to wait for each other."""
+    end_all, test_is_over = gate._end_all, threading.Event()
+
+    def slowly(*arguments: Any) -> set[int]:
+        test_is_over.wait(SOON if too_long else 0.3)
+        return end_all(*arguments)
+
+    monkeypatch.setattr(gate, "_end_all", slowly)
+    monkeypatch.setattr(gate, "CLOSE_WITHIN", 0.1 if too_long else SOON)
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    cluster.cut("a", "b")
+    with pytest.raises(ServerSuspected, match="kept a connection") if too_long else nullcontext():
+        assert await cluster.call("a", Redial(), timeout=None) != "answered"
+    test_is_over.set()
+
+
+async def test_closed_connections_do_not_make_a_cut_slower(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    its_gate = cluster._servers["a"].gate
+    assert its_gate is not None
+    for _ in range(3 * gate.MOST_CLOSED):
+        with its_gate._connection("127.0.0.1", port(cluster, "b")):
+            pass
+    assert len(its_gate._made) < 2 * gate.MOST_CLOSED or not gate._kernel_answers()
+    cluster.cut("a", "b")
+    assert await cluster.call("a", Redial()) != "answered"  # the open connection was not forgotten
 
 
 async def test_a_connection_is_closed_even_if_another_link_has_the_same_address(
@@ -247,6 +280,14 @@ async def test_a_descriptor_that_only_names_a_connection_does_not_protect_it(clu
     assert not gate._still_open(made)
 
 
+def test_a_cut_does_not_close_a_tap_that_has_got_the_port_of_an_old_connection() -> None:
+    """A server could then listen at the port of the tap, and get the connections of servers that are cut off."""
+    with socket.create_server(("127.0.0.1", 0)) as tap:
+        address = Endpoint(*tap.getsockname())
+        gate._end_all(os.getpid(), {1: gate.Connection(address, Endpoint("127.0.0.1", 9))})
+        assert socket_at(address.port) == os.fstat(tap.fileno()).st_ino
+
+
 def test_a_process_cannot_claim_the_port_of_another_user_by_its_name() -> None:
     program = "import ctypes; ctypes.CDLL(None).prctl(15, b'Uid:\\t7\\t7\\t7'); print(flush=True); input()"
     with (
@@ -267,7 +308,7 @@ async def test_a_server_that_keeps_a_connection_without_descriptor_is_stopped(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without the privileges to end any connection, the harness cannot end this one."""
-    monkeypatch.setattr(gate, "_destroy", lambda _: False)
+    monkeypatch.setattr(gate, "_destroy", lambda *_: False)
     await hide_a_connection(cluster, "thread")
     cluster.cut("a", "b")
     with pytest.raises(ServerSuspected, match="it kept a connection after the link was cut"):

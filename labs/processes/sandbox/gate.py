@@ -18,7 +18,7 @@ import struct
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Set
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -44,17 +44,23 @@ The time since the cut does not matter, because on a busy machine we may try lat
 MOST_MISSED: Final = 3
 """A server is hiding an open connection if this many searches in a row do not find its descriptor. A single search can
 miss a connection that is just being closed."""
+CLOSE_WITHIN: Final = 3.0
+"""Closing connections takes a few milliseconds. If it takes more seconds than this, the server delays it."""
+MOST_CLOSED: Final = 32
+"""After this many new connections, we forget those that are closed. Otherwise, a cut would have to check them all."""
 SOCK_DIAG: Final = 4
 """The kernel's service for information about sockets."""
 ONE_SOCKET: Final = struct.Struct("=IHHII BBBxI 2s2s 4s12x 4s12x 4x8s")
 """A request to this service about one socket: length, type, flags, number, port id, family, protocol, extensions,
-states, both ports, both hosts, and no cookie."""
+states, both ports, both hosts, and a cookie."""
 GET, DESTROY = 20, 21
 """Two types of requests: get information about sockets, and end a connection."""
 ANSWER_ME: Final = 5
 """With these flags, the kernel answers each request."""
-STATE_AT, USER_AT, INODE_AT, ERROR_AT = 17, 80, 84, 16
-"""The positions of the socket's state, of its user, of its inode, and of an error in the answer."""
+STATE_AT, COOKIE_AT, USER_AT, INODE_AT, ERROR_AT = 17, 60, 80, 84, 16
+"""The positions of the socket's state, cookie, user and inode, and of an error in the answer."""
+ANY_COOKIE: Final = b"\xff" * 8
+"""A cookie is a number that only one socket ever has. A request with this value instead fits any socket."""
 END_WITH_ERROR: Final = 2
 """The type of an answer that contains no socket."""
 MAX_ANSWER: Final = 65_536
@@ -108,6 +114,11 @@ class Gate:
         self._waiting = threading.Semaphore(MOST_WAITING)
         self._made: dict[int, Connection] = {}
         """The connections that we have made, by the inode of the server's socket."""
+        self._open = 0
+        """How many of them were left when we last forgot the closed ones."""
+        self._forgetting = threading.Lock()
+        self._closing: dict[object, float] = {}
+        """For each thread that is closing connections, the time when it began."""
         self._outlived: dict[int, float] = {}
         """Connections that are open although their link is gone: the inode, and the time when this was first seen."""
         self._tries: dict[int, int] = {}
@@ -157,6 +168,7 @@ class Gate:
         peer = Endpoint(host, port)
         listener = self._links().get(peer)
         self._check(peer, listener)
+        self._forget_closed()
         with socket.socket() as connection:
             connection.settimeout(CONNECT_WITHIN)
             connection.connect((host, port))
@@ -174,11 +186,34 @@ class Gate:
         if (peer, listener) not in self._links().items() or not is_right(peer.port, listener):
             raise ConnectionRefusedError(errno.ECONNREFUSED, "there is no link to this address")
 
+    def _forget_closed(self) -> None:
+        with self._forgetting:
+            if len(self._made) >= self._open + MOST_CLOSED and _kernel_answers():  # its table can miss an open socket
+                for inode, made in self._made.copy().items():
+                    if (answer := _ask(GET, made)) and _inode_in(answer) != inode:
+                        self._made.pop(inode, None)
+                self._open = len(self._made)
+
+    @property
+    def is_closing(self) -> bool:
+        """Whether connections are being closed right now."""
+        return bool(self._closing)
+
+    def _close_in_thread(self, work: Callable[[], object]) -> None:
+        def close() -> None:
+            try:
+                work()
+            finally:
+                del self._closing[work]
+
+        self._closing[work] = time.monotonic()
+        _in_thread(close)
+
     def end(self, peer: Endpoint) -> None:
         """Close the server's connections to this address, because the link was cut."""
         cut = {inode: made for inode, made in list(self._made.items()) if made.peer == peer}
         if cut:
-            _in_thread(_end_all, self._process, cut)
+            self._close_in_thread(partial(_end_all, self._process, cut))
 
     def end_outlived(self) -> None:
         """Close the server's connections for which there is no link any more.
@@ -186,8 +221,10 @@ class Gate:
         If the server does not let us close a connection, `keeps_connection` becomes true.
         """
         links = self._links()
-        if not all(made.has_link(links) for made in list(self._made.values())):
-            _in_thread(self._end_outlived, links)
+        if began := self._closing.copy().values():
+            self.keeps_connection |= time.monotonic() - min(began) > CLOSE_WITHIN
+        elif not all(made.has_link(links) for made in list(self._made.values())):
+            self._close_in_thread(partial(self._end_outlived, links))
 
     def _end_outlived(self, links: Links) -> None:
         gone = {inode: made for inode, made in list(self._made.items()) if not made.has_link(links)}
@@ -201,7 +238,7 @@ class Gate:
         late = {inode for inode, since in outlived.items() if now - since >= GRACE}
         self._tries = tries = {inode: self._tries.get(inode, 0) + 1 for inode in late}
         self.keeps_connection |= any(times > MOST_TRIES for times in tries.values())
-        found = _end_all(self._process, {inode: gone[inode] for inode in late})  # the server can delay this for ever
+        found = _end_all(self._process, {inode: gone[inode] for inode in late})
         self._missed = missed = {inode: self._missed.get(inode, 0) + 1 for inode in late - found}
         self.keeps_connection |= any(times >= MOST_MISSED for times in missed.values())
 
@@ -235,10 +272,13 @@ def _still_open(connections: Mapping[int, Connection]) -> set[int]:
     """
     answers = [_ask(GET, connection) for connection in connections.values()]
     if all(answers) and _kernel_answers():
-        found = {struct.unpack_from("=I", answer, INODE_AT)[0] for answer in answers if answer[4] == GET}
-    else:
-        found = {each.inode for each in _table()}
-    return found & connections.keys()
+        return set(map(_inode_in, answers)) & connections.keys()
+    return {each.inode for each in _table()} & connections.keys()
+
+
+def _inode_in(answer: bytes) -> int:
+    """Return the inode of the socket in an answer of the kernel, or 0 if no process has such a socket."""
+    return int(struct.unpack_from("=I", answer, INODE_AT)[0]) if answer[4] == GET else 0
 
 
 @cache
@@ -250,19 +290,27 @@ def _kernel_answers() -> bool:
     return False
 
 
-def _destroy(connection: Connection) -> bool:
-    """End a connection at once, even if the server hides it. Return False if we lack the privileges for that."""
-    answer = _ask(DESTROY, connection)
+def _destroy(inode: int, connection: Connection) -> bool:
+    """End a connection at once, even if the server hides it. Return False if we lack the privileges for that.
+
+    If the connection is closed already, the kernel finds another socket at its port instead, such as that of a tap. So
+    we first check which socket it finds, and then name this one by its cookie.
+    """
+    answer = _ask(GET, connection)
+    if answer and answer[4] == GET:
+        if _inode_in(answer) not in (inode, 0):
+            return True
+        answer = _ask(DESTROY, connection, answer[COOKIE_AT : COOKIE_AT + len(ANY_COOKIE)])
     return len(answer) > ERROR_AT and struct.unpack_from("=i", answer, ERROR_AT)[0] in (0, -errno.ENOENT)
 
 
-def _ask(request: int, connection: Connection) -> bytes:
+def _ask(request: int, connection: Connection, cookie: bytes = ANY_COOKIE) -> bytes:
     """Send the kernel a request about the socket at the own end of a connection. Return b"" if it does not answer."""
     (host, port), (to_host, to_port), _ = connection
     ports, hosts = (port.to_bytes(2, "big"), to_port.to_bytes(2, "big")), map(socket.inet_aton, (host, to_host))
     with contextlib.suppress(OSError), socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, SOCK_DIAG) as kernel:
         message = (72, request, ANSWER_ME, 0, 0, socket.AF_INET, socket.IPPROTO_TCP, 0, 0)
-        kernel.send(ONE_SOCKET.pack(*message, *ports, *hosts, b"\xff" * 8))
+        kernel.send(ONE_SOCKET.pack(*message, *ports, *hosts, cookie))
         return kernel.recv(MAX_ANSWER)
     return b""
 
@@ -292,7 +340,7 @@ def _end_all(process: int, connections: Mapping[int, Connection]) -> set[int]:
             if connection.inode == inode:  # the descriptor may belong to another socket already
                 connection.disconnect()  # this fails if the descriptor only names the socket (O_PATH)
                 found.add(inode)
-    return found | {inode for inode in connections.keys() - found if _destroy(connections[inode])}
+    return found | {inode for inode in connections.keys() - found if _destroy(inode, connections[inode])}
 
 
 def own_socket(process: int, port: int) -> int | None:
