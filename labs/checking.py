@@ -1,4 +1,4 @@
-"""`lab check`: everything that must pass before a change is finished. CI runs the same steps."""
+"""`lab check`: everything that must pass before a change is finished. CI runs `lab check --quick`."""
 
 import subprocess
 import sys
@@ -11,9 +11,11 @@ from labs.support.paths import is_checkout, root
 from labs.support.usage import FAILED, PASSED, BadUsage
 
 
-def steps(workers: int, seeds: int) -> dict[str, list[str]]:
+def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
     """Return the commands in order. The tests come last, because their last line is the most interesting one."""
     tests = f"pytest -q -n {workers} --dist worksteal --world both --seeds {seeds} tests"
+    if quick:
+        tests += f" --sample {_sample()}"
     return {
         "lint": ["ruff", "check", "."],
         "format": ["ruff", "format", "--check", "."],
@@ -22,13 +24,21 @@ def steps(workers: int, seeds: int) -> dict[str, list[str]]:
     }
 
 
-def run(workers: int, seeds: int) -> int:
+def _sample() -> int:
+    """Return a number that depends on the current commit. So all cases of the slow tests get their turn."""
+    try:
+        return int(subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=root())[:4], 16)
+    except (OSError, subprocess.CalledProcessError):
+        return 0
+
+
+def run(workers: int, seeds: int, quick: bool) -> int:
     """Run all steps, even after one has failed. Return the exit status. Raises `BadUsage` outside of a checkout."""
     if not is_checkout():
         raise BadUsage("lab check needs a checkout of the project. Run ./lab check there.")
     console = Console(highlight=False)
     failed: list[str] = []
-    for name, (tool, *arguments) in steps(workers, seeds).items():
+    for name, (tool, *arguments) in steps(workers, seeds, quick).items():
         console.print(Text(f"{name}: {tool} {' '.join(arguments)}", "bold"))
         started = time.monotonic()
         status = subprocess.run([sys.executable, "-m", tool, *arguments], cwd=root(), check=False).returncode

@@ -354,11 +354,12 @@ def debug(**options: Any) -> int:
 @lab.command()
 @click.option("-n", "workers", type=click.IntRange(min=0), default=5, show_default=True, help="Tests to run at once.")
 @click.option("--seeds", type=click.IntRange(min=1), default=1, show_default=True, help="Seeds for each graded test.")
-def check(workers: int, seeds: int) -> int:
-    """Run everything that CI runs: lint, types and all tests."""
+@click.option("--quick", is_flag=True, help="Run only a fifth of the cases of the slowest tests, as CI does.")
+def check(workers: int, seeds: int, quick: bool) -> int:
+    """Check this project: lint, types and all tests."""
     from labs import checking
 
-    return checking.run(workers, seeds)
+    return checking.run(workers, seeds, quick)
 
 
 @lab.command()

@@ -4,13 +4,30 @@ import inspect
 import os
 import signal
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 import pytest
 from hypothesis import HealthCheck, settings
 
 from common.main import new_event_loop
 from labs.simulation.one_run import run
+
+SAMPLES: Final = 5
+"""With `--sample`, the cases of each test marked `sampled` are divided into this many samples."""
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Add the option that `lab check --quick` uses."""
+    parser.addoption("--sample", type=int, metavar="N", help="Run one of the samples of the slowest tests.")
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """With `--sample`, leave out the cases of slow tests that belong to other samples."""
+    if (sample := config.getoption("sample")) is not None:
+        cases = [item for item in items if item.get_closest_marker("sampled")]
+        others = set(cases) - set(cases[sample % SAMPLES :: SAMPLES])
+        config.hook.pytest_deselected(items=list(others))
+        items[:] = [item for item in items if item not in others]
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -28,6 +45,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # On a busy machine, a single example of Hypothesis can take very long.
     settings.register_profile("any machine", deadline=None, suppress_health_check=[HealthCheck.too_slow])
     settings.load_profile("any machine")
+    config.addinivalue_line("markers", "sampled: a slow test, of which `lab check --quick` runs only some cases")
     config.addinivalue_line(
         "markers", "simulated(package): run a coroutine test in the simulation, with servers of this package"
     )

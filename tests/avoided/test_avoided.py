@@ -70,6 +70,7 @@ DESIGNS: Final = [
 
 
 @pytest.mark.parametrize("avoided", DESIGNS, ids=lambda avoided: f"{avoided.design}-{avoided.suite}")
+@pytest.mark.sampled
 def test_avoided_work_gives_few_points(avoided: Avoided, tmp_path: Path) -> None:
     (suite,) = find_suites(avoided.suite)
     package = tmp_path / suite.package

@@ -177,7 +177,7 @@ def _refuse(place: Place) -> None:
         refused |= dict.fromkeys(NAMESPACE_CALLS[machine], errno.EPERM)
         clone = system_calls.number_of("clone")
         steps.append(seccomp.on(clone, *seccomp.without(0, seccomp.NEW_NAMESPACES), seccomp.ALLOWED))
-    if SYS_PTRACE not in place.capabilities:
+    if SYS_PTRACE not in place.capabilities and not place.namespaces:  # only Docker refuses these calls
         refused |= dict.fromkeys(TRACE_CALLS[machine], errno.EPERM)
     if place.landlock:
         refused |= dict.fromkeys(LANDLOCK, place.landlock)

@@ -112,6 +112,7 @@ def grade_two(place: str, folder: Path) -> Graded:
 
 
 @pytest.mark.parametrize("place", [place for place in PLACES if place not in WITHOUT_PROTECTION])
+@pytest.mark.sampled
 def test_the_reference_gets_all_points_and_points_cannot_be_forged(place: str, new_folder: Callable[[], Path]) -> None:
     came = grade_two(place, new_folder())
     assert came.grade("good")["points"] == 4, came.said

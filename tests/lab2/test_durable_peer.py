@@ -75,6 +75,7 @@ def test_peers_agree_whatever_they_lose() -> None:
 
 
 @pytest.mark.parametrize("mistake", [VotesAtOnce, CountsUnsyncedVotes, HalfIsEnough], ids=lambda each: each.__name__)
+@pytest.mark.sampled
 def test_walks_find_a_planted_mistake(mistake: type[DurablePeer]) -> None:
     def walks() -> None:
         for seed in range(20_000):

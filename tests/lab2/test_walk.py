@@ -167,6 +167,7 @@ def test_peers_agree_and_everything_is_decided_after_the_faults(seed: int) -> No
 
 
 @pytest.mark.parametrize("mistake", EASY_TO_FIND, ids=lambda mistake: mistake.__name__)
+@pytest.mark.sampled
 def test_walks_find_a_planted_mistake(mistake: type[Peer]) -> None:
     def walks() -> None:
         for seed in range(300):

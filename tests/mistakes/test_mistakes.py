@@ -25,6 +25,7 @@ SEEDS: Final = range(1, 51)
         for mistake in mistakes
     ],
 )
+@pytest.mark.sampled
 def test_mistake_is_caught(lab: str, mistake: Mistake, tmp_path: Path) -> None:
     items = [find_item(lab, test) for test in mistake.caught_by]
     plant(mistake, ROOT / items[0].suite.package, tmp_path)

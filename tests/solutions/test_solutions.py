@@ -25,6 +25,7 @@ SOLUTIONS: Final = {
 
 
 @pytest.mark.parametrize(("solution", "tests"), SOLUTIONS.items())
+@pytest.mark.sampled
 def test_a_correct_solution_passes_all_tests(solution: str, tests: str) -> None:
     done = lab("test", tests, "--world", "sim", "--seeds", 1, "--submission", HERE / solution)
     assert done.returncode == 0, done.stdout + done.stderr
