@@ -135,6 +135,19 @@ async def test_a_server_gains_nothing_if_it_delays_a_cut(
     test_is_over.set()
 
 
+async def test_a_server_is_stopped_if_the_harness_cannot_close_its_connection(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(gate, "_end_all", Mock(side_effect=MemoryError))
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    monkeypatch.setattr(gate, "GRACE", 1000.0)
+    cluster.cut("a", "b")
+    with pytest.raises(ServerSuspected, match="kept a connection"):
+        await talk_to(cluster, "a")
+
+
 async def test_closed_connections_do_not_make_a_cut_slower(cluster: ProcessCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")

@@ -203,6 +203,8 @@ class Gate:
         def close() -> None:
             try:
                 work()
+            except (OSError, MemoryError):  # the servers have used up our descriptors or our memory
+                self.keeps_connection = True
             finally:
                 del self._closing[work]
 
