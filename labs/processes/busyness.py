@@ -101,11 +101,17 @@ class Watch:
     """Measures how busy the machine is, from `start` until `stop`."""
 
     def __init__(
-        self, used: Callable[[], float] = lambda: 0.0, traffic: Callable[[], Traffic] = lambda: NO_TRAFFIC
+        self,
+        used: Callable[[], float] = lambda: 0.0,
+        traffic: Callable[[], Traffic] = lambda: NO_TRAFFIC,
+        ignores_disk: bool = False,
     ) -> None:
         """`used` returns the processor time of the test's own servers so far. Another thread calls it.
 
         `traffic` returns how much these servers have used the disk. It is called after the test, when they have ended.
+
+        Set `ignores_disk` if the servers are not trusted and have their folders on the disk. They could then keep it
+        busy without any traffic, for example by making and deleting folders.
         """
         self.lag = self.own_lag = self.steal = self.pressure = self.stall = 0.0
         """The highest values so far.
@@ -116,6 +122,7 @@ class Watch:
         """
         self.used = used
         self.traffic = traffic
+        self._ignores_disk = ignores_disk
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._watch, daemon=True)
 
@@ -173,7 +180,7 @@ class Watch:
             said.append(f"the harness had to wait {self.lag:.2f} s until it could run (normal is up to {MOST_LAG:g} s)")
         if self.steal > MOST_STEAL:
             said.append(f"for a second, {self.steal:.0%} of the processors' time went to other virtual machines")
-        if self.stall > MOST_STALL and self.traffic().read <= MOST_READ:
+        if self.stall > MOST_STALL and self.traffic().read <= MOST_READ and not self._ignores_disk:
             said.append(f"for a second, programs waited for the disk {self.stall:.0%} of the time")
         if said and self.pressure:
             said.append(f"tasks waited for a core {self.pressure:.0%} of the time")

@@ -297,7 +297,8 @@ class Runner:
 
     async def _play(self, item: GradedItem, cluster: ProcessCluster, folder: Path, failure: Failure) -> Status:
         """Start the cluster, run the test, judge the result, and stop the cluster."""
-        watch = Watch(cluster.processors.seconds, lambda: cluster.traffic)
+        ignores_disk = self.options.sandbox and self._shares_disk
+        watch = Watch(cluster.processors.seconds, lambda: cluster.traffic, ignores_disk)
         complaint = ""
         if self.options.sandbox:  # pytest would keep all these errors in a file, and a server could cause very many
             _forget_tasks()

@@ -152,3 +152,11 @@ def test_tasks_that_wait_while_the_disks_are_idle_are_no_excuse() -> None:
     seen = Watch()
     seen._counted(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 7.01))
     assert not seen.complaint()
+
+
+def test_a_busy_disk_excuses_nothing_if_servers_in_the_sandbox_have_their_folders_there() -> None:
+    seen = Watch(ignores_disk=True)
+    seen.stall = 0.9
+    assert not seen.complaint()
+    seen.lag = 2 * MOST_LAG
+    assert seen.complaint()
