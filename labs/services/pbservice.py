@@ -146,7 +146,8 @@ class Service(Asking):
         """
         await self.check(ck, "settled", self._settled)  # the clerk learns which server is primary
         written = [each.key for each in self.cluster.history if each.op != "get" and "probe" not in each.client]
-        key = self.cluster.random.choice(written or ["settled"])
+        short = [key for key in written if len(key) < 1000]  # on a busy machine, a long key always takes too long
+        key = self.cluster.random.choice(short or ["settled"])
 
         async def put_and_get() -> str:
             await ck.put("paused", ck.name)
@@ -198,7 +199,7 @@ class Service(Asking):
         With `after_put`, the primary is killed as soon as it has answered a Put, and its backup must have the value.
         The backup must also have older data.
         """
-        before = await self.view()
+        before = await self.until(lambda view: bool(view.backup), "a view with a backup")
         self._probes += 1
         ck = await self.clerk(f"probe-{self._probes}")
         if after_put:

@@ -663,13 +663,16 @@ async def test_long_keys(cluster: Cluster) -> None:
     cluster.heal()
     for ck, put in zip(clerks, puts, strict=True):
         await service.finish(put, f"Put by {ck.name}, whose key has a million characters,", 3 * ANSWER_WITHIN)
+    # On a busy machine, a server can miss its Pings while it handles these keys. So the roles may have changed.
+    await service.settle()
+    view = await service.until(lambda view: bool(view.backup), "a view with a backup")
     await service.add_server()
-    await cluster.kill("pb-2")
-    await service.until_view("pb-1", "pb-3")
+    await cluster.kill(view.backup)
+    await service.until(lambda view: "pb-3" in (view.primary, view.backup), "pb-3 to replace the backup")
     await service.settle()
     await service.kill_primary()
     for number in (0, -1):
-        await service.check(clerks[0], keys[number], clerks[number].name, "pb-3 had the data before pb-1 died")
+        await service.check(clerks[0], keys[number], clerks[number].name, "the backup had the data by then")
 
 
 # --- requests that come late or twice --------------------------------------------------------------------------------
