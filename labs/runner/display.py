@@ -151,10 +151,12 @@ class Reporter:
         told = getattr(report, "lab", None)
         if told is not None:
             self._attempts[report.nodeid] = msgspec.convert(told, Attempt)
-        elif report.failed and report.nodeid not in self._attempts:  # for example, its worker died
+        elif report.failed and report.nodeid not in self._attempts:
             self._attempts[report.nodeid] = attempt = self._expected[report.nodeid]
             attempt.failure = Failure(report.longreprtext, seed=0, replay="", folder=str(self.folder))
             attempt.failure.tidy()
+            if report.when not in ("setup", "call", "teardown"):  # its worker died, and so cannot report the end
+                self.pytest_runtest_logfinish(report.nodeid)
 
     def pytest_runtest_logfinish(self, nodeid: str) -> None:
         """Write the result of a test to `attempts.jsonl`, and print it if there is no terminal."""

@@ -340,7 +340,7 @@ class Runner:
         except Exception as error:
             failure.message = "".join(traceback.format_exception(error))
             is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
-            return "inconclusive" if is_full and self._shares_disk else "error"
+            return "inconclusive" if (is_full and self._shares_disk) or watch.complaint() else "error"
         else:
             return "passed"
         if blame := watch.blame():

@@ -395,7 +395,7 @@ def test_the_harness_has_a_memory_limit_of_its_own(workshop: Path, grade: Grade,
 def test_crashed_workers_do_not_end_the_run(workshop: Path, grade: Grade, own_tests: str) -> None:
     """Pytest would give up after four crashes. `lab grade` would then give the unfinished test another try."""
     graded = grade(make_submission(workshop), own_tests, "test_crashes", "-n", "1", "--repeat", "6")
-    assert len((graded.run / "attempts.jsonl").read_text().splitlines()) == 6, graded.said
+    assert len(re.findall(r"^error +process", graded.said, re.MULTILINE)) == 6, graded.said  # each is saved at once
     assert graded.statuses() == ["error"]
 
 

@@ -104,6 +104,21 @@ def test_in_the_sandbox_each_run_gets_a_new_seed(bench: Bench, chosen: int | Non
     assert f"--seed {seeds[-1]} " in report.failure.replay
 
 
+@pytest.mark.parametrize(("busy", "status"), [([], "error"), ([True], "passed")])
+def test_an_error_in_the_test_itself_is_repeated_if_the_machine_was_busy(
+    bench: Bench, busy: list[bool], status: str
+) -> None:
+    """Servers that were delayed can be in a state that the test does not expect."""
+    errors = [KeyError("no backup")]
+
+    async def stumbles(cluster: Cluster) -> None:
+        if errors:
+            raise errors.pop()
+
+    bench.busy = busy
+    assert bench.run(stumbles).status == status
+
+
 def test_the_time_to_save_the_history_does_not_make_the_machine_busy(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
