@@ -410,3 +410,15 @@ def test_a_repository_is_secret_unless_servers_need_it(tmp_path: Path, monkeypat
     monkeypatch.setattr(intake, "root", lambda: tmp_path / "staff" / "checkout")
     sources = [submission(tmp_path / place) for place in ("eve/labs/mine", "bob", "staff/example")]
     assert list(intake.repositories(intake.find(sources, None))) == [tmp_path / "eve"]
+
+
+@pytest.mark.parametrize("has_path", [True, False])
+def test_a_submission_that_is_named_like_a_group_does_not_stop_the_grading(tmp_path: Path, has_path: bool) -> None:
+    for name in ("ann-v2", "bob_lab", "Group A"):
+        (tmp_path / "in" / name).mkdir(parents=True)
+    eve = "in/Group A" if has_path else ""
+    (tmp_path / "class.csv").write_text(
+        f"id,group,path\n101,Group A,in/ann-v2\n102,Group A,in/bob_lab\n103,Group B,{eve}\n"
+    )
+    found = intake.find([tmp_path / "in"], tmp_path / "class.csv")
+    assert [entry.id for entry in found if entry.source and not entry.refused] == ["101", "102", *["103"] * has_path]

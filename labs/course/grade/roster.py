@@ -68,6 +68,8 @@ class Roster(NamedTuple):
 
         The ids are in the column that contains the most submissions. So these may be named by number, login, email
         address or name. If several columns are equally good, use the one whose name comes first in `IDS`.
+
+        A column with empty or equal cells stops the grading. So one file name must not be enough to choose it.
         """
         rows = [row for row in self.rows if self._is_student(row)]
         submissions = [set(map(same, names)) - {""} for names in known]
@@ -78,7 +80,11 @@ class Roster(NamedTuple):
             cells = set(column)
             return sum(not names.isdisjoint(cells) for names in submissions)
 
-        ids = max(columns, key=found_in)
+        def may_choose(column: list[str]) -> bool:
+            cells = [cell for row, cell in zip(rows, column, strict=True) if self.name(row) != TEST_STUDENT]
+            return len(set(cells) - {""}) == len(cells) or 2 * found_in(column) > len(cells)
+
+        ids = max([columns[0], *filter(may_choose, columns[1:])], key=found_in)
         for row, name in zip(rows, ids, strict=True):
             if self.name(row) != TEST_STUDENT or any(name in names for names in submissions):
                 yield row, name
