@@ -30,7 +30,7 @@ from common.wire import FrameReader, Request
 from labs.cluster import POLL, Cluster, Held, NotInTime, ServerStopped
 from labs.cluster.faults import NONE, Slowdown
 from labs.processes import leftovers, logs, system
-from labs.processes.busyness import NO_TRAFFIC
+from labs.processes.busyness import NO_TRAFFIC, Traffic
 from labs.processes.disk_server import DiskServer
 from labs.processes.pacing import PacedChannel
 from labs.processes.sandbox import consumption, files
@@ -355,7 +355,8 @@ class ProcessCluster(Cluster):
 
     def _ended(self, name: str, process: ServerProcess) -> None:
         if self._sandboxed:
-            self.traffic = self.traffic.plus(process.traffic)
+            gate = self._servers[name].gate
+            self.traffic = self.traffic.plus(process.traffic).plus(Traffic(0 if gate is None else gate.read, 0))
         if process.killed:
             return
         self._follow(name)

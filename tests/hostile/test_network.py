@@ -5,6 +5,7 @@ import ctypes
 import errno
 import os
 import platform
+import resource
 import signal
 import socket
 import subprocess
@@ -600,6 +601,19 @@ async def test_data_in_files_counts_as_memory(cluster: ProcessCluster, what: str
     before = cluster.memory("a")
     await cluster.call("a", Tamper("kept", what))
     assert cluster.memory("a") - before > 90_000_000
+
+
+async def test_what_the_gate_reads_from_the_disk_counts_for_its_server(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The address for `connect` can lie in a mapped file. The harness then has to wait for the disk, not the server."""
+    monkeypatch.setattr(resource, "getrusage", lambda _: Mock(ru_inblock=2**21))
+    await cluster.start("rogue", "a")
+    its_gate = cluster._servers["a"].gate
+    assert await cluster.call("a", Dial(port(cluster, "a"))) == "answered"
+    await cluster.until(lambda: its_gate is not None and its_gate.read > 0, SOON, "the gate to finish")
+    await cluster.kill("a")
+    assert cluster.traffic.read >= 2**30
 
 
 async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster: ProcessCluster) -> None:

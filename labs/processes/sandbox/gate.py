@@ -12,6 +12,7 @@ import asyncio
 import contextlib
 import errno
 import os
+import resource
 import select
 import socket
 import struct
@@ -25,6 +26,7 @@ from typing import Final, NamedTuple
 from common.links import Endpoint
 from labs.processes import system
 from labs.processes.sandbox import seccomp
+from labs.processes.sandbox.consumption import BLOCK
 from labs.processes.sandbox.foreign import ForeignSocket, disconnect
 
 MOST_WAITING: Final = 64
@@ -127,6 +129,8 @@ class Gate:
         """The same connections: the inode, and how many searches have not found the descriptor."""
         self.epolls: list[select.epoll] = []
         """All epolls that the server has made, even those that it has closed."""
+        self.read = 0
+        """The bytes that we have read from the disk for the server. It can put an address into a mapped file."""
         self.keeps_connection = False
         """Whether the server keeps a connection open after its link was cut, and does not let us close it."""
         self._loop = asyncio.get_running_loop()
@@ -159,6 +163,7 @@ class Gate:
         try:
             seccomp.perform(listener, self._process, attempt, self._connection, self.epolls)
         finally:
+            self.read += resource.getrusage(resource.RUSAGE_THREAD).ru_inblock * BLOCK
             os.close(listener)
             self._waiting.release()
 
