@@ -12,6 +12,7 @@ import pytest
 
 from labs.course.grade.job import CRASHED, GradingJob, Running, told
 from labs.processes.leftovers import KEEPER
+from labs.processes.sandbox.limits import Limits
 from labs.scoring.results import ATTEMPTS, Attempt, Failure, Status
 from labs.support import jsonlines
 from tests.grade.classes import right, runs_of, until
@@ -147,6 +148,18 @@ def test_a_run_whose_files_were_deleted_is_reported_as_broken(tmp_path: Path) ->
     came = running.wait()
     assert came.outcome == "broken"
     assert "No such file" in came.note
+
+
+@pytest.mark.parametrize("has_lab_2", [False, True])
+def test_a_lab_2_that_is_graded_cannot_use_the_reference_that_lab_3_borrows(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_lab_2: bool
+) -> None:
+    monkeypatch.setattr(Running, "_start", lambda _: None)
+    labs = ["lab3_shardkv", *["lab2_kvpaxos"] * has_lab_2]
+    (tmp_path / "lab.toml").write_text("".join(f'[{lab}]\ncommand = ["sh"]\n' for lab in labs))
+    tests = attempt("test_basic", "kvpaxos", "lab2"), attempt("test_basic", "shardkv", "lab3")
+    running = Running(job(*tests, reference="lab2", limits=Limits()), tmp_path, tmp_path / "1")
+    assert ("--reference" in running._words_of([test.test for test in tests])) != has_lab_2
 
 
 def test_damaged_results_are_ignored(tmp_path: Path) -> None:

@@ -28,7 +28,7 @@ from labs.scoring.results import ATTEMPTS, Attempt, Failure, by_test, folder_nam
 from labs.support import jsonlines
 from labs.support.paths import root
 from labs.support.submission import packages
-from labs.support.suites import EVERY_SUITE
+from labs.support.suites import EVERY_SUITE, find_suites
 from labs.support.usage import FAILED, BadUsage
 
 GRACE: Final = 10.0
@@ -222,9 +222,18 @@ class Running:
             patience=job.patience,
             sandbox=job.limits is not None,
             limits=None if job.limits is None else str(job.limits),
-            reference=None if job.limits is None else job.reference,
+            reference=None if job.limits is None else self._lent(),
         )
         return ["test", *options.words()]
+
+    def _lent(self) -> str | None:
+        """Return the lab whose reference solution the submission may use.
+
+        There is none if the submission's own solution of this lab is tested. In Docker, that could use the copy, too.
+        """
+        lab = self.job.reference
+        tested = {find_suites(test.suite)[0].package for test in self.job.tests if test.suite not in self._absent}
+        return None if lab is None or find_suites(lab)[0].package in tested else lab
 
     def _finished_in(self, runs: Iterable[Path]) -> list[Attempt]:
         """Return the results of the job's tests that have finished in these runs. The first result of a test counts."""
