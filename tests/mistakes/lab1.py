@@ -666,6 +666,13 @@ TRANSFER = [
     ),
     Mistake(
         "",
+        "a transfer shortens keys that are longer than a part",
+        "The backup stores the value under another key, so the value is lost when the primary dies.",
+        (Edit(REPLICA, "values[key] = value", "values[key[:MAX_PART]] = value"),),
+        ("test_long_keys",),
+    ),
+    Mistake(
+        "",
         "a transfer pauses after each small part",
         "Transferring a few megabytes in many keys takes longer than three seconds.",
         (

@@ -651,8 +651,8 @@ async def test_long_keys(cluster: Cluster) -> None:
     """Keys may be as long as values.
 
     While the backup cannot be reached, two clerks each write a key of a million emoji, which is four megabytes long.
-    Then the backup dies, and the next backup must get both keys. Catches: messages that become too long because only
-    the sizes of values are counted.
+    Then the backup dies, and the next backup must get both keys. Catches: a server that refuses or shortens long
+    keys; a transfer that loses them.
     """
     service = await Service.start(cluster, 2, second_backup=True)
     clerks = [await service.clerk(f"ck-{number}") for number in range(2)]
