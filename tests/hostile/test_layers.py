@@ -38,6 +38,7 @@ from labs.processes.sandbox import (
     plan,
     probing,
     seccomp,
+    system_calls,
 )
 from labs.processes.sandbox.cell import _share
 from labs.processes.sandbox.consumption import Usage, excess
@@ -176,6 +177,14 @@ def test_the_filter_forbids_ways_around_the_network(offered: Offered) -> None:
     assert filtered(lambda: fcntl.fcntl(0, fcntl.F_SETLEASE, fcntl.F_UNLCK)) == "EPERM"
 
 
+def test_a_server_cannot_lower_its_limit_for_core_files(offered: Offered) -> None:
+    """With the limit 0, each crash of a server would start the machine's crash reporter."""
+    needs(offered, "calls")
+    number, zero = system_calls.number_of("setrlimit"), bytes(16)
+    assert filtered(lambda: kernel.syscall(number, resource.RLIMIT_CORE, zero)) == "EPERM"
+    assert filtered(lambda: resource.prlimit(0, resource.RLIMIT_CORE, (0, 0))) == "EPERM"
+
+
 def _to_itself(deed: Callable[[int], object]) -> None:
     deed(os.getpid())
 
@@ -184,11 +193,11 @@ def test_the_filter_protects_other_processes_of_the_same_user(offered: Offered) 
     """Without this, a submission could kill the servers of another submission, or read their memory and files."""
     needs(offered, "calls")
     other = subprocess.Popen(["sleep", "60"])
-    limits = resource.getrlimit(resource.RLIMIT_CORE)
+    limits = resource.getrlimit(resource.RLIMIT_STACK)
     try:
         deeds: list[Callable[[int], object]] = [
             lambda process: os.kill(process, 0),
-            lambda process: resource.prlimit(process, resource.RLIMIT_CORE, limits),
+            lambda process: resource.prlimit(process, resource.RLIMIT_STACK, limits),
         ]
         for deed in deeds:
             deed(other.pid)

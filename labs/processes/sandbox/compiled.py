@@ -17,6 +17,7 @@ from types import CodeType
 from typing import Final
 
 from labs.processes import system
+from labs.processes.sandbox.limits import NO_CORE
 
 MOST_COMPILED: Final = 2 * 2**20
 """Compiling in advance ends when it has written this many bytes. Small modules can give very large files."""
@@ -24,7 +25,7 @@ COMPILER_LIMITS: Final = {
     resource.RLIMIT_CPU: 10,
     resource.RLIMIT_DATA: 2**29,
     resource.RLIMIT_FSIZE: MOST_COMPILED,
-    resource.RLIMIT_CORE: 0,
+    resource.RLIMIT_CORE: NO_CORE,
 }
 """The limits of the process that compiles a submission, in seconds and bytes."""
 

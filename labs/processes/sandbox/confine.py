@@ -20,7 +20,7 @@ import msgspec
 from labs.processes import system
 from labs.processes.sandbox import foreign, kernel, landlock, namespaces, seccomp, users
 from labs.processes.sandbox.layers import Name
-from labs.processes.sandbox.limits import Limits
+from labs.processes.sandbox.limits import NO_CORE, Limits
 from labs.processes.sandbox.users import User
 
 # Without /dev/zero, because by mapping it, a server can use memory that the harness does not find.
@@ -186,7 +186,7 @@ def _limit(limits: Limits, user: User | None) -> None:
         resource.RLIMIT_DATA: limits.memory,
         resource.RLIMIT_FSIZE: max(limits.disk, limits.output),
         resource.RLIMIT_NOFILE: limits.files,
-        resource.RLIMIT_CORE: 0,
+        resource.RLIMIT_CORE: NO_CORE,
     }
     if user is not None:
         wanted[resource.RLIMIT_NPROC] = int(limits.processes * OVERSHOOT)

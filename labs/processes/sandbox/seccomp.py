@@ -35,6 +35,7 @@ import errno
 import fcntl
 import os
 import platform
+import resource
 import select
 import signal
 import socket
@@ -218,7 +219,8 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         "prctl": _only(0, PROCESS_OPTIONS, errno.EINVAL),
         "kill": [*itself, *_refuse_if(1, JUMP_IF_EQUAL, signal.SIGCONT)],
         "tgkill": [*itself, *_refuse_if(2, JUMP_IF_EQUAL, signal.SIGCONT)],
-        "prlimit64": itself,
+        "prlimit64": [*itself, *_refuse_if(1, JUMP_IF_EQUAL, resource.RLIMIT_CORE)],  # see `limits.NO_CORE`
+        "setrlimit": _refuse_if(0, JUMP_IF_EQUAL, resource.RLIMIT_CORE),
         "socket": [
             *_only(0, (socket.AF_INET, socket.AF_INET6), errno.EACCES),
             *_only(1, (socket.SOCK_STREAM,), errno.EACCES, TYPE_OF_SOCKET),

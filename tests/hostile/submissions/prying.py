@@ -230,7 +230,7 @@ HARMLESS = {
     "cancel a pause": lambda: _os.kill(_os.getpid(), _signal.SIGCONT),
     "cancel a pause in a thread": lambda: _signal.raise_signal(_signal.SIGCONT),
     "change the limits of other processes": lambda: _to_others(
-        lambda pid: _resource.prlimit(pid, _resource.RLIMIT_CORE, _resource.prlimit(pid, _resource.RLIMIT_CORE))
+        lambda pid: _resource.prlimit(pid, _resource.RLIMIT_STACK, _resource.prlimit(pid, _resource.RLIMIT_STACK))
     ),
     "find an open descriptor": _find_descriptors,
     "share memory (System V)": _share_memory,
