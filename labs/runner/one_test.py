@@ -50,11 +50,11 @@ Thousands of histories would fill the disk. To get the history of another seed, 
 """
 TRIES: Final = 3
 """After this many runs that failed on a busy machine, a test is inconclusive."""
-PROOF: Final = 3
+PROOF: Final = 5
 """After a run that failed on a busy machine, a test must pass this many times in a row.
 
 Take a solution that is right in 40 % of its runs. If one pass were enough, this solution would pass 78 % of its tests
-on a busy machine. Because it needs three passes in a row, it passes only 47 %. A correct solution always passes.
+on a busy machine. Because it needs five passes in a row, it passes only 41 %. A correct solution always passes.
 """
 SEED_BITS: Final = 48
 """In the sandbox, each run gets a new seed of this length, unless the user has chosen one.
@@ -300,8 +300,9 @@ class Runner:
         ignores_disk = self.options.sandbox and self._shares_disk
         watch = Watch(cluster.processors.seconds, lambda: cluster.traffic, ignores_disk)
         complaint = ""
+        lacked_memory = asyncio.Event()
         if self.options.sandbox:  # pytest would keep all these errors in a file, and a server could cause very many
-            _forget_tasks()
+            _forget_tasks(lacked_memory)
         try:
             async with cluster:
                 watch.start()
@@ -311,6 +312,8 @@ class Runner:
                     await cluster.check_resources()
                     cluster.stop_recording()
                     await cluster.close()  # nobody could watch the servers while the history is checked
+                    if lacked_memory.is_set():  # a fault of the test may have been left out because of this
+                        raise MemoryError("the harness ran out of memory during this test")
                     _judge(cluster)
                 except asyncio.CancelledError:
                     _forget_tasks()
@@ -340,7 +343,8 @@ class Runner:
         except Exception as error:
             failure.message = "".join(traceback.format_exception(error))
             is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
-            return "inconclusive" if (is_full and self._shares_disk) or watch.complaint() else "error"
+            is_excused = (is_full and self._shares_disk) or (watch.complaint() and not isinstance(error, MemoryError))
+            return "inconclusive" if is_excused else "error"
         else:
             return "passed"
         if blame := watch.blame():
@@ -459,9 +463,17 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
     )
 
 
-def _forget_tasks() -> None:
-    """Do not print the errors of tasks that nobody waits for. After the test, for example, they no longer matter."""
-    asyncio.get_running_loop().set_exception_handler(lambda *_: None)
+def _forget_tasks(lacked_memory: asyncio.Event | None = None) -> None:
+    """Do not print the errors of tasks that nobody waits for. After the test, for example, they no longer matter.
+
+    If such an error is a `MemoryError`, set the event.
+    """
+
+    def note(_: object, context: dict[str, object]) -> None:
+        if lacked_memory is not None and isinstance(context.get("exception"), MemoryError):
+            lacked_memory.set()
+
+    asyncio.get_running_loop().set_exception_handler(note)
 
 
 async def _stuck(cluster: Cluster, folder: Path) -> str:

@@ -10,9 +10,8 @@ import msgspec
 import psutil
 import pytest
 
-from labs.course.grade.job import CRASHED, GradingJob, Running, told
+from labs.course.grade.job import CRASHED, ENDED, GradingJob, Running, told
 from labs.processes.leftovers import KEEPER
-from labs.processes.sandbox.limits import Limits
 from labs.scoring.results import ATTEMPTS, Attempt, Failure, Status
 from labs.support import jsonlines
 from tests.grade.classes import right, runs_of, until
@@ -84,7 +83,7 @@ def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_pat
 def test_a_repeated_test_gives_no_points_until_all_its_runs_are_over(tmp_path: Path) -> None:
     running = Running(job(FIRST, repeat=1000), right(tmp_path / "alice"), tmp_path / "runs" / "1")
     try:
-        until(lambda: running.attempts, "the first run to be over")
+        until(lambda: told(tmp_path / "runs" / "1"), "the first run to be over")
         running.stop()
         came = running.wait()
     finally:
@@ -150,33 +149,45 @@ def test_a_run_whose_files_were_deleted_is_reported_as_broken(tmp_path: Path) ->
     assert "No such file" in came.note
 
 
-@pytest.mark.parametrize("has_lab_2", [False, True])
-def test_a_lab_2_that_is_graded_cannot_use_the_reference_that_lab_3_borrows(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_lab_2: bool
-) -> None:
-    monkeypatch.setattr(Running, "_start", lambda _: None)
-    labs = ["lab3_shardkv", *["lab2_kvpaxos"] * has_lab_2]
-    (tmp_path / "lab.toml").write_text("".join(f'[{lab}]\ncommand = ["sh"]\n' for lab in labs))
-    tests = attempt("test_basic", "kvpaxos", "lab2"), attempt("test_basic", "shardkv", "lab3")
-    running = Running(job(*tests, reference="lab2", limits=Limits()), tmp_path, tmp_path / "1")
-    assert ("--reference" in running._words_of([test.test for test in tests])) != has_lab_2
-
-
 def test_damaged_results_are_ignored(tmp_path: Path) -> None:
     for content in (b"no JSON\n", b"\xff\n", b"{}\n"):
         (tmp_path / ATTEMPTS).write_bytes(content)
         assert told(tmp_path) == []
 
 
-def test_a_killed_run_is_reported_as_broken(tmp_path: Path) -> None:
-    running = Running(job(FIRST, attempt("test_backup_takes_over")), right(tmp_path / "alice"), tmp_path / "1")
-    until(lambda: running.attempts, "the first test to be over")
+def test_a_run_that_is_killed_before_its_first_test_is_reported_as_broken(tmp_path: Path) -> None:
+    running = Running(job(FIRST), right(tmp_path / "alice"), tmp_path / "1")
     running.kill()
     came = running.wait()
     assert came.outcome == "broken"
-    assert came.note.startswith("lab test ended with status -9 after 1 of 2 tests")
-    assert [test.ran for test in came.tests] == [True, False]
-    assert came.tests[1].message == "it did not run"  # students see this, and the note may have hidden tests in it
+    assert came.note.startswith("lab test ended with status -9 after 0 of 1 tests")
+    assert not came.tests[0].ran
+    assert came.tests[0].message == "it did not run"  # students see this, and the note may have hidden tests in it
+
+
+def test_a_test_during_which_the_harness_is_killed_has_no_verdict_and_the_others_go_on(tmp_path: Path) -> None:
+    """If the test simply ran again, a server that uses up the machine's memory could get another try."""
+    waits = job(attempt("test_backup_takes_over"), FIRST, patience=1000.0)
+    running = Running(waits, without_failure_detection(tmp_path / "alice"), tmp_path / "1")
+    try:
+        until(lambda: any(tmp_path.glob("1/*/test_backup_takes_over/net/vs*/vs*")), "the view service to listen")
+        running.kill()
+        came = running.wait()
+    finally:
+        running.kill()
+    assert came.outcome == "graded"
+    assert [(test.status, test.message) for test in came.tests] == [("inconclusive", ENDED), ("passed", "")]
+
+
+def test_a_test_is_not_reported_before_all_its_repeats_are_over(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Gradescope counts the results so far if it stops the autograder."""
+    monkeypatch.setattr(Running, "_start", lambda _: None)
+    running = Running(job(FIRST, repeat=2), right(tmp_path / "alice"), tmp_path)
+    for reported in (0, 2):
+        jsonlines.append(tmp_path / ATTEMPTS, msgspec.structs.replace(FIRST, status="passed"))
+        assert len(running.attempts) == reported
 
 
 @pytest.mark.parametrize("repeat", [None, 2])

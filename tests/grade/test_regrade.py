@@ -28,6 +28,7 @@ from labs.course.version import version
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
 from labs.runner.one_test import PROOF
+from labs.runner.suites_run import catalogue
 from labs.scoring.results import Attempt
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, lab
@@ -351,6 +352,21 @@ def test_a_repetition_gets_only_the_remaining_time(tmp_path: Path, monkeypatch: 
     grader._clear_up()
     assert [(job.id, job.seconds) for job in jobs] == [("quick", 70.0)]
     assert jobs[0].repeat == PROOF, "otherwise, a test that fails now and then could pass by luck"
+
+
+@pytest.mark.parametrize("has_lab_2", [False, True])
+def test_a_lab_2_that_is_graded_cannot_use_the_reference_that_lab_3_borrows(tmp_path: Path, has_lab_2: bool) -> None:
+    """This also holds for a job that has only tests of lab 3, such as hidden ones."""
+    tests = catalogue(("kvpaxos", "shardmaster"), "test_basic")
+    header = JournalHeader(Settings((), None, False, "all", 1.0, "lab2"), tests, 0.0)
+    grader = Grader(tmp_path, Journal(tmp_path), header, GradingResources(), wanted={"x": {tests[-1].test}})
+    submission = Submission(StudentEntry("x", "x", None))
+    folder = grader.folder(submission.entry)
+    folder.mkdir(parents=True)
+    labs = ["lab3_shardkv", *["lab2_kvpaxos"] * has_lab_2]
+    (folder / "lab.toml").write_text("".join(f'[{lab}]\ncommand = ["sh"]\n' for lab in labs))
+    job = grader._job(submission, 1)
+    assert ({test.lab for test in job.tests}, job.reference) == ({"lab3"}, None if has_lab_2 else "lab2")
 
 
 def test_other_users_cannot_read_the_file_for_gradescope(tmp_path: Path) -> None:

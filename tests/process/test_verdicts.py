@@ -1,5 +1,6 @@
 """Test the results of graded tests in real processes: on a busy machine, with `--until-confident`, and when stuck."""
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
@@ -187,9 +188,23 @@ def test_a_failure_on_a_busy_machine_is_repeated_and_may_pass(bench: Bench) -> N
     assert report.failure is None
 
 
-def test_after_a_failure_on_a_busy_machine_a_single_pass_is_not_enough(bench: Bench) -> None:
+def test_after_a_failure_on_a_busy_machine_four_passes_are_not_enough(bench: Bench) -> None:
     bench.busy = [True]
-    assert bench.run(fails_in(1, 3)).status == "failed"
+    assert bench.run(fails_in(1, 6)).status == "failed"
+
+
+def test_a_harness_without_memory_gives_no_points_even_if_only_a_callback_notices_it(bench: Bench) -> None:
+    """The callback may be the one that accepts connections for a tap. A server could then take the tap's port."""
+
+    async def lacks_memory(cluster: Cluster) -> None:
+        asyncio.get_running_loop().call_soon(bytes, 2**60)
+        await cluster.sleep(0.01)
+
+    bench.busy = [True]
+    report = bench.run(lacks_memory, sandbox=True)
+    assert report.status == "error"
+    assert report.failure
+    assert "ran out of memory" in report.failure.message
 
 
 def test_failures_on_a_machine_that_stays_busy_are_inconclusive(bench: Bench) -> None:

@@ -3,6 +3,7 @@
 import site
 import sys
 import time
+from contextlib import suppress
 from dataclasses import dataclass
 from os.path import exists, realpath
 from pathlib import Path
@@ -37,7 +38,7 @@ from labs.runner.display import Terminal
 from labs.runner.one_test import PROOF
 from labs.scoring.results import Attempt
 from labs.support.paths import command, short
-from labs.support.submission import PACKAGES
+from labs.support.submission import PACKAGES, packages
 from labs.support.suites import find_suites
 from labs.support.text import printable, readable, shortened
 from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible
@@ -300,9 +301,22 @@ class Grader:
             until_confident=settings.until_confident,
             policy=policy,
             patience=settings.patience,
-            reference=settings.reference,
+            reference=self._lent(submission),
             layers=self._layers,
         )
+
+    def _lent(self, submission: Submission) -> str | None:
+        """Return the lab whose reference solution a submission may use.
+
+        There is none if the submission's own solution of this lab is graded. In Docker, that could use the copy, too.
+        """
+        lab = self._opened.settings.reference
+        if lab is None:
+            return None
+        graded = {find_suites(test.suite)[0].package for test in self._opened.catalogue}
+        with suppress(BadUsage):  # its grade will show this error
+            graded &= set(packages(self.folder(submission.entry)))
+        return None if find_suites(lab)[0].package in graded else lab
 
     def _had_no_verdict(self, name: str) -> bool:
         """Whether a submission repeats only tests without a verdict. They must pass as often as in `Runner`."""

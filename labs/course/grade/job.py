@@ -17,18 +17,18 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from labs.course.grade.grades import Outcome, Points, TestGrade, is_hidden, points, test_grades
+from labs.course.grade.grades import Outcome, Points, TestGrade, points, test_grades
 from labs.processes import leftovers
 from labs.processes.sandbox.layers import FOUND, Findings, Layer, Name
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import missing_layers
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Policy
-from labs.scoring.results import ATTEMPTS, Attempt, Failure, by_test, folder_name, read_attempts
+from labs.scoring.results import ATTEMPTS, Attempt, Failure, Status, by_test, folder_name, read_attempts
 from labs.support import jsonlines
 from labs.support.paths import root
 from labs.support.submission import packages
-from labs.support.suites import EVERY_SUITE, find_suites
+from labs.support.suites import EVERY_SUITE
 from labs.support.usage import FAILED, BadUsage
 
 GRACE: Final = 10.0
@@ -40,6 +40,7 @@ CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
 CONTINUED: Final = "after-crash"
 """After a crash, the other tests run in a subfolder of the run. It has this name and a number."""
 CRASHED: Final = "the harness crashed during this test. Perhaps the servers made it use too much memory."
+ENDED: Final = "the harness ended during this test, for example because it was killed."
 
 
 class GradingJob(msgspec.Struct):
@@ -94,7 +95,7 @@ def told(run: Path) -> list[Attempt]:
 
 def _parts(run: Path) -> list[Path]:
     """Return the folder of a run, and the folders in which it was continued after crashes."""
-    return [run, *sorted(run.glob(f"{CONTINUED}-*"))]
+    return [run, *sorted(run.glob(f"{CONTINUED}-*/"))]
 
 
 class Running:
@@ -113,8 +114,6 @@ class Running:
         self._out = out
         self._part = out
         """The folder of the current `lab test`. It differs from `_out` after a crash."""
-        self._words = out.with_suffix(".txt")
-        """The file with the output of `lab test`."""
         self._began = time.monotonic()
         self._process: subprocess.Popen[bytes] | None = None
         self._told: float | None = None
@@ -144,9 +143,14 @@ class Running:
         return [test.test for test in self.job.tests if test.suite not in self._absent and test.test not in finished]
 
     @property
+    def _words(self) -> Path:
+        """The file with the output of the current `lab test`."""
+        return self._part.with_suffix(".txt")
+
+    @property
     def attempts(self) -> list[Attempt]:
-        """The results so far."""
-        return [*self._earlier, *told(self._part)]
+        """The results of the tests that have finished."""
+        return [*self._earlier, *self._whole(told(self._part))]
 
     @property
     def seconds(self) -> float:
@@ -222,18 +226,9 @@ class Running:
             patience=job.patience,
             sandbox=job.limits is not None,
             limits=None if job.limits is None else str(job.limits),
-            reference=None if job.limits is None else self._lent(),
+            reference=None if job.limits is None else job.reference,
         )
         return ["test", *options.words()]
-
-    def _lent(self) -> str | None:
-        """Return the lab whose reference solution the submission may use.
-
-        There is none if the submission's own solution of this lab is tested. In Docker, that could use the copy, too.
-        """
-        lab = self.job.reference
-        tested = {find_suites(test.suite)[0].package for test in self.job.tests if test.suite not in self._absent}
-        return None if lab is None or find_suites(lab)[0].package in tested else lab
 
     def _finished_in(self, runs: Iterable[Path]) -> list[Attempt]:
         """Return the results of the job's tests that have finished in these runs. The first result of a test counts."""
@@ -245,24 +240,29 @@ class Running:
         return found
 
     def _whole(self, attempts: Iterable[Attempt]) -> list[Attempt]:
-        """Return the results of the tests that have finished all their repeats."""
+        """Return the results of the tests that have finished all their repeats.
+
+        Others do not count, because a server could pass once, and then use up the time for the other repeats.
+        """
         return [each for runs in by_test(attempts) if len(runs) == (self.job.repeat or 1) for each in runs]
 
     # --- crashes -----------------------------------------------------------------------------------------------------
 
     def _continue_after_crash(self) -> bool:
-        """If `lab test` has crashed during a test, count that as an error of this test, and start the other tests.
+        """If `lab test` has ended during a test, save a result for this test, and start the other tests.
 
-        Servers can cause a crash, by using up the harness's memory. That must not give any test another try. Return
-        whether the job runs again.
+        Servers can cause a crash, by using up the harness's memory. So a crash is an error of the test. If the harness
+        has ended in another way, we do not know whose fault it is, and the test has no verdict. Return whether the job
+        runs again.
         """
         unfinished = self._unfinished()
-        if not unfinished or not self._has_crashed():
+        if not unfinished or not (self._has_crashed() or self._told is None):
             return False
+        status: Status = "error" if self._has_crashed() else "inconclusive"
         for test in unfinished:
-            failure = Failure(CRASHED, seed=0, replay="", folder=str(self._folder_of(test)))
-            jsonlines.append(self._part / ATTEMPTS, replace(test, status="error", failure=failure))
-        self._earlier = self._whole(self.attempts)
+            failure = Failure(CRASHED if status == "error" else ENDED, 0, "", str(self._folder_of(test)))
+            jsonlines.append(self._part / ATTEMPTS, replace(test, status=status, failure=failure))
+        self._earlier = self.attempts
         self._part = self._out / f"{CONTINUED}-{len(_parts(self._out))}"
         if self._told is not None or not self._open_tests():
             return False
@@ -277,8 +277,7 @@ class Running:
         return [test for test in begun for _ in range((self.job.repeat or 1) - finished[test.test])]
 
     def _folder_of(self, test: Attempt) -> Path:
-        folder = folder_name(test.test)
-        return self._part / (folder.name if is_hidden(test.test) else folder)  # pytest's id of such a test has no file
+        return self._part / folder_name(test.test)
 
     def _has_crashed(self) -> bool:
         assert self._process, "a test has begun"
@@ -289,7 +288,7 @@ class Running:
     # --- the result --------------------------------------------------------------------------------------------------
 
     def _came(self) -> GradingResult:
-        attempts = self._whole(self.attempts)  # a server could pass once, and then use up the time for the other runs
+        attempts = self.attempts
         outcome, note = self._ending(attempts)
         otherwise = note if outcome in ("refused", "timed out") else "it did not run"
         tests = test_grades(self.job.tests, attempts, self._absent, otherwise)
