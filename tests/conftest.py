@@ -11,6 +11,7 @@ from hypothesis import HealthCheck, settings
 
 from common.main import new_event_loop
 from labs.simulation.one_run import run
+from labs.support.suites import OPTIONAL
 
 SAMPLES: Final = 5
 """With `--sample`, the cases of each test marked `sampled` are divided into this many samples."""
@@ -24,10 +25,16 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """With `--sample`, leave out the cases of slow tests that belong to other samples."""
     if (sample := config.getoption("sample")) is not None:
-        cases = [item for item in items if item.get_closest_marker("sampled")]
+        cases = [item for item in items if _is_sampled(item)]
         others = set(cases) - set(cases[sample % SAMPLES :: SAMPLES])
         config.hook.pytest_deselected(items=list(others))
         items[:] = [item for item in items if item not in others]
+
+
+def _is_sampled(item: pytest.Item) -> bool:
+    """Whether a test is marked `sampled`, or runs an optional part of a lab in real processes."""
+    is_optional = item.path.parent.name in {suite.lab for suite in OPTIONAL}
+    return bool(item.get_closest_marker("sampled")) or (is_optional and item.name.endswith("[process]"))
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -294,6 +294,7 @@ def test_a_hundred_thousand_events_open_quickly(opened: Open, page: Page) -> Non
         ("only this kind", "operation", lambda event: event.kind in ("call", "answer")),
     ],
 )
+@pytest.mark.sampled
 def test_filters_show_only_matching_events(
     opened: Open, choice: str, value: str, fits: Callable[[Event], bool]
 ) -> None:

@@ -96,6 +96,7 @@ def test_at_the_start_every_test_says_what_is_still_to_be_written(lab: Lab, mine
         ("clerk.py", "getrandbits(62)", "getrandbits(1)", [4]),
     ],
 )
+@pytest.mark.sampled
 def test_typical_mistakes_are_noticed(
     lab: Lab, mine: Path, file: str, before: str, after: str, noticed: list[int]
 ) -> None:

@@ -100,6 +100,7 @@ def test_a_dry_run_lists_the_grades_that_would_change(graded: Path) -> None:
 
 
 @pytest.mark.parametrize("dry_run", [(), ("--dry-run",)])
+@pytest.mark.sampled
 def test_an_interrupted_regrade_continues_where_it_stopped(graded: Path, dry_run: tuple[str, ...]) -> None:
     correct_bob(graded)
     before, ran = results(graded), len(finished_tests(graded))

@@ -378,6 +378,7 @@ def test_a_wrong_solution_gets_no_points_under_any_policy(lab: Lab, tmp_path: Pa
         (["test", "--sumbission", "x"], "--sumbission"),
     ],
 )
+@pytest.mark.sampled
 def test_bad_usage_is_one_clear_line(lab: Lab, tmp_path: Path, words: list[str], said: str) -> None:
     (tmp_path / "full").mkdir()
     (tmp_path / "full" / "file").touch()

@@ -68,6 +68,7 @@ class LongRun:
 
 @pytest.mark.parametrize("workers", [0, 2])
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.sampled
 def test_an_interrupted_run_cleans_up_and_says_that_it_was_interrupted(
     tmp_path: Path, number: signal.Signals, workers: int
 ) -> None:

@@ -258,6 +258,7 @@ def test_an_interrupted_run_saves_its_results_and_leaves_no_processes(tmp_path: 
         (["--add", "broken/lab1.py"], "what `lab mistakes --json` writes in broken/lab1.py: JSON is malformed"),
     ],
 )
+@pytest.mark.sampled
 def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str) -> None:
     (tmp_path / "broken").mkdir()
     (tmp_path / "broken" / "lab1.py").write_text("MISTAKES = nothing\n")

@@ -76,6 +76,7 @@ def contents(folder: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.parametrize("form", ["folder", "zip", "gztar", "git"])
+@pytest.mark.sampled
 def test_an_update_changes_the_handout_but_not_the_students_code(
     repository: Path, corrected: Path, form: str, tmp_path: Path
 ) -> None:

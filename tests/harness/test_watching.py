@@ -174,6 +174,7 @@ def core_of(submission: Path) -> Path:
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
+@pytest.mark.sampled
 def test_watching_while_a_mistake_is_corrected_and_a_syntax_error_is_made(mine: Path, world: str) -> None:
     right = (ROOT / "lab1_pbservice/viewservice/core.py").read_text()
     wrong = core_of(mine).read_text()

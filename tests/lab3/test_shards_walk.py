@@ -161,6 +161,7 @@ def test_at_most_one_group_serves_a_shard_and_its_owner_gets_it(seeds: range) ->
 
 
 @pytest.mark.parametrize("mistake", planted_shards.ALL, ids=lambda mistake: mistake.__name__)
+@pytest.mark.sampled
 def test_walks_find_a_planted_mistake(mistake: type[core.Group]) -> None:
     def walks() -> None:
         for seed in range(MOST_WALKS):

@@ -43,6 +43,7 @@ def test_runs_have_the_saved_digests() -> None:
 
 
 @pytest.mark.parametrize("hash_seed", ["0", "1", "random"])
+@pytest.mark.sampled
 def test_runs_do_not_depend_on_the_hash_seed(hash_seed: str) -> None:
     assert digests_of(sys.executable, PYTHONHASHSEED=hash_seed) == json.loads(EXPECTED.read_text())
 
