@@ -412,6 +412,17 @@ def test_a_repository_is_secret_unless_servers_need_it(tmp_path: Path, monkeypat
     assert list(intake.repositories(intake.find(sources, None))) == [tmp_path / "eve"]
 
 
+def test_one_submission_cannot_make_the_names_count_as_ids(tmp_path: Path) -> None:
+    """Moodle's folders have the number and the name of a student. Two students can have the same name."""
+    names = {101: "Wei Li", 102: "Wei Li", 103: "Bob Ray", 104: "Cy Dee"}
+    for folder in (*(f"{name}_{number}_assignsubmission_file_" for number, name in names.items()), "Eve Adams"):
+        (tmp_path / "in" / folder).mkdir(parents=True)
+    rows = "".join(f"Participant {number},{name}\n" for number, name in {**names, 105: "Eve Adams"}.items())
+    (tmp_path / "class.csv").write_text(f"Identifier,Full name\n{rows}")
+    found = intake.find([tmp_path / "in"], tmp_path / "class.csv")
+    assert [entry.id for entry in found if entry.source and not entry.refused] == ["101", "102", "103", "104"]
+
+
 @pytest.mark.parametrize("has_path", [True, False])
 def test_a_submission_that_is_named_like_a_group_does_not_stop_the_grading(tmp_path: Path, has_path: bool) -> None:
     for name in ("ann-v2", "bob_lab", "Group A"):

@@ -66,10 +66,11 @@ class Roster(NamedTuple):
     def students(self, known: Iterable[Iterable[str]]) -> Iterator[tuple[Row, str]]:
         """Yield the row and the id of each student. `known` has the names of each submission, such as id and full name.
 
-        The ids are in the column that contains the most submissions. So these may be named by number, login, email
-        address or name. If several columns are equally good, use the one whose name comes first in `IDS`.
+        The ids are in a column that contains the submissions. So these may be named by number, login, email address
+        or name. If several columns contain more than half as many as the best one, use the one whose name comes first
+        in `IDS`. So a student cannot change the choice with the name of one file.
 
-        A column with empty or equal cells stops the grading. So one file name must not be enough to choose it.
+        A column with empty or equal cells stops the grading. So it must also contain more than half of the class.
         """
         rows = [row for row in self.rows if self._is_student(row)]
         submissions = [set(map(same, names)) - {""} for names in known]
@@ -84,7 +85,9 @@ class Roster(NamedTuple):
             cells = [cell for row, cell in zip(rows, column, strict=True) if self.name(row) != TEST_STUDENT]
             return len(set(cells) - {""}) == len(cells) or 2 * found_in(column) > len(cells)
 
-        ids = max([columns[0], *filter(may_choose, columns[1:])], key=found_in)
+        columns[1:] = filter(may_choose, columns[1:])
+        most = max(map(found_in, columns))
+        ids = next((column for column in columns if 2 * found_in(column) > most), columns[0])
         for row, name in zip(rows, ids, strict=True):
             if self.name(row) != TEST_STUDENT or any(name in names for names in submissions):
                 yield row, name
