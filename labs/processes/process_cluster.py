@@ -9,7 +9,7 @@ import signal
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Coroutine, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from functools import lru_cache, partial
@@ -17,6 +17,7 @@ from pathlib import Path
 from random import Random
 from types import TracebackType
 from typing import Any, Final, Self, TypeVar, cast
+from weakref import WeakSet
 
 import msgspec
 import psutil
@@ -198,6 +199,10 @@ class ProcessCluster(Cluster):
         self._stopped: Callable[[], ServerStopped] | None = None
         """Makes the error for the test, if a server was stopped because it broke a rule."""
         self._caring: list[asyncio.Task[None]] = []
+        self._spawned: WeakSet[asyncio.Task[Any]] = WeakSet()
+        """The background tasks of the test."""
+        self._is_over = False
+        """Whether the checks of the servers have ended. From then on, no server may start."""
         self._closed = False
         self._log_writer = ThreadPoolExecutor(1)
         """The thread that changes logs. It may have to wait for a server, which can keep its own log locked."""
@@ -206,9 +211,15 @@ class ProcessCluster(Cluster):
         # Each check has its own task, because a server can delay some of them, for example by locking its log.
         checks = (self._watch_logs(), self._watch_resources(), self._watch_links())
         self._caring = [asyncio.create_task(check) for check in checks]
-        for task in self._caring:  # if a check raises an error, no server may run on without it
-            task.add_done_callback(lambda task: None if task.cancelled() else self._kill_at_once())
+        for task in self._caring:
+            task.add_done_callback(self._check_ended)
         return self
+
+    def _check_ended(self, check: "asyncio.Task[None]") -> None:
+        """If a check has raised an error, no server may run on without it."""
+        if not check.cancelled() and check.exception():
+            self._is_over = True
+            self._kill_at_once()
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
@@ -220,14 +231,15 @@ class ProcessCluster(Cluster):
         await self._keeper.open()
 
     async def close(self) -> None:
-        """Kill all servers and delete all socket files. Calling this again does nothing.
+        """Cancel the test's tasks, kill all servers and delete all socket files. Calling this again does nothing.
 
         Raises `AssertionError` if a process is still running.
         """
         if self._closed:
             return
+        self._is_over = True
         caring, self._caring = self._caring, []
-        for task in caring:
+        for task in (*caring, *self._spawned):
             task.cancel()
         try:
             await self._keeper.end(self.net)
@@ -292,12 +304,18 @@ class ProcessCluster(Cluster):
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
+    def spawn(self, coroutine: Coroutine[Any, Any, R]) -> "asyncio.Task[R]":
+        task = super().spawn(coroutine)
+        self._spawned.add(task)
+        return task
+
     def processor_time(self) -> float:
         return self.processors.seconds() + time.process_time()
 
     # --- servers -----------------------------------------------------------------------------------------------------
 
     async def _start(self, role: str, name: str, arguments: dict[str, Any]) -> None:
+        self._check_not_over(name)
         self._servers[links.check_name(name)] = Server(role, arguments)
         self._followers[name] = logs.Follower(self._log_file(name), name)
         await self._launch(name)
@@ -332,6 +350,8 @@ class ProcessCluster(Cluster):
             await self._serve_disk(name, server)
         await self._mark(name, f"start as {server.role}")
         self.record("start", name, text=server.role)
+        await self._keeper.open()  # after this, nothing waits between the next check and the start
+        self._check_not_over(name)
         server.process = process = await self._keeper.start(
             server.role, name, server.arguments, self.net, self._log_file(name)
         )
@@ -342,6 +362,10 @@ class ProcessCluster(Cluster):
         server.endpoint = await self._listening(name, process)
         self.record("serve", name)
         self._relink(name, name)  # the test may have cut the server's link to itself
+
+    def _check_not_over(self, name: str) -> None:
+        if self._is_over:
+            raise ServerStopped(f"{name} was not started, because the test is over")
 
     async def _serve_disk(self, name: str, server: Server) -> None:
         """Before a server starts, open its disk and create the link to the disk."""

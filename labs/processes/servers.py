@@ -303,6 +303,8 @@ class ServerStarter:
             answer = self._answers.pop(message["id"], None)
             if answer is not None and not answer.done():
                 answer.set_result(message)
+            else:
+                _abandon(message)
         elif "ended" in message:
             self._processes.pop(message["ended"]).end(message["how"], Traffic(message["read"], message["written"]))
         elif "paused" in message:
@@ -321,6 +323,10 @@ class ServerStarter:
             self._socket.sendall(json.dumps({"id": number, **command}).encode() + b"\n")
             async with asyncio.timeout(ANSWER_LIMIT):
                 await future
+        except asyncio.CancelledError:
+            if future.done() and not future.cancelled() and not future.exception():
+                _abandon(future.result())
+            raise
         except (TimeoutError, OSError) as error:
             self._lost(f"its keeper does not answer: {error!r}")
             raise KeeperFailed(f"the keeper of {self.package} did not answer in {ANSWER_LIMIT:g} s") from None
@@ -367,6 +373,18 @@ class ServerStarter:
         for future in waiting:
             if not future.done():
                 future.set_exception(KeeperFailed(f"the keeper of {self.package} ended: {reason}\n{self._output}"))
+
+
+def _abandon(answer: dict[str, Any]) -> None:
+    """If an answer of the keeper reports a new server, kill it. Its start was cancelled, so nobody would check it."""
+    process: ServerProcess | None = answer.get("process")
+    if process is None:
+        return
+    if process.how is None:
+        process.killed = True
+        system.kill(process.pid)
+    if process.listener is not None:
+        os.close(process.listener)
 
 
 class Keepers:

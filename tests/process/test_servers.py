@@ -233,6 +233,42 @@ async def test_a_server_is_killed_if_its_start_is_cancelled(cluster: ProcessClus
     assert len(list(belonging(run))) == before - 1
 
 
+@pytest.mark.parametrize("turns", [0, 1])
+async def test_a_server_whose_start_is_cancelled_does_not_run_on_unchecked(
+    keeper: ServerStarter, tmp_path: Path, turns: int
+) -> None:
+    """The start is cancelled before or after the keeper's answer has arrived."""
+    await keeper.open()
+    net = tmp_path / "net"
+    starting = asyncio.create_task(keeper.start("adder", "a", {}, net, tmp_path / "log"))
+    await asyncio.sleep(0)
+    time.sleep(0.05)  # noqa: ASYNC251 (meanwhile the keeper answers)
+    for _ in range(turns):
+        await asyncio.sleep(0)
+    try:
+        if starting.cancel():
+            await keeper.end(tmp_path / "another")  # the keeper answers in order
+            for process in [each for each in keeper._processes.values() if each.net == str(net)]:
+                await asyncio.wait_for(process.ended.wait(), SOON)
+    finally:
+        await keeper.end(net)
+
+
+async def test_no_server_starts_while_the_cluster_is_closed(cluster: ProcessCluster, run: str) -> None:
+    """If a test fails, its background tasks may still start servers. Nobody would check or kill these."""
+    await cluster.start("adder", "a")
+    before = len(list(belonging(run)))
+    background = cluster.spawn(cluster.sleep(1000))
+    under_way = asyncio.create_task(cluster.start("adder", "b"))
+    closing = asyncio.create_task(cluster.close())
+    late = asyncio.create_task(cluster.start("adder", "c"))
+    await asyncio.wait([under_way, closing, late])
+    await closing
+    assert all("the test is over" in str(start.exception()) for start in (under_way, late))
+    assert background.cancelled()
+    assert len(list(belonging(run))) == before - 1
+
+
 async def test_the_end_of_a_server_is_noticed_even_right_after_its_start(keeper: ServerStarter, tmp_path: Path) -> None:
     await keeper.open()
     for _ in range(20):
