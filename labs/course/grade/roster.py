@@ -66,28 +66,26 @@ class Roster(NamedTuple):
     def students(self, known: Iterable[Iterable[str]]) -> Iterator[tuple[Row, str]]:
         """Yield the row and the id of each student. `known` has the names of each submission, such as id and full name.
 
-        The ids are in a column that contains the submissions. So these may be named by number, login, email address
-        or name. If several columns contain more than half as many as the best one, use the one whose name comes first
-        in `IDS`. So a student cannot change the choice with the name of one file.
+        The ids are in the column that contains the most submissions. So these may be named by number, login, email
+        address or name. If several columns are equally good, use the one whose name comes first in `IDS`.
 
-        A column with empty or equal cells stops the grading. So it must also contain more than half of the class.
+        A column with empty or equal cells stops the grading. A student must not be able to choose it with the names of
+        a few files. So it must contain more than half of the class, and its submissions count only half.
         """
         rows = [row for row in self.rows if self._is_student(row)]
         submissions = [set(map(same, names)) - {""} for names in known]
         preferred = [column for name in IDS if (column := self.column(name)) is not None]
         columns = [[self._id(row, number) for row in rows] for number in [*preferred, *range(len(self.head)), None]]
 
-        def found_in(column: list[str]) -> int:
-            cells = set(column)
-            return sum(not names.isdisjoint(cells) for names in submissions)
-
-        def may_choose(column: list[str]) -> bool:
+        def rating(column: list[str]) -> float:
+            everybody = set(column)
+            found = sum(not names.isdisjoint(everybody) for names in submissions)
             cells = [cell for row, cell in zip(rows, column, strict=True) if self.name(row) != TEST_STUDENT]
-            return len(set(cells) - {""}) == len(cells) or 2 * found_in(column) > len(cells)
+            if column is columns[0] or len(set(cells) - {""}) == len(cells):
+                return found
+            return found / 2 if 2 * found > len(cells) else 0
 
-        columns[1:] = filter(may_choose, columns[1:])
-        most = max(map(found_in, columns))
-        ids = next((column for column in columns if 2 * found_in(column) > most), columns[0])
+        ids = max(columns, key=rating)
         for row, name in zip(rows, ids, strict=True):
             if self.name(row) != TEST_STUDENT or any(name in names for names in submissions):
                 yield row, name
