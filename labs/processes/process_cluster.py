@@ -34,7 +34,7 @@ from labs.processes import leftovers, logs, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
 from labs.processes.disk_server import DiskServer
 from labs.processes.pacing import PacedChannel
-from labs.processes.sandbox import consumption, files
+from labs.processes.sandbox import consumption, files, kernel
 from labs.processes.sandbox.consumption import Meter, Processors
 from labs.processes.sandbox.gate import Gate, Links, is_right, own_socket, socket_at
 from labs.processes.sandbox.limits import Limits, show_size
@@ -478,7 +478,7 @@ class ProcessCluster(Cluster):
     def pause(self, name: str) -> None:
         process = self._running(name)
         process.paused = True
-        process.signal(signal.SIGSTOP)
+        kernel.pause(process.pid)
         self._mark(name, "paused")
         self.record("pause", name)
 
@@ -703,11 +703,13 @@ class ProcessCluster(Cluster):
         return asyncio.get_running_loop().run_in_executor(None, consumption.hidden_files, processes, epolls)
 
     def _usage(self, name: str, is_running: bool) -> consumption.Usage:
-        """Return the latest measurement of a server, together with its output and its messages in the harness."""
+        """Return the latest measurement of a server, together with its log and its messages in the harness."""
         server = self._servers[name]
         usage = server.meter.usage
-        written = server.left_out + consumption.space_of(self._log_file(name).stat()) if is_running else 0
-        return usage._replace(memory=usage.memory + self._buffered(name), output=written)
+        log = self._log_file(name)
+        written = server.left_out + consumption.space_of(log.stat()) if is_running else 0
+        kept = min(logs.size_of(log), logs.MOST_BYTES) + (logs.size_of(logs.earlier(log)) if server.deaths else 0)
+        return usage._replace(memory=usage.memory + self._buffered(name), disk=usage.disk + kept, output=written)
 
     def _buffered(self, name: str) -> int:
         """Return how much of the harness's own memory is filled with messages to and from a server, in bytes."""

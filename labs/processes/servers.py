@@ -13,7 +13,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from signal import SIGCONT, SIGSTOP, Signals
+from signal import SIGCONT, Signals
 from typing import Any, ClassVar, Final
 
 import msgspec
@@ -21,6 +21,7 @@ import msgspec
 from common import links
 from labs.processes import leftovers, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
+from labs.processes.sandbox import kernel
 from labs.processes.sandbox.limits import UNCHECKED
 from labs.processes.sandbox.plan import Sandbox, harmless
 from labs.support.paths import python_path
@@ -252,7 +253,7 @@ class ServerStarter:
                 living = system.children(keeper.pid)
                 for process in processes:
                     if process.pid in living:
-                        process.signal(SIGSTOP)
+                        kernel.pause(process.pid)
                 self._has_paused = True
 
     def _resume(self) -> None:

@@ -23,6 +23,8 @@ from typing import Final, NamedTuple, NoReturn
 from labs.processes import system
 from labs.processes.sandbox import kernel, seccomp, system_calls
 
+NEW_NAMESPACES: Final = 0x7E020000
+"""All flags of `clone` that create a namespace."""
 ROOT: Final = Path(__file__).parents[2]
 
 DOCKER_CAPABILITIES: Final = (0, 1, 3, 4, 5, 6, 7, 8, 10, 13, 18, 27, 29, 31)
@@ -176,7 +178,7 @@ def _refuse(place: Place) -> None:
     if not place.namespaces:
         refused |= dict.fromkeys(NAMESPACE_CALLS[machine], errno.EPERM)
         clone = system_calls.number_of("clone")
-        steps.append(seccomp.on(clone, *seccomp.without(0, seccomp.NEW_NAMESPACES), seccomp.ALLOWED))
+        steps.append(seccomp.on(clone, *seccomp.without(0, NEW_NAMESPACES), seccomp.ALLOWED))
     if SYS_PTRACE not in place.capabilities and not place.namespaces:  # only Docker refuses these calls
         refused |= dict.fromkeys(TRACE_CALLS[machine], errno.EPERM)
     if place.landlock:

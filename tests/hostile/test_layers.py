@@ -22,6 +22,7 @@ from functools import partial
 from pathlib import Path
 
 import msgspec
+import psutil
 import pytest
 
 from labs import doctor
@@ -46,6 +47,7 @@ from labs.processes.sandbox.limits import Limits, parse_size, show_size
 from labs.processes.sandbox.plan import Sandbox, _without, harmless
 from labs.support.text import printable
 from labs.support.usage import BadUsage
+from tests.grade.classes import until
 
 Offered = dict[str, layers.Layer]
 MULTIPATH_TCP = 262
@@ -183,6 +185,35 @@ def test_a_server_cannot_lower_its_limit_for_core_files(offered: Offered) -> Non
     number, zero = system_calls.number_of("setrlimit"), bytes(16)
     assert filtered(lambda: kernel.syscall(number, resource.RLIMIT_CORE, zero)) == "EPERM"
     assert filtered(lambda: resource.prlimit(0, resource.RLIMIT_CORE, (0, 0))) == "EPERM"
+
+
+def test_a_thread_cannot_wait_for_another_one_as_in_vfork(offered: Offered) -> None:
+    """The kernel would refuse these flags, too, but with another error. So no thread is started."""
+    needs(offered, "calls")
+    clone, vfork = system_calls.number_of("clone"), 0x4000
+    assert filtered(lambda: kernel.syscall(clone, seccomp.THREAD, 0, 0, 0, 0)) == "EINVAL"
+    assert filtered(lambda: kernel.syscall(clone, seccomp.THREAD | vfork, 0, 0, 0, 0)) == "EPERM"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="this depends on how Linux delivers signals")
+def test_a_pause_stops_the_other_threads_if_the_first_one_waits_in_the_kernel(tmp_path: Path) -> None:
+    """The first thread waits until its child runs a program, and the child waits for ever to open a pipe."""
+    os.mkfifo(tmp_path / "pipe")
+    code = (
+        "import os, signal, threading\n"
+        "threading.Thread(target=signal.pause).start()\n"
+        "actions = [(os.POSIX_SPAWN_OPEN, 0, 'pipe', os.O_RDONLY, 0)]\n"
+        "os.posix_spawnp('true', ['true'], {}, file_actions=actions, setpgroup=0)"
+    )
+    with psutil.Popen([sys.executable, "-c", code], cwd=tmp_path, start_new_session=True) as server:
+        try:
+            until(lambda: any(os.getpgid(each.pid) == each.pid for each in server.children()), "the child to begin")
+            kernel.pause(server.pid)
+            (other,) = {thread.id for thread in server.threads()} - {server.pid}
+            until(lambda: psutil.Process(other).status() == psutil.STATUS_STOPPED, "the other thread to stop")
+        finally:
+            for process in (*server.children(), server):
+                process.kill()
 
 
 def _to_itself(deed: Callable[[int], object]) -> None:

@@ -427,6 +427,21 @@ async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: ProcessC
         cluster.check()
 
 
+async def test_the_logs_of_dead_servers_count_as_files(
+    cluster: ProcessCluster, keeper: ServerStarter, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """In some tests, fast clerks are replaced more often. So a submission can choose the number of its logs."""
+    assert keeper.sandbox
+    monkeypatch.setattr(keeper, "sandbox", Sandbox(keeper.sandbox.layers, Limits(disk=2**20)))
+    for name in "ab":
+        await cluster.check_resources()
+        await cluster.start("rogue", name)
+        await cluster.kill(name)
+        logs.append(cluster._log_file(name), "x" * 600_000)
+    with pytest.raises(ServerStopped, match="it had files of"):
+        await cluster.check_resources()
+
+
 def is_paused(cluster: ProcessCluster, name: str) -> bool:
     return psutil.Process(cluster.pid(name)).status() == psutil.STATUS_STOPPED
 

@@ -68,8 +68,9 @@ ALLOW, KILL, REFUSE, ASK = 0x7FFF0000, 0x80000000, 0x00050000, 0x7FC00000
 LOAD, JUMP_IF_EQUAL, JUMP_IF_GREATER, JUMP_IF_ANY_BIT, AND, RETURN = 0x20, 0x15, 0x25, 0x45, 0x54, 0x06
 NUMBER_AT, ARCHITECTURE_AT, ARGUMENTS_AT = 0, 4, 16
 
-NEW_NAMESPACES: Final = 0x7E020000
-"""All flags of `clone` that create a namespace."""
+NOT_FOR_THREADS: Final = 0xFE82F000
+"""The flags of `clone` that no usual thread needs. They create namespaces, for example. With CLONE_VFORK, a thread
+could wait in the kernel for as long as it likes, and keep a signal that should pause the server."""
 THREAD: Final = 0x00010000 | 0x00000400
 """These flags of `clone` create a thread, not a process, and let it share the table of open files. With a table of its
 own, a thread could hide files from us."""
@@ -200,7 +201,7 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
     return {
         "fork": [refuse(errno.EPERM)],  # "not permitted" is clearer than "not implemented"
         "vfork": [refuse(errno.EPERM)],
-        "clone": [*without(0, NEW_NAMESPACES), *_only(0, (THREAD,), mask=THREAD)],
+        "clone": [*without(0, NOT_FOR_THREADS), *_only(0, (THREAD,), mask=THREAD)],
         "open": [*_only(1, WAYS_TO_OPEN, mask=WAY_TO_OPEN), *without(1, PAST_THE_CACHE, errno.EINVAL)],
         "openat": [*_only(2, WAYS_TO_OPEN, mask=WAY_TO_OPEN), *without(2, PAST_THE_CACHE, errno.EINVAL)],
         "fsync": [NOTHING],
