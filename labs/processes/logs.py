@@ -14,8 +14,8 @@ KEPT_END: Final = 64 * 1024
 """The number of bytes that are kept at the start and at the end of a log that is too long."""
 MOST_KEPT: Final = KEPT_START + KEPT_END
 """The maximum length of a submission's log after the test, so that all logs together do not fill the disk."""
-
-
+LIVE: Final = "logs-"
+"""During a test in the sandbox, the logs are in a subfolder of the run. Its name begins like this."""
 MOST_AT_ONCE: Final = 64 * 1024
 """The maximum number of new bytes of a log that are added to the trace at a time. If there are more, only the last are
 added."""

@@ -181,7 +181,7 @@ class ProcessCluster(Cluster):
             self.net.mkdir(exist_ok=True)
         else:  # the servers may run as other users, who cannot enter the run's folder
             self.net = leftovers.make_net(keeper.run, keeper.sandbox.disk)
-            self._live_logs = Path(tempfile.mkdtemp(prefix="logs-", dir=keeper.sandbox.results))
+            self._live_logs = Path(tempfile.mkdtemp(prefix=logs.LIVE, dir=keeper.sandbox.results))
         self._keeper = keeper
         self._servers: dict[str, Server] = {}
         self._tapped: dict[tuple[str, str], Tap] = {}

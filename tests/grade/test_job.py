@@ -171,12 +171,14 @@ def test_a_test_during_which_the_harness_is_killed_has_no_verdict_and_the_others
     running = Running(waits, without_failure_detection(tmp_path / "alice"), tmp_path / "1")
     try:
         until(lambda: any(tmp_path.glob("1/*/test_backup_takes_over/net/vs*/vs*")), "the view service to listen")
+        (tmp_path / "1" / "logs-of-the-sandbox").mkdir()
         running.kill()
         came = running.wait()
     finally:
         running.kill()
     assert came.outcome == "graded"
     assert [(test.status, test.message) for test in came.tests] == [("inconclusive", ENDED), ("passed", "")]
+    assert not (tmp_path / "1" / "logs-of-the-sandbox").exists(), "these logs can be very long"
 
 
 def test_a_test_is_not_reported_before_all_its_repeats_are_over(

@@ -5,6 +5,7 @@ Each finished test adds a line to `attempts.jsonl`. So if the time runs out, the
 
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -18,7 +19,7 @@ import msgspec
 from msgspec.structs import replace
 
 from labs.course.grade.grades import Outcome, Points, TestGrade, points, test_grades
-from labs.processes import leftovers
+from labs.processes import leftovers, logs
 from labs.processes.sandbox.layers import FOUND, Findings, Layer, Name
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import missing_layers
@@ -167,6 +168,8 @@ class Running:
 
     def _poll(self) -> GradingResult | None:
         if self._process is None or self._process.poll() is not None:
+            for left in self._part.glob(f"{logs.LIVE}*"):  # after a crash, nobody has shortened these logs
+                shutil.rmtree(left, ignore_errors=True)
             return None if self._continue_after_crash() else self._came()
         if self._told is None and self.seconds > self.job.seconds:
             self.stop()
