@@ -190,6 +190,7 @@ def test_only_a_changed_submission_is_graded_again(tmp_path: Path) -> None:
     (tmp_path / "class" / "bob" / "lab1_pbservice" / "roles.py").write_text("raise OSError('mine')")
     done = lab("grade", tmp_path / "class", "--out", tmp_path / "out", *quick)
     assert done.returncode == 0, done.stdout + done.stderr
+    assert "bob: the files have changed. The earlier ones got 2 points" in done.stdout
     # Only bob is graded again. Bob may be in the list twice, because a test that fails on a busy machine is repeated.
     assert set(events(tmp_path / "out", "began")[len(began) :]) == {"bob"}
     assert [each["points"] for each in results(tmp_path / "out").values()] == [2, 0]

@@ -387,3 +387,16 @@ def test_an_archive_that_loses_against_another_file_of_a_student_is_named(tmp_pa
     (tmp_path / "class/ann_1_45678_lab1.zip").touch()
     remark = unpacking.take(tmp_path / "class", tmp_path / "out", ("ann_1_45678_lab1.zip/", "ann_1_45680_lab1/"))
     assert remark == "left out: ann_1_45678_lab1.zip (another file of this student has a lab)"
+
+
+@pytest.mark.parametrize(("own", "other"), [("mine/", ""), ("", "mine/")])
+def test_a_second_file_with_the_name_of_a_student_cannot_replace_the_first(
+    tmp_path: Path, own: str, other: str
+) -> None:
+    parts = {"ann_1_45678_lab1.zip": own, "ann_1_99999_late.zip": other}
+    (tmp_path / "class").mkdir()
+    for name, folder in parts.items():
+        with zipfile.ZipFile(tmp_path / "class" / name, "w") as archive:
+            archive.writestr(f"{folder}lab1_pbservice/roles.py", "")
+    with pytest.raises(SubmissionRefused, match="it has labs in several files"):
+        unpacking.take(tmp_path / "class", tmp_path / "out", tuple(f"{name}/" for name in parts))

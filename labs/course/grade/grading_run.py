@@ -110,11 +110,15 @@ def _was_handed_in_elsewhere(entry: StudentEntry, journal: Journal, sources: tup
 
 
 def _report_replaced(todo: list[Submission], journal: Journal) -> None:
-    """Name each submission that replaces one from another place. Late work could have the name of another student."""
+    """Name each submission that replaces an earlier one. Late work could have the name of another student."""
     for each in todo:
         grade, source = journal.grades.get(each.entry.id), readable(str(each.entry.source or ""))
-        if grade is not None and grade.digest and source not in ("", grade.source):
+        if grade is None or not grade.digest:
+            continue
+        if source not in ("", grade.source):
             print(visible(f"{each.entry.id}: {source} replaces {grade.source}, which got {grade.points:g} points"))
+        elif each.digest != grade.digest:
+            print(visible(f"{each.entry.id}: the files have changed. The earlier ones got {grade.points:g} points"))
 
 
 def _take_in(entry: StudentEntry, out: Path) -> Submission:

@@ -85,10 +85,9 @@ def take(source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path |
             break
         for archive in archives:
             tree.unpack(archive)
-    for part in only:  # staff should notice if somebody has put a lab beside the archive of another student
-        if is_archive(tree.folder / part):
-            tree.leave_out(part.rstrip("/"), "another file of this student has a lab")
-    for folder, name in _labs_in(tree.folder) or [(tree.folder, "")]:
+    labs = _labs_in(tree.folder)
+    _check_unused(tree, only, [folder for folder, _ in labs])
+    for folder, name in labs or [(tree.folder, "")]:
         (target / name).parent.mkdir(parents=True, exist_ok=True)
         folder.rename(target / name)
     discard(tree.folder)
@@ -330,6 +329,22 @@ def _labs_in(tree: Path) -> list[tuple[Path, str]]:
         told = ", ".join(shown_part(str(folder.relative_to(tree))) for folder, _ in nearest[:MOST_SHOWN])
         raise SubmissionRefused(f"it has labs in several folders ({told}): hand in one of them")
     return nearest
+
+
+def _check_unused(tree: _Tree, parts: Iterable[str], used: list[Path]) -> None:
+    """Refuse a submission if a lab in one of its parts would not be graded. Note the parts that were not unpacked.
+
+    Somebody could have put a file with the name of this student beside the real one. Staff have to notice that.
+    """
+    for part in (tree.folder / each for each in parts if used):
+        if any(folder.is_relative_to(part) for folder in used):
+            continue
+        name = str(part.relative_to(tree.folder))
+        if part.is_dir() and _labs_in(part):
+            told = f"{shown_part(name)}, {shown_part(str(used[0].relative_to(tree.folder)))}"
+            raise SubmissionRefused(f"it has labs in several files ({told}): hand in one of them")
+        if any(map(is_archive, (part, *part.rglob("*")))):
+            tree.leave_out(name, "another file of this student has a lab")
 
 
 def _own_package(roles: Path) -> str:
