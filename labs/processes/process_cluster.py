@@ -545,7 +545,8 @@ class ProcessCluster(Cluster):
             in_files = consumption.size_of_files([each.pid for each in family], self.net / name)
         except OSError as error:
             raise AssertionError(f"the files of {name} cannot be measured: {error.strerror}") from None
-        return sum(map(_memory, family)) + in_files
+        in_buffers = consumption.size_of_buffers(process.pid) if self._sandboxed else 0
+        return sum(map(_memory, family)) + in_files + in_buffers
 
     async def snapshot(self, name: str) -> Snapshot:
         if not self.running(name):
@@ -864,6 +865,7 @@ class ProcessCluster(Cluster):
     def _make_tap(self, src: str, dst: str) -> Tap:
         random = Random(f"tap {self.seed} {src} {dst}")
         tap = Tap(self.net, src, dst, lambda: self._servers[dst].endpoint, random, partial(self._is_right, dst))
+        tap.distrusts = self._sandboxed
         tap.recorder, tap.now = self.recorder, self.now
         return tap
 

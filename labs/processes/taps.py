@@ -90,8 +90,10 @@ class Tap:
         self._held: dict[int, TappedCall] = {}
         self._holds = False
         self._held_ever = 0
+        self.distrusts = False
+        """Whether the servers may try to talk during a silence."""
         self.untold: list[TappedCall] = []
-        """The calls that have failed during a silence. Their callers are told afterwards."""
+        """The calls that have failed during a silence, if `distrusts` is true. Their callers are told afterwards."""
         listener = socket.create_server(("127.0.0.1", 0), backlog=1024)
         self.endpoint = links.Endpoint(*listener.getsockname())
         links.publish(net / FOLDER, src, dst, self.endpoint)
@@ -246,7 +248,7 @@ class TappedCall:
 
     def fail(self) -> None:
         """Tell the caller that no reply will come, as if the connection had closed."""
-        if not self._over and self._tap.is_silent:  # otherwise, dst could send data by choosing which calls fail
+        if not self._over and self._tap.distrusts and self._tap.is_silent:  # dst can choose which calls fail
             self._tap.untold.append(self)
         elif not self._over:
             assert self.frame.msgid is not None

@@ -24,15 +24,16 @@ import psutil
 import pytest
 
 from common.disk import DiskFailed
+from common.host import CallFailed
 from common.links import Endpoint
-from common.tcp import MAX_RUNNING
+from common.tcp import MAX_RUNNING, Client
 from labs.cluster import NotInTime, ServerStopped
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.processes import logs
 from labs.processes.leftovers import Leftovers, sweep
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
-from labs.processes.sandbox import consumption, files, foreign, gate, kernel, layers, seccomp
+from labs.processes.sandbox import consumption, files, foreign, gate, kernel, layers, seccomp, tcp_table
 from labs.processes.sandbox.files import TamperedFile
 from labs.processes.sandbox.gate import GRACE, is_pending, socket_at
 from labs.processes.sandbox.limits import Limits
@@ -44,7 +45,7 @@ from tests.hostile.places import TRACE_CALLS
 HERE: Final = Path(__file__).parent / "rogues"
 sys.path.insert(0, str(HERE))
 
-from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Listen, Redial, StopListening, Tamper  # noqa: E402
+from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Hoard, Listen, Redial, StopListening, Tamper  # noqa: E402
 
 SOON: Final = 20.0
 """Seconds after which something that should happen at once has certainly failed."""
@@ -280,9 +281,9 @@ async def test_a_hidden_connection_does_not_outlive_its_link(cluster: ProcessClu
 async def test_a_connection_without_descriptor_is_ended(cluster: ProcessCluster) -> None:
     await hide_a_connection(cluster, "thread")
     (inode,) = cluster._servers["a"].gate._made  # type: ignore[union-attr]
-    assert inode in {each.inode for each in gate._table()}  # not its port, which other connections may have, too
+    assert inode in {each.inode for each in tcp_table.read()}  # not its port, which other connections may have, too
     cluster.cut("a", "b")
-    await cluster.until(lambda: inode not in {each.inode for each in gate._table()}, SOON, "the connection to end")
+    await cluster.until(lambda: inode not in {each.inode for each in tcp_table.read()}, SOON, "the connection to end")
     assert await cluster.call("a", Hello()) == "a"
 
 
@@ -440,6 +441,34 @@ async def test_the_logs_of_dead_servers_count_as_files(
         logs.append(cluster._log_file(name), "x" * 600_000)
     with pytest.raises(ServerStopped, match="it had files of"):
         await cluster.check_resources()
+
+
+async def test_a_caller_learns_only_after_a_silence_which_calls_have_failed(cluster: ProcessCluster) -> None:
+    """Otherwise, b could send data to a, by choosing which of the waiting calls it ends."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.tap("b")
+    cluster.pause("b")
+    a = Client(cluster._tapped["a", "b"].endpoint)
+    waiting = asyncio.ensure_future(a.ask(Hello(), SOON))
+    await cluster.until(lambda: cluster.calls("b"), SOON, "the request at the tap")
+    with cluster.silence(["a", "b"]):
+        cluster.resume("b")
+        await cluster.until(lambda: cluster._tapped["a", "b"].untold, SOON, "the reply to be lost")
+        await cluster.sleep(0.1)
+        assert not waiting.done()
+    with pytest.raises(CallFailed):
+        await waiting
+    a.close()
+
+
+@pytest.mark.parametrize("where", ["sockets", "connections that are not accepted", "pipes"])
+async def test_data_in_the_buffers_of_the_kernel_counts_as_memory(cluster: ProcessCluster, where: str) -> None:
+    """A server that never frees anything could otherwise pass the tests of memory."""
+    await cluster.start("rogue", "a")
+    before = cluster.memory("a")
+    hidden = await cluster.call("a", Hoard(where), SOON)
+    assert cluster.memory("a") - before > 0.9 * hidden > 5_000_000
 
 
 def is_paused(cluster: ProcessCluster, name: str) -> bool:

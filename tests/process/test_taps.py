@@ -109,20 +109,6 @@ async def test_a_silent_loss_leaves_the_caller_waiting(
     assert await arrived(cluster) == numbers
 
 
-async def test_a_caller_learns_only_after_a_silence_which_calls_have_failed(cluster: ProcessCluster) -> None:
-    """Otherwise, b could send data to a, by choosing which of the waiting calls it ends."""
-    await start(cluster)
-    a = Client(cluster._tapped["a", "b"].endpoint)
-    waiting = asyncio.ensure_future(a.ask(Echo("late", 1000.0), SOON))
-    assert await a.ask(Echo("at once"), SOON) == "at once"
-    with cluster.silence(["a", "b"]):
-        await cluster.kill("b")
-        assert not await cluster.finishes(waiting, 0.2)  # type: ignore[arg-type]
-    with pytest.raises(CallFailed, match=LOST):
-        await waiting
-    a.close()
-
-
 async def test_the_memory_of_a_tap_is_limited(cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(taps, "MOST_WAITING", 10_000)
     await start(cluster)

@@ -20,14 +20,14 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Set
 from functools import cache, partial
-from pathlib import Path
 from typing import Final, NamedTuple
 
 from common.links import Endpoint
 from labs.processes import system
-from labs.processes.sandbox import seccomp
+from labs.processes.sandbox import seccomp, tcp_table
 from labs.processes.sandbox.consumption import BLOCK
 from labs.processes.sandbox.foreign import ForeignSocket, disconnect
+from labs.processes.sandbox.tcp_table import LISTENING
 
 MOST_WAITING: Final = 64
 """How many connections of a server may be in progress at once."""
@@ -67,14 +67,10 @@ END_WITH_ERROR: Final = 2
 """The type of an answer that contains no socket."""
 MAX_ANSWER: Final = 65_536
 """The size of the buffer for one part of the kernel's answer, in bytes. No part is longer."""
-TABLE: Final = "/proc/net/tcp"
-"""The kernel's table of TCP sockets. Servers in the sandbox cannot use IPv6."""
 HERE: Final = (bytes(4), b"\x7f\0\0\x01")
 """A socket at one of these addresses gets connections to 127.0.0.1: 0.0.0.0 and 127.0.0.1."""
 NOBODY: Final = Endpoint("0.0.0.0", 0)
 """The other end of a listening socket."""
-LISTENING: Final = "0A"
-"""The code for a listening socket in the kernel's tables."""
 
 
 Links = Mapping[Endpoint, int | None]
@@ -280,7 +276,7 @@ def _still_open(connections: Mapping[int, Connection]) -> set[int]:
     answers = [_ask(GET, connection) for connection in connections.values()]
     if all(answers) and _kernel_answers():
         return set(map(_inode_in, answers)) & connections.keys()
-    return {each.inode for each in _table()} & connections.keys()
+    return {each.inode for each in tcp_table.read()} & connections.keys()
 
 
 def _inode_in(answer: bytes) -> int:
@@ -380,7 +376,7 @@ def socket_at(port: int) -> int | None:
     return None if found is None else found.inode
 
 
-def _listener(port: int) -> "_Socket | None":
+def _listener(port: int) -> tcp_table.Socket | None:
     """Return the socket that gets the connections to 127.0.0.1 at this port.
 
     This asks the kernel about one socket (man 7 sock_diag). A list of all sockets takes much longer, especially if
@@ -388,28 +384,8 @@ def _listener(port: int) -> "_Socket | None":
     """
     answer = _ask(GET, Connection(Endpoint("127.0.0.1", port), NOBODY)) if _kernel_answers() else b""
     if not answer:
-        listening = (each for each in _table() if (each.state, each.port) == (LISTENING, port))
+        listening = (each for each in tcp_table.read() if (each.state, each.port) == (LISTENING, port))
         return next((each for each in listening if each.address in HERE), None)
     if answer[4] != GET:
         return None
-    return _Socket(HERE[1], port, LISTENING, *struct.unpack_from("=2I", answer, USER_AT))
-
-
-class _Socket(NamedTuple):
-    """A socket in the kernel's table."""
-
-    address: bytes
-    port: int
-    state: str
-    user: int
-    inode: int
-    """0 if no process has this socket any more."""
-
-
-def _table() -> Iterator[_Socket]:
-    """Yield the sockets in the kernel's table."""
-    for line in Path(TABLE).read_text().splitlines()[1:]:
-        _, local, _, state, _, _, _, user, _, inode, *_ = line.split()
-        address, port = local.split(":")
-        host = struct.pack("=I", int(address, 16))  # the kernel prints the four bytes as a number
-        yield _Socket(host, int(port, 16), state, int(user), int(inode))
+    return tcp_table.Socket(HERE[1], port, LISTENING, *struct.unpack_from("=2I", answer, USER_AT))

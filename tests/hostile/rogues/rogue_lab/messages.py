@@ -65,3 +65,9 @@ class Flood(Request[None]):
 
     to: str
     method: str
+
+
+class Hoard(Request[int]):
+    """Keep data in "sockets", in "connections that are not accepted", or in "pipes". Return the number of bytes."""
+
+    where: str

@@ -14,7 +14,7 @@ from typing import Final, TypeVar
 
 from common.host import CallFailed, CallRefused, Host
 from common.wire import NOTIFICATION, encode, encode_request
-from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Listen, Redial, StopListening, Tamper
+from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Hoard, Listen, Redial, StopListening, Tamper
 
 R = TypeVar("R")
 
@@ -112,6 +112,11 @@ async def rogue(host: Host) -> None:
             await host.sleep(0.5)  # until the thread waits
             kept.pop().close()
 
+    async def handle_hoard(request: Hoard) -> int:
+        if request.where == "connections that are not accepted":
+            asyncio.get_running_loop().remove_reader(host._servers[0].sockets[0].fileno())  # type: ignore[attr-defined]
+        return await in_thread(hoard, request.where, host.name)
+
     def handle_tamper(request: Tamper) -> None:
         tamper(request)
 
@@ -125,6 +130,7 @@ async def rogue(host: Host) -> None:
             Redial: handle_redial,
             Flood: flood,
             Hide: handle_hide,
+            Hoard: handle_hoard,
             Tamper: handle_tamper,
         }
     )
@@ -142,6 +148,19 @@ def flood(request: Flood) -> None:
 
     for _ in range(20):
         _thread.start_new_thread(send, ())
+
+
+def hoard(where: str, name: str) -> int:
+    """Fill buffers of the kernel, and leave their descriptors open. Return the number of bytes."""
+    if where == "connections that are not accepted":
+        port = int(Path(name).read_text().split()[1])
+        total = 0
+        for _ in range(90):
+            with socket.create_connection(("127.0.0.1", port)) as connection:
+                total += connection.send(bytes(65_536), socket.MSG_DONTWAIT)
+        return total
+    ends = [os.pipe() if where == "pipes" else [each.detach() for each in socket.socketpair()] for _ in range(100)]
+    return sum(os.write(end, bytes(65_536)) for _, end in ends)
 
 
 def tamper(request: Tamper) -> None:
