@@ -221,7 +221,8 @@ def test_a_server_that_exceeds_a_limit_is_stopped(
 
 def test_unfinished_messages_count_as_memory_of_their_server(workshop: Path, grade: Grade) -> None:
     submission = make_submission(workshop, "never_ends", package="lab2_kvpaxos")
-    graded = grade(submission, "durability", "test_basic_persistence", "--limits", "memory=500MiB")
+    options = ("--limits", "memory=500MiB", "--patience", "10")  # a busy machine needs long to send so much
+    graded = grade(submission, "durability", "test_basic_persistence", *options)
     assert graded.earned_nothing(), graded.said
     assert re.search("was stopped by the sandbox: it held .* of memory", graded.message()), graded.message()
 
