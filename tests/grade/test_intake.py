@@ -104,6 +104,17 @@ def test_names_that_differ_only_in_case_lead_to_different_folders(tmp_path: Path
     assert len({*folders}) == 4
 
 
+def test_equal_file_names_keep_their_ids_if_another_student_renames_a_file(tmp_path: Path) -> None:
+    """Corrections by staff belong to an id, so they must not move to another student."""
+    for eve in ("lab1.tar", "final.tar"):
+        files = [tmp_path / name for name in ("ann/lab1.tar", f"eve/{eve}", "fred/lab1.tar")]
+        for file in files:
+            file.parent.mkdir(exist_ok=True)
+            file.touch()
+        found = {entry.source: entry.id for entry in intake.find(files, None)}
+        assert (found[files[0]], found[files[2]]) == ("ann/lab1.tar", "fred/lab1.tar")
+
+
 def test_names_in_other_encodings_are_accepted(tmp_path: Path) -> None:
     for name in (b"Jos\xe9", "Jos\u00e9".encode(), b"\x1b[2J\n"):
         (tmp_path / os.fsdecode(name)).mkdir()

@@ -13,7 +13,7 @@ import tempfile
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from os.path import abspath, commonpath, exists, isdir, isfile, islink, lexists, realpath
+from os.path import abspath, commonpath, exists, isdir, isfile, islink, lexists, realpath, relpath
 from pathlib import Path
 from typing import Final
 
@@ -262,13 +262,14 @@ def _names_in(source: Path) -> list[str]:
 
 
 def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
-    """Give submissions with the same id the names of their files instead, and a number if these are equal, too.
+    """Give submissions with the same id their paths instead, such as `ann/lab1.zip`, and a number if these are equal.
 
     None of them keeps the id. Otherwise, a student who hands in `alice.tar.gz` could replace the work in `alice.zip`.
     Upper and lower case count as equal, because some file systems do not distinguish them. A submission that is
     not in the roster takes no id away from anybody.
     """
     entries = list(entries)
+    common = _common_folder(entry.source for entry in entries if entry.source)
     owners = Counter(entry.id.casefold() for entry in entries)
     accepted = Counter(entry.id.casefold() for entry in entries if not entry.refused)
 
@@ -280,7 +281,8 @@ def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
         if entry.source is None or keeps_id(entry):
             yield entry
             continue
-        name = first = readable(entry.source.name) + (" (folder)" if isdir(entry.source) and not entry.only else "")
+        path = readable(entry.source.name if entry.only else relpath(entry.source, common))
+        name = first = path + (" (folder)" if isdir(entry.source) and not entry.only else "")
         number = 1
         while name.casefold() in seen:
             number += 1
