@@ -28,6 +28,7 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from labs.processes.quota import cores
+from labs.processes.sandbox import tcp_table
 
 TICK: Final = 0.05
 """Seconds between two measurements of the delay."""
@@ -62,8 +63,10 @@ MOST_READ: Final = 128 * 2**10
 
 A server that reads small pieces waits for each of them. So it needs only few bytes to make the disk seem busy.
 """
-PORTS: Final = 500
-"""The number of free ports that a test needs."""
+PORTS: Final = 20
+"""Before a test, the harness tries this many ports. Other tests cannot use them meanwhile."""
+MOST_OCCUPIED: Final = 0.75
+"""A test does not start while more than this share of the ports is occupied. Other tests need the rest, too."""
 CONNECT_WITHIN: Final = 1.0
 """The time limit for a connection that only checks a port, in seconds."""
 RESET: Final = struct.pack("ii", 1, 0)
@@ -204,6 +207,8 @@ class Watch:
 
 def has_free_ports() -> bool:
     """Whether the network has enough free ports for a test, both to listen at and to connect from."""
+    if _occupied_ports() > MOST_OCCUPIED:
+        return False
     try:
         with contextlib.ExitStack() as sockets:
             for _ in range(PORTS):
@@ -217,6 +222,14 @@ def has_free_ports() -> bool:
     except OSError as error:
         return error.errno not in (errno.EADDRINUSE, errno.EADDRNOTAVAIL)
     return True
+
+
+def _occupied_ports() -> float:
+    """Return the share of the ports for new sockets that other sockets occupy, or 0 if the system does not tell."""
+    with contextlib.suppress(OSError):
+        first, last = map(int, _read("/proc/sys/net/ipv4/ip_local_port_range").split())
+        return len({each.port for each in tcp_table.read() if first <= each.port <= last}) / (last + 1 - first)
+    return 0.0
 
 
 def wait_for_ports() -> bool:

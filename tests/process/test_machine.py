@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import time
+from pathlib import Path
 from subprocess import PIPE
 
 import pytest
@@ -15,6 +16,7 @@ import pytest
 from labs.processes import busyness
 from labs.processes.busyness import MOST_LAG, MOST_READ, MOST_TRAFFIC, Counters, Traffic, Watch
 from labs.processes.quota import cores
+from labs.processes.sandbox import tcp_table
 from tests.commands import ROOT
 
 WATCHING = """
@@ -135,6 +137,15 @@ def test_a_test_waits_until_ports_are_free(monkeypatch: pytest.MonkeyPatch, call
     assert not busyness.has_free_ports()
     assert busyness.wait_for_ports()
     assert not errors
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has a table of sockets")
+def test_a_few_free_ports_are_not_enough(monkeypatch: pytest.MonkeyPatch) -> None:
+    """An earlier submission could leave just so many that tests begin, and then take them from each other."""
+    first, last = map(int, Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split())
+    closed = [tcp_table.Socket(bytes(4), port, "06", 0, 0) for port in range(first + 875, last + 1)]
+    monkeypatch.setattr(tcp_table, "read", lambda: closed)
+    assert not busyness.has_free_ports()
 
 
 def test_servers_cannot_make_the_disk_seem_busy_with_small_reads() -> None:
