@@ -115,6 +115,15 @@ def test_equal_file_names_keep_their_ids_if_another_student_renames_a_file(tmp_p
         assert (found[files[0]], found[files[2]]) == ("ann/lab1.tar", "fred/lab1.tar")
 
 
+@pytest.mark.parametrize("other", ["Bob\xa0Ray_2_{}", "Bob Ray_2_{}\\", "Bob Ray_2_{}\\lab1_pbservice"])
+def test_a_name_that_looks_like_that_of_another_student_overwrites_nothing(tmp_path: Path, other: str) -> None:
+    for name in ("Ann Lee_1_{}", "Bob Ray_2_{}", other):
+        (tmp_path / name.format("assignsubmission_file_")).mkdir()
+    ann, bob = intake.find([tmp_path], None)
+    assert not ann.refused
+    assert "several files or folders have a name like Bob Ray_2_" in bob.refused
+
+
 def test_names_in_other_encodings_are_accepted(tmp_path: Path) -> None:
     for name in (b"Jos\xe9", "Jos\u00e9".encode(), b"\x1b[2J\n"):
         (tmp_path / os.fsdecode(name)).mkdir()

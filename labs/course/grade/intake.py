@@ -162,7 +162,7 @@ def _in_folder(folder: Path) -> list[StudentEntry]:
             left_out.append(name)
         else:
             entries.append(_entry(path))
-    entries += _by_student(folder, downloaded)
+    entries += _without_look_alikes(_by_student(folder, downloaded), downloaded)
     if entries:
         _report(folder, "a folder", entries)
     if entries and left_out:
@@ -170,6 +170,18 @@ def _in_folder(folder: Path) -> list[StudentEntry]:
         told = ", ".join(left_out[: unpacking.MOST_SHOWN]) + (f" and {more} more" if more > 0 else "")
         print(f"Left out, because a submission is a folder or an archive: {told}")
     return entries
+
+
+def _without_look_alikes(entries: list[StudentEntry], matches: list[re.Match[str]]) -> Iterator[StudentEntry]:
+    """Refuse a student of an unpacked download if the names of two files or folders differ only in unusual characters.
+
+    Both would be copied to the same place. So another student could overwrite this student's files.
+    """
+    counted = Counter(f"{match['path']}/" for match in matches)
+    for entry in entries:
+        twice = next((part[:-1] for part in entry.only if counted[part] > 1), None)
+        reason = f"several files or folders have a name like {twice}. Staff can remove all but one"
+        yield entry if twice is None else replace(entry, refused=reason)
 
 
 def _is_submission(folder: Path) -> bool:
