@@ -298,6 +298,16 @@ def test_a_submission_cannot_pose_as_the_output_folder(tmp_path: Path, sources: 
     assert (done.returncode, "is among the submissions" in done.stderr) == (2, True), done.stdout + done.stderr
 
 
+def test_a_damaged_file_with_the_name_of_another_student_is_named(tmp_path: Path) -> None:
+    right(tmp_path / "class" / "ann_1_45678_lab1")
+    (tmp_path / "class" / "bob_2_45679_lab1.zip").touch()
+    (tmp_path / "class" / "bob_2_99999_x.zip").touch()
+    (tmp_path / "class" / "--out").mkdir()  # this is no option if the command names the whole folder
+    lab("grade", ".", "--out", "../out", "--lab", "viewservice", "-k", "first_primary", folder=tmp_path / "class")
+    note = results(tmp_path / "out")["2"]["note"]
+    assert "2 files have the name of this student: bob_2_45679_lab1.zip, bob_2_99999_x.zip" in note
+
+
 def test_a_submission_cannot_pose_as_an_option(tmp_path: Path) -> None:
     right(tmp_path / "alice")
     (tmp_path / "--no-sandbox").touch()

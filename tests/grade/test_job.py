@@ -167,7 +167,8 @@ def test_a_run_that_is_killed_before_its_first_test_is_reported_as_broken(tmp_pa
 
 def test_a_test_during_which_the_harness_is_killed_has_no_verdict_and_the_others_go_on(tmp_path: Path) -> None:
     """If the test simply ran again, a server that uses up the machine's memory could get another try."""
-    waits = job(attempt("test_backup_takes_over"), FIRST, patience=1000.0)
+    killed = msgspec.structs.replace(attempt("test_backup_takes_over"), policy="weighted")  # this policy counts runs
+    waits = job(killed, FIRST, patience=1000.0, policy="weighted")
     running = Running(waits, without_failure_detection(tmp_path / "alice"), tmp_path / "1")
     try:
         until(lambda: any(tmp_path.glob("1/*/test_backup_takes_over/net/vs*/vs*")), "the view service to listen")

@@ -387,6 +387,10 @@ def test_an_archive_that_loses_against_another_file_of_a_student_is_named(tmp_pa
     (tmp_path / "class/ann_1_45678_lab1.zip").touch()
     remark = unpacking.take(tmp_path / "class", tmp_path / "out", ("ann_1_45678_lab1.zip/", "ann_1_45680_lab1/"))
     assert remark == "left out: ann_1_45678_lab1.zip (another file of this student has a lab)"
+    for name in "abc":
+        (tmp_path / "class/ann_1_45680_lab1" / name).symlink_to("nothing")
+    more = unpacking.take(tmp_path / "class", tmp_path / "again", ("ann_1_45678_lab1.zip/", "ann_1_45680_lab1/"))
+    assert more.startswith(remark), "other notes must not hide this one"
 
 
 @pytest.mark.parametrize(("own", "other"), [("mine/", ""), ("", "mine/")])

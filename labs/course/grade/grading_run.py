@@ -18,7 +18,7 @@ from labs.scoring.confidence import Policy
 from labs.support.paths import root
 from labs.support.submission import packages
 from labs.support.suites import SUITES
-from labs.support.text import readable, visible
+from labs.support.text import readable, shown_part, visible
 from labs.support.usage import BadUsage
 
 
@@ -49,7 +49,7 @@ class GradeOptions:
 def grade(request: GradeOptions) -> int:
     """Grade all submissions that have no grade yet or have changed. Return the exit status. Raises `BadUsage`."""
     for word in sys.argv[1:]:  # `lab grade *` would take a submission with the name --no-sandbox for that option
-        if word.startswith("-") and os.path.lexists(word):
+        if word.startswith("-") and os.path.lexists(word) and request.sources != (Path(),):
             raise BadUsage(f"{word} is both an option and a file. Name the folder of the submissions, not each of them")
     if request.github:
         classroom.check()
@@ -137,7 +137,9 @@ def _take_in(entry: StudentEntry, out: Path) -> Submission:
             fresh.rename(kept)
     except SubmissionRefused as error:
         unpacking.discard(kept)
-        return Submission(entry, refused=str(error))
+        files = ", ".join(shown_part(part.rstrip("/")) for part in entry.only[: unpacking.MOST_SHOWN])
+        several = f" ({len(entry.only)} files have the name of this student: {files})" * (len(entry.only) > 1)
+        return Submission(entry, refused=f"{error}{several}")
     finally:
         unpacking.discard(scratch)
     return Submission(entry, digest, remark=remark)

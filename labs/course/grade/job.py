@@ -25,7 +25,7 @@ from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import missing_layers
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Policy
-from labs.scoring.results import ATTEMPTS, Attempt, Failure, Status, by_test, folder_name, read_attempts
+from labs.scoring.results import ATTEMPTS, Attempt, Failure, by_test, folder_name, read_attempts
 from labs.support import jsonlines
 from labs.support.paths import root
 from labs.support.submission import packages
@@ -261,10 +261,13 @@ class Running:
         unfinished = self._unfinished()
         if not unfinished or not (self._has_crashed() or self._told is None):
             return False
-        status: Status = "error" if self._has_crashed() else "inconclusive"
+        has_crashed = self._has_crashed()
         for test in unfinished:
-            failure = Failure(CRASHED if status == "error" else ENDED, 0, "", str(self._folder_of(test)))
-            jsonlines.append(self._part / ATTEMPTS, replace(test, status=status, failure=failure))
+            failure = Failure(CRASHED if has_crashed else ENDED, seed=0, replay="", folder=str(self._folder_of(test)))
+            result = replace(test, status="inconclusive", runs=1, undecided=1)
+            if has_crashed:
+                result = replace(test, status="error")
+            jsonlines.append(self._part / ATTEMPTS, replace(result, failure=failure))
         self._earlier = self.attempts
         self._part = self._out / f"{CONTINUED}-{len(_parts(self._out))}"
         if self._told is not None or not self._open_tests():

@@ -270,9 +270,9 @@ class _Tree:
             if reason:
                 self.leave_out(name, reason)
 
-    def leave_out(self, name: str, reason: str) -> None:
-        """Note that a file is not used."""
-        self._left_out.append(f"{shown_part(name)} ({reason})")
+    def leave_out(self, name: str, reason: str, first: bool = False) -> None:
+        """Note that a file is not used. Only the first few notes are shown."""
+        self._left_out.insert(0 if first else len(self._left_out), f"{shown_part(name)} ({reason})")
 
     def _write(self, name: str, item: Item) -> str | None:
         """Write a file, or return the reason why it is left out."""
@@ -344,7 +344,7 @@ def _check_unused(tree: _Tree, parts: Iterable[str], used: list[Path]) -> None:
             told = f"{shown_part(name)}, {shown_part(str(used[0].relative_to(tree.folder)))}"
             raise SubmissionRefused(f"it has labs in several files ({told}): hand in one of them")
         if any(map(is_archive, (part, *part.rglob("*")))):
-            tree.leave_out(name, "another file of this student has a lab")
+            tree.leave_out(name, "another file of this student has a lab", first=True)
 
 
 def _own_package(roles: Path) -> str:
