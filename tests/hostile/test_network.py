@@ -467,8 +467,9 @@ async def test_data_in_the_buffers_of_the_kernel_counts_as_memory(cluster: Proce
     """A server that never frees anything could otherwise pass the tests of memory."""
     await cluster.start("rogue", "a")
     before = cluster.memory("a")
-    hidden = await cluster.call("a", Hoard(where), SOON)
-    assert cluster.memory("a") - before > 0.9 * hidden > 5_000_000
+    hoarding = cluster.spawn(cluster.call("a", Hoard(where), None))
+    await cluster.until(lambda: cluster.memory("a") - before > 6_000_000, SOON, "the memory to grow")
+    cluster.cancel(hoarding)
 
 
 def is_paused(cluster: ProcessCluster, name: str) -> bool:

@@ -67,7 +67,7 @@ class Flood(Request[None]):
     method: str
 
 
-class Hoard(Request[int]):
-    """Keep data in "sockets", in "connections that are not accepted", or in "pipes". Return the number of bytes."""
+class Hoard(Request[None]):
+    """Keep data in "sockets", in "connections that are not accepted", or in "pipes". Answer nothing any more."""
 
     where: str

@@ -112,10 +112,10 @@ async def rogue(host: Host) -> None:
             await host.sleep(0.5)  # until the thread waits
             kept.pop().close()
 
-    async def handle_hoard(request: Hoard) -> int:
-        if request.where == "connections that are not accepted":
-            asyncio.get_running_loop().remove_reader(host._servers[0].sockets[0].fileno())  # type: ignore[attr-defined]
-        return await in_thread(hoard, request.where, host.name)
+    def handle_hoard(request: Hoard) -> None:
+        _thread.start_new_thread(hoard, (request.where, host.name))
+        in_use.acquire()
+        in_use.acquire()  # this waits for ever, so that the server accepts no connections
 
     def handle_tamper(request: Tamper) -> None:
         tamper(request)
@@ -150,17 +150,15 @@ def flood(request: Flood) -> None:
         _thread.start_new_thread(send, ())
 
 
-def hoard(where: str, name: str) -> int:
-    """Fill buffers of the kernel, and leave their descriptors open. Return the number of bytes."""
-    if where == "connections that are not accepted":
-        port = int(Path(name).read_text().split()[1])
-        total = 0
-        for _ in range(90):
-            with socket.create_connection(("127.0.0.1", port)) as connection:
-                total += connection.send(bytes(65_536), socket.MSG_DONTWAIT)
-        return total
-    ends = [os.pipe() if where == "pipes" else [each.detach() for each in socket.socketpair()] for _ in range(100)]
-    return sum(os.write(end, bytes(65_536)) for _, end in ends)
+def hoard(where: str, name: str) -> None:
+    """Put 6.5 MB into buffers of the kernel."""
+    for _ in range(100):
+        if where == "connections that are not accepted":
+            with socket.create_connection(("127.0.0.1", int(Path(name).read_text().split()[1]))) as connection:
+                connection.sendall(bytes(65_536))
+        else:
+            _, end = os.pipe() if where == "pipes" else [each.detach() for each in socket.socketpair()]
+            os.write(end, bytes(65_536))
 
 
 def tamper(request: Tamper) -> None:
