@@ -160,7 +160,8 @@ def pry(workshop: Path, grade: Grade, outside: int) -> Callable[[bool], Graded]:
             "TAME": str(not sandbox),
         }
         submission = make_submission(workshop, "prying", constants=constants)
-        return grade(submission, *FIRST, sandbox=sandbox, folder=folder, LAB_TEST_SECRET="hunter2")
+        patience = ("--patience", "10")  # it tries 70,000 process ids before it listens
+        return grade(submission, *FIRST, *patience, sandbox=sandbox, folder=folder, LAB_TEST_SECRET="hunter2")
 
     return pry
 
