@@ -29,6 +29,18 @@ MEGABYTE: Final = 1_000_000
 Change = Join | Leave | Move
 
 
+def _may_undo(later: Change, earlier: Change) -> bool:
+    """Whether a later change can make the effect of an earlier one invisible."""
+    return isinstance(earlier, Move) or (not isinstance(later, Move) and later.gid == earlier.gid)
+
+
+def _shows(config: Config, change: Change) -> bool:
+    """Whether a configuration is as this change leaves it."""
+    if isinstance(change, Move):
+        return change.gid not in config.groups or config.shards[change.shard : change.shard + 1] in ([], [change.gid])
+    return (change.gid in config.groups) == isinstance(change, Join)
+
+
 class Service(Asking):
     """The masters and the groups of one test, and its clerks."""
 
@@ -41,6 +53,10 @@ class Service(Asking):
         self.groups = {gid: [f"kv-{gid}-{number}" for number in range(3)] for gid in range(A, A + groups)}
         self._probed: Counter[int] = Counter()
         """The number of keys in each shard that `check_each_alone` has written."""
+        self._asked = self._answered = 0
+        """The number of changes that were sent, and that were answered."""
+        self._in_effect: list[Change] = []
+        """The changes that the newest configuration must show."""
 
     @classmethod
     async def start(cls, cluster: Cluster, groups: int, *joined: int, asleep: tuple[int, ...] = ()) -> Self:
@@ -85,8 +101,17 @@ class Service(Asking):
     # --- configurations ----------------------------------------------------------------------------------------------
 
     async def change(self, change: Change, by: str = "mck") -> None:
-        """Ask the masters for a change, and wait for the answer without a time limit."""
+        """Ask the masters for a change, and wait for the answer without a time limit.
+
+        Send all changes of a test in this way, because `config` compares the newest configuration with them.
+        """
+        is_alone = self._asked == self._answered
+        self._asked = number = self._asked + 1
+        self._in_effect = [each for each in self._in_effect if not _may_undo(change, each)]
         await self.cluster.call(by, change, timeout=None)
+        self._answered += 1
+        if is_alone and self._asked == number:  # otherwise, the order of the changes is not known
+            self._in_effect.append(change)
 
     async def join(self, *gids: int) -> None:
         """Let groups join, one after the other."""
@@ -103,8 +128,13 @@ class Service(Asking):
         await self.answer(self.change(Move(shard, gid)), f"Move({shard}, {gid}) by mck")
 
     async def config(self) -> Config:
-        """Return the newest configuration."""
-        return await self.answer(self.cluster.call("mck", Query(-1), timeout=None), "Query(-1) by mck")
+        """Return the newest configuration. It must show the earlier changes, or else no shard might ever move."""
+        expected, asked = [*self._in_effect], self._asked
+        config = await self.answer(self.cluster.call("mck", Query(-1), timeout=None), "Query(-1) by mck")
+        for change in expected:
+            if self._asked == asked and not _shows(config, change):
+                raise AssertionError(f"{change} was answered, but the newest configuration does not show it: {config}")
+        return config
 
     async def shard_at(self, gid: int) -> int:
         """Return the first shard that belongs to this group in the newest configuration."""

@@ -142,6 +142,23 @@ SERVING = [
 
 CONFIGURATIONS = [
     Mistake(
+        "",
+        "the master carries out only the first Join",
+        "No shard ever moves, so the groups never have to hand one over.",
+        (
+            Edit(
+                "shardmaster/core.py",
+                "current = self.configs[-1]",
+                """
+                current = self.configs[-1]
+                if current.groups:
+                    return
+                """,
+            ),
+        ),
+        ("test_basic_join_leave", "test_shards_really_move"),
+    ),
+    Mistake(
         "SK1",
         "each server follows the configurations by itself, outside of the log",
         "Each server has another order of operations and configurations.",
