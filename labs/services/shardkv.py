@@ -31,14 +31,18 @@ Change = Join | Leave | Move
 
 def _may_undo(later: Change, earlier: Change) -> bool:
     """Whether a later change can make the effect of an earlier one invisible."""
-    return isinstance(earlier, Move) or (not isinstance(later, Move) and later.gid == earlier.gid)
+    if isinstance(later, Move):
+        return isinstance(earlier, Move) and later.shard == earlier.shard
+    return isinstance(earlier, Move) or later.gid == earlier.gid
 
 
 def _shows(config: Config, change: Change) -> bool:
     """Whether a configuration is as this change leaves it."""
     if isinstance(change, Move):
         return change.gid not in config.groups or config.shards[change.shard : change.shard + 1] in ([], [change.gid])
-    return (change.gid in config.groups) == isinstance(change, Join)
+    if isinstance(change, Join):
+        return change.gid in config.groups
+    return change.gid not in config.groups and change.gid not in config.shards
 
 
 class Service(Asking):
@@ -53,8 +57,9 @@ class Service(Asking):
         self.groups = {gid: [f"kv-{gid}-{number}" for number in range(3)] for gid in range(A, A + groups)}
         self._probed: Counter[int] = Counter()
         """The number of keys in each shard that `check_each_alone` has written."""
-        self._asked = self._answered = 0
-        """The number of changes that were sent, and that were answered."""
+        self._sent: list[Change] = []
+        """All changes so far, in the order in which they were sent."""
+        self._unanswered: list[Change] = []
         self._in_effect: list[Change] = []
         """The changes that the newest configuration must show."""
 
@@ -105,12 +110,15 @@ class Service(Asking):
 
         Send all changes of a test in this way, because `config` compares the newest configuration with them.
         """
-        is_alone = self._asked == self._answered
-        self._asked = number = self._asked + 1
         self._in_effect = [each for each in self._in_effect if not _may_undo(change, each)]
+        overlapping = [*self._unanswered]
+        self._unanswered.append(change)
+        self._sent.append(change)
+        sent = len(self._sent)
         await self.cluster.call(by, change, timeout=None)
-        self._answered += 1
-        if is_alone and self._asked == number:  # otherwise, the order of the changes is not known
+        self._unanswered.remove(change)
+        overlapping += self._sent[sent:]
+        if not any(_may_undo(other, change) for other in overlapping):  # the master may execute them in any order
             self._in_effect.append(change)
 
     async def join(self, *gids: int) -> None:
@@ -129,11 +137,14 @@ class Service(Asking):
 
     async def config(self) -> Config:
         """Return the newest configuration. It must show the earlier changes, or else no shard might ever move."""
-        expected, asked = [*self._in_effect], self._asked
+        expected, sent = [*self._in_effect], len(self._sent)
         config = await self.answer(self.cluster.call("mck", Query(-1), timeout=None), "Query(-1) by mck")
         for change in expected:
-            if self._asked == asked and not _shows(config, change):
+            if len(self._sent) == sent and not _shows(config, change):
                 raise AssertionError(f"{change} was answered, but the newest configuration does not show it: {config}")
+        without = sorted(config.groups.keys() - set(config.shards))
+        if without and len(config.groups) <= len(config.shards) and not any(isinstance(c, Move) for c in self._sent):
+            raise AssertionError(f"group {without[0]} has no shard, although the master must divide them: {config}")
         return config
 
     async def shard_at(self, gid: int) -> int:

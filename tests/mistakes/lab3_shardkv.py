@@ -159,6 +159,13 @@ CONFIGURATIONS = [
         ("test_basic_join_leave", "test_shards_really_move"),
     ),
     Mistake(
+        "",
+        "the master ignores Move",
+        "The clients move shards while they write, but no shard ever moves.",
+        (Edit("shardmaster/core.py", "shards[op.number] = op.gid", "pass"),),
+        ("test_concurrent_moves",),
+    ),
+    Mistake(
         "SK1",
         "each server follows the configurations by itself, outside of the log",
         "Each server has another order of operations and configurations.",
