@@ -117,7 +117,7 @@ def _report_replaced(todo: list[Submission], journal: Journal) -> None:
             continue
         if source not in ("", grade.source):
             print(visible(f"{each.entry.id}: {source} replaces {grade.source}, which got {grade.points:g} points"))
-        elif each.digest != grade.digest:
+        elif each.digest not in ("", grade.digest):
             print(visible(f"{each.entry.id}: the files have changed. The earlier ones got {grade.points:g} points"))
 
 
