@@ -54,7 +54,6 @@ import msgspec
 
 from common import main as common_main
 from labs.processes import system
-from labs.processes.sandbox import kernel
 from labs.processes.sandbox.confine import Unconfined
 from labs.processes.sandbox.files import remove_tree
 from labs.processes.sandbox.limits import UNCHECKED
@@ -151,7 +150,7 @@ class ForkServer:
     def _pause(self) -> None:
         self._pause_at, self._paused = time.monotonic() + UNCHECKED, True
         for pid in self._servers:
-            kernel.pause(pid)
+            system.pause(pid)
 
     def say(self, descriptor: int | None = None, **message: Any) -> None:
         """Send a message to the harness.

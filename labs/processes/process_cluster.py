@@ -34,7 +34,7 @@ from labs.processes import leftovers, logs, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
 from labs.processes.disk_server import DiskServer
 from labs.processes.pacing import PacedChannel
-from labs.processes.sandbox import consumption, files, kernel
+from labs.processes.sandbox import consumption, files
 from labs.processes.sandbox.consumption import Meter, Processors
 from labs.processes.sandbox.gate import Gate, Links, is_right, own_socket, socket_at
 from labs.processes.sandbox.limits import Limits, show_size
@@ -478,7 +478,7 @@ class ProcessCluster(Cluster):
     def pause(self, name: str) -> None:
         process = self._running(name)
         process.paused = True
-        kernel.pause(process.pid)
+        system.pause(process.pid)
         self._mark(name, "paused")
         self.record("pause", name)
 

@@ -21,7 +21,6 @@ import msgspec
 from common import links
 from labs.processes import leftovers, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
-from labs.processes.sandbox import kernel
 from labs.processes.sandbox.limits import UNCHECKED
 from labs.processes.sandbox.plan import Sandbox, harmless
 from labs.support.paths import python_path
@@ -253,7 +252,7 @@ class ServerStarter:
                 living = system.children(keeper.pid)
                 for process in processes:
                     if process.pid in living:
-                        kernel.pause(process.pid)
+                        system.pause(process.pid)
                 self._has_paused = True
 
     def _resume(self) -> None:

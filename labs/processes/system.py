@@ -14,6 +14,8 @@ from typing import Final
 
 import psutil
 
+from labs.processes.sandbox import kernel, system_calls
+
 PR_SET_PDEATHSIG: Final = 1
 PR_SET_CHILD_SUBREAPER: Final = 36
 
@@ -103,6 +105,19 @@ def describe_end(code: int) -> str:
 def kill(pid: int) -> None:
     """Send SIGKILL to a process, which may have ended already."""
     _send(pid, signal.SIGKILL)
+
+
+def pause(pid: int) -> None:
+    """Stop a process and its group with SIGSTOP. It may have ended already.
+
+    Linux gives a signal for a process to only one of its threads. If that thread waits in the kernel, the others run
+    on meanwhile. So each thread gets the signal, too. The first thread that takes it stops all others.
+    """
+    with contextlib.suppress(OSError):
+        os.killpg(pid, signal.SIGSTOP)
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with contextlib.suppress(ProcessLookupError):
+                kernel.syscall(system_calls.number_of("tgkill"), pid, int(thread), signal.SIGSTOP)
 
 
 def kill_children(is_doomed: Callable[[int], bool]) -> None:

@@ -26,7 +26,7 @@ import psutil
 import pytest
 
 from labs import doctor
-from labs.processes import forkserver
+from labs.processes import forkserver, system
 from labs.processes.sandbox import (
     consumption,
     files,
@@ -208,7 +208,7 @@ def test_a_pause_stops_the_other_threads_if_the_first_one_waits_in_the_kernel(tm
     with psutil.Popen([sys.executable, "-c", code], cwd=tmp_path, start_new_session=True) as server:
         try:
             until(lambda: any(os.getpgid(each.pid) == each.pid for each in server.children()), "the child to begin")
-            kernel.pause(server.pid)
+            system.pause(server.pid)
             (other,) = {thread.id for thread in server.threads()} - {server.pid}
             until(lambda: psutil.Process(other).status() == psutil.STATUS_STOPPED, "the other thread to stop")
         finally:

@@ -259,9 +259,11 @@ class Running:
         runs again.
         """
         unfinished = self._unfinished()
-        if not unfinished or not (self._has_crashed() or self._told is None):
+        if not unfinished:
             return False
         has_crashed = self._has_crashed()
+        if self._told is not None and not has_crashed:
+            return False
         for test in unfinished:
             failure = Failure(CRASHED if has_crashed else ENDED, seed=0, replay="", folder=str(self._folder_of(test)))
             result = replace(test, status="inconclusive", runs=1, undecided=1)

@@ -1,6 +1,5 @@
 """System calls that Python has no function for. All functions raise `OSError`."""
 
-import contextlib
 import ctypes
 import os
 import signal
@@ -116,16 +115,3 @@ def has_capabilities() -> bool:
     held = (_Capabilities * 2)()
     syscall(system_calls.number_of("capget"), ctypes.byref(_Header(CAPABILITY_VERSION, 0)), held)
     return any(each.permitted for each in held)
-
-
-def pause(process: int) -> None:
-    """Stop a process and its group with SIGSTOP. It may have ended already.
-
-    Linux gives a signal for a process to only one of its threads. If that thread waits in the kernel, the others run
-    on meanwhile. So each thread gets the signal, too. The first thread that takes it stops all others.
-    """
-    with contextlib.suppress(OSError):
-        os.killpg(process, signal.SIGSTOP)
-        for thread in os.listdir(f"/proc/{process}/task"):
-            with contextlib.suppress(ProcessLookupError):
-                syscall(system_calls.number_of("tgkill"), process, int(thread), signal.SIGSTOP)
