@@ -160,6 +160,23 @@ CONFIGURATIONS = [
     ),
     Mistake(
         "",
+        "the master gives no shards to a group that joins later",
+        "The configuration names all groups, but the first one keeps all shards.",
+        (
+            Edit(
+                "shardmaster/core.py",
+                "had = Counter(shards)",
+                """
+                if set(shards) <= set(gids):
+                    return list(shards)
+                had = Counter(shards)
+                """,
+            ),
+        ),
+        ("test_basic_join_leave",),
+    ),
+    Mistake(
+        "",
         "the master ignores Move",
         "The clients move shards while they write, but no shard ever moves.",
         (Edit("shardmaster/core.py", "shards[op.number] = op.gid", "pass"),),
