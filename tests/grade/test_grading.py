@@ -194,6 +194,10 @@ def test_only_a_changed_submission_is_graded_again(tmp_path: Path) -> None:
     # Only bob is graded again. Bob may be in the list twice, because a test that fails on a busy machine is repeated.
     assert set(events(tmp_path / "out", "began")[len(began) :]) == {"bob"}
     assert [each["points"] for each in results(tmp_path / "out").values()] == [2, 0]
+    (tmp_path / "class" / "bob").rename(tmp_path / "elsewhere")
+    (tmp_path / "class" / "bob").symlink_to(tmp_path / "elsewhere")
+    done = lab("grade", tmp_path / "class", "--out", tmp_path / "out", *quick)
+    assert "bob: there are no files to grade any more. The earlier ones got 0 points" in done.stdout
 
 
 def test_late_work_that_is_named_by_another_column_of_the_roster_changes_no_other_grade(tmp_path: Path) -> None:

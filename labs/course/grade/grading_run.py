@@ -117,8 +117,9 @@ def _report_replaced(todo: list[Submission], journal: Journal) -> None:
             continue
         if source not in ("", grade.source):
             print(visible(f"{each.entry.id}: {source} replaces {grade.source}, which got {grade.points:g} points"))
-        elif each.digest not in ("", grade.digest):
-            print(visible(f"{each.entry.id}: the files have changed. The earlier ones got {grade.points:g} points"))
+        elif each.digest != grade.digest:
+            change = "the files have changed" if each.digest else "there are no files to grade any more"
+            print(visible(f"{each.entry.id}: {change}. The earlier ones got {grade.points:g} points"))
 
 
 def _take_in(entry: StudentEntry, out: Path) -> Submission:
