@@ -115,7 +115,7 @@ def test_equal_file_names_keep_their_ids_if_another_student_renames_a_file(tmp_p
         assert (found[files[0]], found[files[2]]) == ("ann/lab1.tar", "fred/lab1.tar")
 
 
-@pytest.mark.parametrize("other", ["Bob\xa0Ray_2_{}", "Bob Ray_2_{}\\", "Bob Ray_2_{}\\lab1_pbservice"])
+@pytest.mark.parametrize("other", ["Bob\xa0Ray_2_{}", "Bob\tRay_2_{}"])
 def test_a_name_that_looks_like_that_of_another_student_overwrites_nothing(tmp_path: Path, other: str) -> None:
     for name in ("Ann Lee_1_{}", "Bob Ray_2_{}", other):
         (tmp_path / name.format("assignsubmission_file_")).mkdir()
@@ -354,12 +354,27 @@ def test_a_submission_that_is_not_in_the_roster_takes_no_id_away(tmp_path: Path)
     assert [(entry.id, bool(entry.refused)) for entry in found] == [("S1.zip", True), ("s1", False)]
 
 
-def test_a_backslash_in_a_name_from_canvas_does_not_change_the_owner(tmp_path: Path) -> None:
+@pytest.mark.parametrize("source", ["class.zip", "class"])
+@pytest.mark.parametrize(
+    ("ann", "eve"),
+    [
+        ("ann_7_44444_lab1.zip", r"eve_9_55555_\ann_7_11111_x\lab.toml"),
+        ("Ann_7_assignsubmission_file_/lab1.zip", r"Ann_7_assignsubmission_file_\x_9_assignsubmission_file_/roles.py"),
+    ],
+)
+def test_a_backslash_in_a_download_does_not_change_the_owner(tmp_path: Path, source: str, ann: str, eve: str) -> None:
     with zipfile.ZipFile(tmp_path / "class.zip", "w") as archive:
-        for name in ("a_7_44444_lab1.zip", r"b_9_55555_\a_7_11111_x\lab.toml"):
+        for name in (ann, eve):
             archive.writestr(name, "")
-    found = intake.find([tmp_path / "class.zip"], None)
-    assert {entry.id: entry.only for entry in found} == {"7": ("a_7_44444_lab1.zip/",), "9": ("b_9_55555_/",)}
+        archive.extractall(tmp_path / "class")
+    entry = intake.find([tmp_path / source], None)[0]
+    assert (entry.id, entry.refused) == ("7", "")
+    assert [item.name for item in unpacking.items(tmp_path / source, entry.only)] == [ann]
+
+
+def test_a_backslash_does_not_hide_lateness(tmp_path: Path) -> None:
+    (tmp_path / r"eve_103_00000_x\_LATE_103_70003_lab1.zip").touch()
+    assert [entry.late for entry in intake.find([tmp_path], None)] == [True]
 
 
 def test_a_link_in_the_middle_of_a_path_does_not_lead_to_the_work_of_others(tmp_path: Path) -> None:

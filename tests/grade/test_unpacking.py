@@ -350,13 +350,13 @@ def test_a_student_cannot_replace_files_by_links_while_they_are_copied(tmp_path:
 
 @pytest.mark.parametrize("name", ["\\", ".\\", "..\\..", "\\..\\"])
 def test_no_name_of_a_folder_leads_out_of_the_submission(tmp_path: Path, name: str) -> None:
-    """Backslashes count as slashes, so nothing is left of these names. The path must not begin at the root then."""
+    """If backslashes counted as slashes, nothing would be left of these names, and the path would begin at the root."""
     inside = tmp_path / "eve" / name / tmp_path.relative_to("/")
     inside.mkdir(parents=True)
     (inside / "planted").touch()
     assert unpacking.take(tmp_path / "eve", tmp_path / "out") == ""
     assert [*tmp_path.glob("planted"), *tmp_path.glob("out/**/planted")] == [
-        tmp_path / "out" / tmp_path.relative_to("/") / "planted"
+        tmp_path / "out" / name / tmp_path.relative_to("/") / "planted"
     ]
 
 

@@ -153,7 +153,7 @@ def _in_folder(folder: Path) -> list[StudentEntry]:
         return []
     entries, downloaded, left_out = [], [], []
     for path in sorted(folder.iterdir()):
-        name = unpacking.safe_name(path.name)
+        name = readable(path.name)
         if _is_ignored(name):
             continue
         if match := DOWNLOADED.match(name):
@@ -270,7 +270,7 @@ def _files_in(source: Path) -> list[str]:
 
 
 def _names_in(source: Path) -> list[str]:
-    return [item.name for item in unpacking.items(source)]
+    return [item.name for item in unpacking.items(source, unpacking.EVERY_PART)]
 
 
 def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:

@@ -43,6 +43,8 @@ LEFT_OUT: Final = re.compile(
     r"|runs/(latest|\d{8}-\d{6}-\w{4}))(/|$)"
 )
 """Paths that are not part of a student's work."""
+EVERY_PART: Final = ("",)
+"""With this value for `only`, `items` returns the files of all students in the download of a class."""
 ONLY_THE_PLACE: Final = getattr(os, "O_PATH", os.O_NONBLOCK)
 """With this flag, opening a file neither waits nor needs the right to read it."""
 _OWN_IMPORT: Final = re.compile(rf"^[ \t]*(?:from|import) ({'|'.join(PACKAGES)})\b", re.MULTILINE)
@@ -136,7 +138,11 @@ def _opened(source: Path, trusted: Path) -> Iterator[Path]:
 
 
 def items(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
-    """Return the files in a folder or an archive. If `only` is not empty, return only files in these parts."""
+    """Return the files in a folder or an archive. If `only` is not empty, return only files in these parts.
+
+    Some programs on Windows write backslashes for slashes into an archive. The download of a class is not read in
+    this way, because a student with a backslash in the name could then put files into the part of another student.
+    """
     if source.is_dir():
         return _in_folder(str(source), only)
     if not source.is_file():  # opening a pipe, for example, would block forever
@@ -144,7 +150,8 @@ def items(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
     is_tar = not _begins_like_zip(source) and tarfile.is_tarfile(source)
     if not is_tar and not zipfile.is_zipfile(source):
         raise SubmissionRefused("the archive is damaged, or of a kind that cannot be unpacked: hand in a new .zip")
-    found = _in_tar(source) if is_tar else _in_zip(source)
+    separator = "/" if only else "\\"
+    found = _in_tar(source, separator) if is_tar else _in_zip(source, separator)
     return (item for item in found if _is_wanted(item.name, only))
 
 
@@ -162,13 +169,12 @@ def _is_wanted(name: str, only: tuple[str, ...]) -> bool:
     return not LEFT_OUT.search(name) and (not only or f"{name}/".startswith(only))
 
 
-def safe_name(name: str) -> str:
+def _safe_name(name: str) -> str:
     """Make a path from an archive safe to print, and keep it inside the folder with which it begins.
 
     In the download of a class, `..` could lead into the folder of another student.
     """
-    parts = name.replace("\\", "/").split("/")  # archives made on Windows may have backslashes
-    return readable("/".join(part for part in parts if part not in ("", ".", "..")))
+    return readable("/".join(part for part in name.split("/") if part not in ("", ".", "..")))
 
 
 def _in_folder(path: str, only: tuple[str, ...], above: str = "", parent: int | None = None) -> Iterator[Item]:
@@ -185,12 +191,11 @@ def _in_folder(path: str, only: tuple[str, ...], above: str = "", parent: int | 
         return
     try:
         for entry in sorted(os.scandir(folder), key=lambda entry: entry.name):
-            name = above + safe_name(entry.name)
+            name = above + readable(entry.name)
             if not _is_wanted(name, only):
                 continue
             if entry.is_dir(follow_symlinks=False) and not _is_too_long(name):
-                # Nothing is left of a name such as "\". A slash behind it would make the path absolute.
-                yield from _in_folder(entry.name, only, above if name == above else f"{name}/", folder)
+                yield from _in_folder(entry.name, only, f"{name}/", folder)
             else:
                 yield Item(name, entry.stat(follow_symlinks=False).st_mode, partial(_read, entry.name, folder))
     finally:
@@ -205,7 +210,7 @@ def _fail(error: OSError) -> NoReturn:
     raise error
 
 
-def _in_tar(file: Path) -> Iterator[Item]:
+def _in_tar(file: Path, separator: str) -> Iterator[Item]:
     files = set()
     with tarfile.open(file) as archive:
         for member in archive:
@@ -215,19 +220,21 @@ def _in_tar(file: Path) -> Iterator[Item]:
                 # A hard link to a file counts as a file. One to a symbolic link could lead to another student's work.
                 is_file = member.isfile() or (member.islnk() and member.linkname in files)
                 kind = stat.S_IFREG if is_file else stat.S_IFLNK
-                yield Item(safe_name(member.name), kind | member.mode & 0o777, partial(archive.extractfile, member))
+                name = _safe_name(member.name.replace(separator, "/"))
+                yield Item(name, kind | member.mode & 0o777, partial(archive.extractfile, member))
         while archive.fileobj and archive.fileobj.read(2**20):  # the checksum is only checked at the end
             pass
 
 
-def _in_zip(file: Path) -> Iterator[Item]:
+def _in_zip(file: Path, separator: str) -> Iterator[Item]:
     with zipfile.ZipFile(file) as archive:
         for info in archive.infolist():
             if info.flag_bits & 1:
                 raise SubmissionRefused("the archive needs a password: hand in one without")
-            if not info.filename.endswith(("/", "\\")):
+            name = _name_of(info).replace(separator, "/")
+            if not name.endswith("/"):
                 mode = info.external_attr >> 16 or 0o755  # archives made on Windows have no mode
-                yield Item(safe_name(_name_of(info)), mode, partial(archive.open, info))
+                yield Item(_safe_name(name), mode, partial(archive.open, info))
 
 
 def _name_of(info: zipfile.ZipInfo) -> str:
@@ -278,7 +285,7 @@ class _Tree:
         """Write a file, or return the reason why it is left out."""
         if _is_too_long(name):
             return "its name is too long"
-        if name.startswith("/") or ".." in name.split("/"):  # `safe_name` prevents this, but a mistake would be fatal
+        if name.startswith("/") or ".." in name.split("/"):  # `_safe_name` prevents this, but a mistake would be fatal
             return "its name leads out of the submission"
         content = item.open() if stat.S_IFMT(item.mode) in (0, stat.S_IFREG) else None
         if content is None:
