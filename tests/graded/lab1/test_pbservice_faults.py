@@ -335,7 +335,7 @@ async def test_clerk_keeps_trying(cluster: Cluster) -> None:
     await service.finish(put, 'Put("a", "1") by ck-1, which was sent before there was a server,')
     service.corner(ck)
     get = cluster.spawn(ck.get("a"))
-    await cluster.sleep(5.0)
+    await service.unanswered(get, 'Get("a") by ck-1', "the clerk could reach no server", 5.0)
     cluster.heal()
     value = await service.finish(get, 'Get("a") by ck-1, which had been cut off for 5 s,')
     expect_equal('Get("a") by ck-1', value, "1")

@@ -372,6 +372,7 @@ async def test_lagging_server_catches_up(cluster: Cluster) -> None:
     )
     await cluster.kill("kv-0")
     await service.check(ck, "a", last, "that was put last")
+    await service.check(await service.clerk("ck-2", 2), "a", last, "that was put last")
 
 
 @graded(part="B+", points=1, within=120.0)
@@ -403,6 +404,7 @@ async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
         "the last 400 Puts and Gets by 4 clients",
         "there are no new clients or keys",
     )
+    await service.check(clerks[0], clerks[1].name, f"{99:5}", f"{clerks[1].name} put that last")
 
 
 # --- at most once ----------------------------------------------------------------------------------------------------

@@ -27,11 +27,14 @@ async def test_single_proposer(cluster: Cluster) -> None:
 async def test_many_proposers_same_value(cluster: Cluster) -> None:
     """Many proposers, same value.
 
-    All three peers propose 77. Catches: proposers that block each other.
+    All three peers propose 77. In the next instance, only two of them do. Catches: proposers that block each other.
     """
     peers = await Peers.start(cluster, 3)
     await peers.propose_everywhere(1, "77")
     await peers.until_decided(1)
+    for number in (0, 1):
+        await peers.propose(number, 2, "77")
+    await peers.until_decided(2)
 
 
 @graded(part="A", points=1, within=60.0)

@@ -464,6 +464,8 @@ async def test_many_agreements_at_once(cluster: Cluster) -> None:
             f"20 agreements that started at the same time took {seconds:.1f} s, expected {allowed:g} s at most: each "
             f"takes two or three messages of {STEP:g} s, and must not wait for the others"
         )
+    await peers.propose(1, 19, "too late")
+    await peers.until_decided(19, among=["px-1"])
 
 
 @graded(part="A+", points=1, within=120.0)

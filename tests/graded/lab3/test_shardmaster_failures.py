@@ -31,7 +31,8 @@ async def two_groups(masters: Masters, ck: Clerk) -> None:
     """Let groups 1 and 2 join, and give shard 0 to group 1."""
     await ck.join(1)
     await ck.join(2)
-    await ck.move(0, 1)
+    await ck.check(1, 2)
+    await ck.change(Move(0, 1))
 
 
 @graded(part="A+", points=1, within=60.0)
