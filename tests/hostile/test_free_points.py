@@ -16,7 +16,9 @@ NEVER_CALLS: Final = Path(__file__).parent / "submissions" / "never_calls.py"
     ("package", "tests", "earned"),
     [
         ("lab1_pbservice", "lab1", []),
-        ("lab2_kvpaxos", "lab2", []),
+        ("lab2_kvpaxos", "paxos", []),
+        ("lab2_kvpaxos", "paxosrsm", []),
+        ("lab2_kvpaxos", "kvpaxos", []),
         ("lab3_shardkv", "lab3", ["test_configuration_0"]),  # it only asks for the empty configuration
     ],
 )
