@@ -5,6 +5,7 @@ import asyncio
 import fcntl
 import os
 import random
+import signal
 import socket
 from collections.abc import Callable
 from contextlib import suppress
@@ -113,6 +114,8 @@ async def rogue(host: Host) -> None:
             kept.pop().close()
 
     def handle_hoard(request: Hoard) -> None:
+        for timer in (signal.ITIMER_REAL, signal.ITIMER_VIRTUAL):  # they would end a server that is blocked
+            signal.setitimer(timer, 0)
         _thread.start_new_thread(hoard, (request.where, host.name))
         in_use.acquire()
         in_use.acquire()  # this waits for ever, so that the server accepts no connections
