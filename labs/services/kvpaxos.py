@@ -62,7 +62,7 @@ class Service(Asking):
                 self.cluster.cut(ck.name, name)
 
     async def check_any_majority(self) -> None:
-        """Check that any majority of servers can go on, and that no minority can. Call this at the end of a test."""
+        """Check that any majority of servers can go on, and that no minority can. No server may have died."""
         await check_store(self, self.servers, await self.clerk_each(), "any")
 
     async def repartition(self, seconds: float) -> None:

@@ -179,8 +179,8 @@ class Peers:
         await self.expect_knowing(seq, [], hint)
 
     async def check_any_majority(self) -> None:
-        """Check that any majority of peers can go on, and that no minority can. Call this at the end of a test."""
-        seq = max(self.proposed) + 1
+        """Check that any majority of peers can go on, and that no minority can. No peer may have died."""
+        seq = max(self.proposed, default=-1) + 1
         """The first instance that is undecided."""
 
         async def decide(number: int) -> None:

@@ -287,10 +287,7 @@ class Masters(Waiting):
         return (await self.cluster.call(name, Min())).seq
 
     async def check_any_majority(self) -> None:
-        """Check that any majority of masters can go on, and that no minority can. No master may have restarted.
-
-        Call this at the end of a test.
-        """
+        """Check that any majority of masters can go on, and that no minority can. No master may have died."""
         at = await self.clerk_each()
         gids = count(10_000)
         answered: list[int] = []

@@ -28,3 +28,22 @@ def test_processes_that_never_call_each_other_earn_no_points(
     attempts = read_attempts(tmp_path / "out" / ATTEMPTS)
     assert {attempt.status for attempt in attempts} - {"passed"} == {"failed"}
     assert [attempt.test.partition("::")[2] for attempt in attempts if attempt.status == "passed"] == earned
+
+
+@pytest.mark.parametrize(
+    ("package", "tests", "basic"),
+    [
+        ("lab2_kvpaxos", "lab2", ["test_single_proposer", "test_places"]),
+        ("lab3_shardkv", "lab3", ["test_configuration_0", "test_long_outage"]),
+    ],
+)
+@pytest.mark.sampled
+def test_a_solution_without_replication_fails_the_tests_of_random_failures_and_of_lost_memory(
+    tmp_path: Path, package: str, tests: str, basic: list[str]
+) -> None:
+    submission = make_submission(tmp_path, "one_server", package=package)
+    chosen = " or ".join([*basic, "storm", "test_attack", "lost_its_memory", "much_to_learn"])
+    lab("test", tests, "-k", chosen, "--submission", submission, "--out", tmp_path / "out")
+    attempts = read_attempts(tmp_path / "out" / ATTEMPTS)
+    assert {attempt.test.partition("::")[2] for attempt in attempts if attempt.status == "passed"} == {*basic}
+    assert len(attempts) > len(basic)

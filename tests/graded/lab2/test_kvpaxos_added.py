@@ -186,6 +186,7 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     """
     service = await Service.start(cluster, 3)
     at = await service.clerk_each()
+    await service.check_any_majority()
     await service.put(at[1], "a", "1")
     service.part("02", "1")
     await service.put(at[0], "a", "2")
@@ -216,6 +217,7 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
     and newer data; a server that gets the data from others but not the duplicate table.
     """
     service = await Service.start(cluster, 5)
+    await service.check_any_majority()
     ck, other = await service.clerk("ck-1", 0, 4), await service.clerk("ck-2", 0, 1)
     values = {f"k{number}": str(number) * 500_000 for number in range(8)}
     for key, value in values.items():
@@ -237,7 +239,7 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
     cluster.cut("kv-4", "kv-0")  # kv-4 cannot forward requests to kv-0
     service.corner(ck, 4)
     await cluster.finishes(append, 3 * A_WHILE)
-    reader = await service.clerk("ck-at-4", 4)
+    reader = (await service.clerk_each())[4]
     for key, value in {"k": "D", **values}.items():
         get = cluster.spawn(reader.get(key))
         if not await cluster.finishes(get, 3 * A_WHILE):
@@ -558,6 +560,7 @@ async def test_shared_keys_evil(cluster: Cluster) -> None:
     over.set()
     for ck, task in zip(clerks, busy, strict=True):
         await service.finish(task, f"the last request of {ck.name}", within=3 * ANSWER_WITHIN)
+    await service.check_any_majority()
 
 
 @graded(part="B+", points=1, within=180.0)
@@ -568,6 +571,8 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
     recover, and every request must be answered. Catches: mistakes that no other test looks for.
     """
     service = await Service.start(cluster, 5)
+    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
+        await service.check_any_majority()
     storm = Storm(cluster, service.servers, deaths=cluster.random.randrange(3))
     clerks = [await service.clerk(f"ck-{client}") for client in range(5)]
     over = asyncio.Event()
@@ -600,13 +605,13 @@ async def test_attack_on_servers(cluster: Cluster) -> None:
     attack = Attack(cluster, service.servers)
     clerks = [await service.clerk(f"ck-{client}") for client in range(3)]
     over = asyncio.Event()
-    if cluster.world != "sim":  # these runs are graded, and a server that never answers must not pass
-        await service.put(clerks[0], "a", "first;")
+    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
+        await service.check_any_majority()
     busy = [cluster.spawn(use_shared_keys(ck, over)) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()
     reliable = [number for number, name in enumerate(service.servers) if name not in attack.killed]
-    readers = [await service.clerk(f"ck-at-{number}", number) for number in reliable]
+    readers = [await service.clerk(f"reader-{number}", number) for number in reliable]
     if len(reliable) > len(service.servers) // 2:
         for ck, task in zip(clerks, busy, strict=True):
             await service.finish(

@@ -352,17 +352,19 @@ async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     before. With this mistake, px-1 and px-2 decide a second value.
     """
     peers = await Peers.start(cluster, 3)
+    await peers.check_any_majority()
+    seq = max(peers.proposed) + 1
     part(cluster, "02", "1")
-    await peers.propose(0, 0, "old")
-    await peers.until_decided(0, count=2)
+    await peers.propose(0, seq, "old")
+    await peers.until_decided(seq, count=2)
     await peers.restart(2)
     part(cluster, "12", "0")
     for number in (1, 2):
-        await peers.propose(number, 0, f"new by px-{number}")
+        await peers.propose(number, seq, f"new by px-{number}")
         await cluster.sleep(A_WHILE)
-        await peers.knowing(0)
+        await peers.knowing(seq)
     part(cluster, "012")
-    await peers.until_decided(0, among=["px-0", "px-1"])
+    await peers.until_decided(seq, among=["px-0", "px-1"])
 
 
 @graded(part="A+", points=1, within=90.0)
@@ -466,6 +468,7 @@ async def test_many_agreements_at_once(cluster: Cluster) -> None:
         )
     await peers.propose(1, 19, "too late")
     await peers.until_decided(19, among=["px-1"])
+    await peers.check_any_majority()
 
 
 @graded(part="A+", points=1, within=120.0)
@@ -609,6 +612,7 @@ async def test_accepting_is_promising(cluster: Cluster) -> None:
     for number in range(5):
         await peers.propose(number, 0, "last")
     await peers.until_decided(0)
+    await peers.check_any_majority()
 
 
 async def sent(cluster: Cluster, src: str, dst: str, count: int = 1) -> None:
@@ -655,6 +659,7 @@ async def test_late_promise(cluster: Cluster) -> None:
     cluster.release("px-0", "px-1")
     part(cluster, "01234")
     await peers.until_decided(0)
+    await peers.check_any_majority()
 
 
 @graded(part="A+", points=1, within=60.0)
@@ -742,6 +747,8 @@ async def test_peers_in_a_storm(cluster: Cluster) -> None:
     instance must be decided. Catches: mistakes that no other test looks for.
     """
     peers = await Peers.start(cluster, 5)
+    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
+        await peers.check_any_majority()
     storm = Storm(cluster, peers.names, deaths=cluster.random.randrange(3))
     random = cluster.random
     over = asyncio.Event()
@@ -928,9 +935,10 @@ async def test_attack_on_peers(cluster: Cluster) -> None:
                 await peers.status(name, random.randrange(instances))
             await cluster.sleep(random.uniform(0.0, 0.1))
 
-    if cluster.world != "sim":  # these runs are graded, and a server that never answers must not pass
+    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
         await peers.propose(0, instances, "first")
         await peers.until_decided(instances)
+        await peers.check_any_majority()
     busy = [cluster.spawn(propose_and_look(number)) for number in range(len(peers.names))]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()

@@ -110,8 +110,7 @@ class Replicas:
             raise AssertionError(f"Submit was answered with index {task.result()}, although {hint}")
 
     async def check_any_majority(self) -> None:
-        """Check that any majority of replicas can go on, and that no minority can. Call this at the end of a test."""
-
+        """Check that any majority of replicas can go on, and that no minority can. No replica may have died."""
         turns = count()
 
         async def submit(number: int) -> None:
@@ -563,6 +562,8 @@ async def test_replicas_in_a_storm(cluster: Cluster) -> None:
     all others recover, and every operation must be applied. Catches: mistakes that no other test looks for.
     """
     replicas = await Replicas.start(cluster, 5)
+    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
+        await replicas.check_any_majority()
     storm = Storm(cluster, replicas.names, deaths=cluster.random.randrange(3))
     over = asyncio.Event()
 
@@ -628,8 +629,8 @@ async def test_attack_on_replicas(cluster: Cluster) -> None:
                 await replicas.applied(replicas.names[number])
             await cluster.sleep(random.uniform(0.0, 0.1))
 
-    if cluster.world != "sim":  # these runs are graded, and a server that never answers must not pass
-        await replicas.answer(0, "first")
+    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
+        await replicas.check_any_majority()
     busy = {name: cluster.spawn(submit_and_look(number)) for number, name in enumerate(replicas.names)}
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()

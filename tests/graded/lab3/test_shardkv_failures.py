@@ -710,10 +710,8 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     attack = Attack(cluster, mortal)
     await service.master_clerk("mck-1")
     await service.join(A)
-    if cluster.world != "sim":  # these runs are graded, and a server that never answers must not pass
-        first = await service.clerk("first")
-        await service.put(first, KEYS[0], "first;")
-        await service.get(first, KEYS[0])
+    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
+        await service.check_each_alone(await service.settle())
     over = asyncio.Event()
     changing = [cluster.spawn(change_at_random(service, name, over)) for name in ("mck", "mck-1")]
     clerks = [await service.clerk(f"ck-{number}") for number in range(3)]

@@ -387,6 +387,7 @@ async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
+    await masters.check_any_majority()
     await at[1].join(2)
     masters.part("02", "1")
     await at[0].join(1)
@@ -457,6 +458,8 @@ async def test_masters_in_a_storm(cluster: Cluster) -> None:
     its answer. Catches: mistakes that no other test looks for.
     """
     masters = await Masters.start(cluster, 5)
+    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
+        await masters.check_any_majority()
     storm = Storm(cluster, masters.names, deaths=cluster.random.randrange(3))
     clerks = await five_clerks(masters)
     turns, over = Turns(masters), asyncio.Event()
@@ -484,9 +487,8 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     few = random.sample(masters.names, len(masters.names) // 2)
     attack = Attack(cluster, masters.names if random.random() < 0.3 else few)
     clerks = (await five_clerks(masters))[:3]
-    if cluster.world != "sim":  # these runs are graded, and a master that never answers must not pass
-        await clerks[0].change(Join(999, ["first"]))
-        await clerks[0].change(Leave(999))
+    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
+        await masters.check_any_majority()
     turns, over = Turns(masters), asyncio.Event()
     busy = [cluster.spawn(turns.go_on(ck, over)) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
