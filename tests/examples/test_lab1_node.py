@@ -6,6 +6,7 @@ To run all graded tests: ./lab test lab1 --submission examples/lab1-node
 import asyncio
 import shutil
 import subprocess
+import sys
 import uuid
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -185,8 +186,11 @@ async def test_an_unknown_role_is_reported(cluster: ProcessCluster) -> None:
         ("pbservice", "test_single_primary or test_primary_failure or test_duplicates_move_with_data or test_any_text"),
     ],
 )
-def test_some_graded_tests(suite: str, tests: str, tmp_path: Path) -> None:
-    words = ["test", suite, "-k", tests, "--submission", NODE, "-n", "2", "--out", tmp_path / "run"]
+@pytest.mark.parametrize("options", [[], ["--sandbox"]], ids=["trusted", "sandbox"])
+def test_some_graded_tests(suite: str, tests: str, options: list[str], tmp_path: Path) -> None:
+    if options and sys.platform != "linux":
+        pytest.skip("the sandbox needs Linux")
+    words = ["test", suite, "-k", tests, *options, "--submission", NODE, "-n", "2", "--out", tmp_path / "run"]
     done = lab(*words, folder=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "left behind" not in done.stdout

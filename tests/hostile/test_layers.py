@@ -286,6 +286,13 @@ def test_no_server_can_wait_for_the_disk(tmp_path: Path, offered: Offered) -> No
         assert filtered(lambda: fcntl.fcntl(opened, fcntl.F_SETFL, os.O_DIRECT)) == "EINVAL"
 
 
+def test_the_filter_ignores_an_argument_that_a_call_does_not_use(offered: Offered) -> None:
+    """Node leaves a random value there, and ends if the call fails."""
+    needs(offered, "calls")
+    with tempfile.TemporaryFile() as file:
+        assert filtered(lambda: fcntl.fcntl(file, fcntl.F_GETFL, os.O_DIRECT)) == "done"
+
+
 def test_bytes_in_pipes_cannot_keep_more_memory_in_use(offered: Offered) -> None:
     needs(offered, "calls")
     reading, writing = os.pipe()

@@ -170,6 +170,14 @@ def _refuse_if(index: int, comparison: int, value: int, error: int = errno.EPERM
     return [step(LOAD, ARGUMENTS_AT + 8 * index), step(comparison, value, 0, 1), refuse(error)]
 
 
+def _if_equal(index: int, value: int, steps: Sequence[bytes]) -> list[bytes]:
+    """Run these steps only if this argument has this value.
+
+    Some commands of a call have fewer arguments than others. A filter sees random values in the place of the rest.
+    """
+    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_EQUAL, value, 0, len(steps)), *steps]
+
+
 def without(index: int, flags: int, error: int = errno.EPERM) -> list[bytes]:
     """Refuse the call if this argument has any of these flags."""
     return _refuse_if(index, JUMP_IF_ANY_BIT, flags, error)
@@ -209,7 +217,7 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         "msync": [NOTHING],
         "close_range": without(2, OWN_FILES),
         "fallocate": [refuse(errno.EOPNOTSUPP)],  # programs then write the data, so that we can measure it
-        "fcntl": [*_only(1, FILE_COMMANDS), *without(2, DIRECT, errno.EINVAL)],
+        "fcntl": [*_only(1, FILE_COMMANDS), *_if_equal(1, fcntl.F_SETFL, without(2, DIRECT, errno.EINVAL))],
         "ioctl": _only(1, DEVICE_REQUESTS, errno.ENOTTY),
         "mmap": [*_only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN)],
         "madvise": _only(2, ADVICE, errno.EINVAL),
