@@ -35,6 +35,7 @@ with each message that contains "listener": true (labs/processes/sandbox/seccomp
 """
 
 import contextlib
+import errno
 import faulthandler
 import gc
 import json
@@ -266,11 +267,15 @@ def _execute(argv: list[str], folder: str) -> NoReturn:
     """Replace this process by another program. Raises `SystemExit` with a message if it cannot be run."""
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)  # Python ignores these signals, and the program would inherit that
-    try:
-        os.chdir(folder)
-        os.execvp(argv[0], argv)
-    except OSError as error:
-        sys.exit(f"cannot run {argv[0]!r} in {folder}: {error.strerror}")
+    while True:
+        try:
+            os.chdir(folder)
+            os.execvp(argv[0], argv)
+        except OSError as error:
+            # A program is busy while anybody opens it for writing, even if the sandbox then refuses that.
+            if error.errno != errno.ETXTBSY:
+                sys.exit(f"cannot run {argv[0]!r} in {folder}: {error.strerror}")
+        time.sleep(0.001)
 
 
 def _import(package: str) -> str | None:

@@ -4,6 +4,7 @@ import asyncio
 import shutil
 import subprocess
 import sys
+import threading
 import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -232,6 +233,15 @@ def start(tmp_path: Path) -> Iterator[Callable[..., None]]:
 def test_a_program_without_permission_to_run_is_reported(start: Callable[..., None], tmp_path: Path) -> None:
     (tmp_path / "server").write_text("it has no right to be run")
     with pytest.raises(ServerStopped, match=r"(?s)exit status 1\..*cannot run './server' in .*: Permission denied"):
+        start("./server")
+
+
+def test_a_program_starts_although_somebody_opens_it_for_writing(start: Callable[..., None], tmp_path: Path) -> None:
+    program = tmp_path / "server"
+    program.write_text("#!/bin/sh\nexit 7\n")
+    program.chmod(0o755)
+    threading.Timer(2.0, program.open("a").close).start()
+    with pytest.raises(ServerStopped, match="exit status 7"):
         start("./server")
 
 

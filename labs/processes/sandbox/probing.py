@@ -108,12 +108,15 @@ CHECKS: Final[dict[Name, Callable[[Outside], str]]] = {
     "limits": _limits,
     "privileges": _privileges,
     "landlock": _landlock,
+    "processes": _processes,
     "user": _user,
     "calls": _calls,
     "links": _links,
-    "processes": _processes,
 }
-"""The layers for a single server, in the order in which they are added. Each check returns details of its layer."""
+"""The layers for a single server, in the order in which they are added. Each check returns details of its layer.
+
+"processes" comes before "user", because with its own file system, another user can read a Python that lies in /root.
+"""
 
 
 def _writes(outside: Outside) -> str:
