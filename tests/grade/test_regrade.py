@@ -8,6 +8,7 @@ import re
 import shutil
 import signal
 import site
+import tempfile
 import zipfile
 from pathlib import Path
 from typing import Any, Final
@@ -435,7 +436,9 @@ def test_public_tests_do_not_run_again_if_a_hidden_test_has_a_later_date(tmp_pat
     assert grader._earlier_runs(Submission(StudentEntry("eve", "eve", None), "digest")) == [tmp_path / "public"]
 
 
-def test_a_second_installation_of_the_reference_is_secret(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_temporary_files_and_a_second_installation_of_the_reference_are_secret(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     (tmp_path / "lab1_pbservice").mkdir()
     monkeypatch.setattr(site, "getsitepackages", lambda _: [str(tmp_path)])
     sandbox = Mock()
@@ -443,7 +446,7 @@ def test_a_second_installation_of_the_reference_is_secret(tmp_path: Path, monkey
     grader = new_grader(tmp_path)
     grader._plan = GradingResources(limits=Limits())
     grader._why_one_by_one()
-    assert tmp_path / "lab1_pbservice" in sandbox.check_secret.call_args.args
+    assert {tmp_path / "lab1_pbservice", Path(tempfile.gettempdir())} <= set(sandbox.check_secret.call_args.args)
 
 
 def test_students_see_no_details_of_a_test_that_was_repeated_after_the_hidden_ones(tmp_path: Path) -> None:

@@ -669,6 +669,17 @@ def test_submissions_cannot_be_graded_in_a_folder_that_every_server_may_read(
         sandbox.check_secret(tmp_path / "usr" / "out")
 
 
+def test_a_link_does_not_open_a_private_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """On Fedora and RHEL, /usr/tmp is a link to /var/tmp."""
+    usr, private = tmp_path / "usr", tmp_path / "var" / "tmp"
+    for folder in (usr / "src", usr / "lib", private):
+        folder.mkdir(parents=True)
+    (usr / "tmp").symlink_to(private)
+    monkeypatch.setattr(plan, "SYSTEM", [usr])
+    monkeypatch.setattr(plan, "PRIVATE", [f"{tmp_path}{folder}" for folder in plan.PRIVATE])
+    assert [path for path in plan.readable() if path.is_relative_to(tmp_path)] == [usr / "lib"]
+
+
 def test_servers_do_not_inherit_secrets_from_the_environment() -> None:
     given = {"PATH": "/bin", "LC_ALL": "C", "API_TOKEN": "hunter2", "LD_PRELOAD": "x"}
     assert harmless(given) == {"PATH": "/bin", "LC_ALL": "C"}

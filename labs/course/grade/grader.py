@@ -2,6 +2,7 @@
 
 import site
 import sys
+import tempfile
 import time
 from contextlib import suppress
 from dataclasses import dataclass
@@ -211,7 +212,7 @@ class Grader:
             return ""
         secret = [self._out, *self._hidden, *self._handed_in(), *_installed_solutions()]
         sandbox = Sandbox.prepare(self._plan.limits, self._out)
-        sandbox.check_secret(*secret)
+        sandbox.check_secret(*secret, Path(tempfile.gettempdir()))  # the servers run copies of their code there
         sandbox.close_files(*secret)
         self._layers = sandbox.layers
         if not sandbox.keeps_apart:

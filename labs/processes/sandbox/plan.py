@@ -33,6 +33,8 @@ OWN_MEMORY: Final = 2 * 2**30
 
 SYSTEM: Final = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/nix/store")
 """Folders with programs and their libraries."""
+PRIVATE: Final = ("/usr/src", "/usr/tmp")
+"""Folders in `SYSTEM` that no program needs, and in which people keep their own files. Some are links."""
 SETTINGS: Final = (
     *("ld.so.cache", "ld.so.conf", "ld.so.conf.d", "localtime", "timezone", "hosts", "host.conf", "nsswitch.conf"),
     *("resolv.conf", "ssl/certs", "ssl/openssl.cnf", "passwd", "group", "alternatives", "locale.alias"),
@@ -221,7 +223,7 @@ def _without_ours(paths: Iterable[Path]) -> Iterator[Path]:
         if path.name.startswith(("lab", "tests"))
         or (is_checkout() and path.name != "common" and not Path(sys.prefix).resolve().is_relative_to(path))
     ]
-    hidden.append(Path("/usr/src"))  # no program needs it, and in Docker people keep their own files there
+    hidden += [Path(folder).resolve() for folder in PRIVATE]
     for path in dict.fromkeys(paths):
         if path.exists():
             yield from _without(path, hidden)
