@@ -9,6 +9,7 @@ import itertools
 import mmap
 import os
 import resource
+import shutil
 import signal
 import socket
 import struct
@@ -47,6 +48,7 @@ from labs.processes.sandbox.limits import Limits, parse_size, show_size
 from labs.processes.sandbox.plan import Sandbox, _without, harmless
 from labs.support.text import printable
 from labs.support.usage import BadUsage
+from tests.commands import lab
 from tests.grade.classes import until
 
 Offered = dict[str, layers.Layer]
@@ -678,6 +680,19 @@ def test_a_link_does_not_open_a_private_folder(tmp_path: Path, monkeypatch: pyte
     monkeypatch.setattr(plan, "SYSTEM", [usr])
     monkeypatch.setattr(plan, "PRIVATE", [f"{tmp_path}{folder}" for folder in plan.PRIVATE])
     assert [path for path in plan.readable() if path.is_relative_to(tmp_path)] == [usr / "lib"]
+
+
+@pytest.mark.skipif(sys.platform != "linux" or not shutil.which("javac"), reason="needs Linux and Java")
+def test_java_can_read_its_settings(tmp_path: Path) -> None:
+    """A clerk needs a random id. Java makes it only if it can read its settings, which Debian keeps in /etc."""
+    mine = tmp_path / "mine"
+    mine.mkdir()
+    (mine / "lab.toml").write_text('[lab1_pbservice]\ncommand = ["java", "Main.java"]\n')
+    body = 'System.out.println("version " + java.util.UUID.randomUUID().version());'
+    (mine / "Main.java").write_text("class Main { public static void main(String[] words) { " + body + " } }")
+    options = ["--sandbox", "--patience", "10", "--submission", mine, "--out", tmp_path / "run"]
+    done = lab("test", "viewservice", "-k", "test_first_primary", *options, folder=tmp_path)
+    assert "version 4" in done.stdout, done.stdout + done.stderr
 
 
 def test_servers_do_not_inherit_secrets_from_the_environment() -> None:

@@ -40,6 +40,8 @@ SETTINGS: Final = (
     *("resolv.conf", "ssl/certs", "ssl/openssl.cnf", "passwd", "group", "alternatives", "locale.alias"),
 )
 """Files in /etc that programs read, and that contain no secrets."""
+JAVA_SETTINGS: Final = ("java*", "crypto-policies")
+"""Folders in /etc that Java needs, for example to make a random id. Servers in Python start faster without them."""
 LIBRARIES: Final = ("lib", "lib64", "libexec", "conf")
 """A program in a folder `bin` may need files from these folders, which are next to `bin`."""
 HARMLESS: Final = ("PATH", "LANG", "LANGUAGE", "TZ", "TERM", "PYTHONHASHSEED", "PYTHONUTF8", "LAB_LOOP")
@@ -159,7 +161,8 @@ class Sandbox(msgspec.Struct, frozen=True):
             if not any((folder / each).is_dir() for folder in folders) and (packages_folder() / each).is_dir()
         ]
         paths = list(readable())
-        for path in [] if command is None else _without_ours(_program(command)):
+        java = (folder for pattern in JAVA_SETTINGS for folder in Path("/etc").glob(pattern))
+        for path in [] if command is None else _without_ours([*_program(command), *java]):
             if not any(path.is_relative_to(each) for each in paths):
                 paths.append(path)
         layers = [layer.name for layer in self.layers if layer.works]
