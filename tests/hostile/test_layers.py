@@ -295,6 +295,18 @@ def test_the_filter_ignores_an_argument_that_a_call_does_not_use(offered: Offere
         assert filtered(lambda: fcntl.fcntl(file, fcntl.F_GETFL, os.O_DIRECT)) == "done"
 
 
+@pytest.mark.parametrize("operation", [3, 4], ids=["requeue", "compare and requeue"])
+def test_servers_cannot_move_the_sleeping_threads_of_others(offered: Offered, operation: int) -> None:
+    needs(offered, "calls")
+    here, there = (ctypes.byref(ctypes.c_int()) for _ in range(2))
+
+    def futex(operation: int) -> str:
+        return filtered(lambda: kernel.syscall(system_calls.number_of("futex"), here, operation, 0, 1, there, 0))
+
+    assert futex(operation) == "ENOSYS"
+    assert futex(operation | seccomp.FUTEX_PRIVATE) == "done"
+
+
 def test_bytes_in_pipes_cannot_keep_more_memory_in_use(offered: Offered) -> None:
     needs(offered, "calls")
     reading, writing = os.pipe()

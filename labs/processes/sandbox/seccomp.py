@@ -106,6 +106,12 @@ POPULATE: Final = 0xA000
 """With these flags of `mmap`, MAP_LOCKED and MAP_POPULATE, the same is possible."""
 GROWS_DOWN: Final = 0x100
 """With this flag of `mmap`, the memory is a stack, and the kernel's limit for data does not apply to it."""
+FUTEX_PRIVATE: Final = 0x80
+"""With this flag of `futex`, the call affects only the threads of this process."""
+FUTEX_OPERATION: Final = 0x7F
+WAIT_OR_WAKE: Final = (0, 1, 9, 10)
+"""The allowed operations of `futex` without that flag. C libraries use them when a thread ends. With the others, servers
+could move each other's sleeping threads to chosen addresses in a file, and use these as a shared memory."""
 MSG_FASTOPEN: Final = 0x20000000
 """With this flag, sending data also opens the connection."""
 MOST_POLLED: Final = 128
@@ -170,12 +176,12 @@ def _refuse_if(index: int, comparison: int, value: int, error: int = errno.EPERM
     return [step(LOAD, ARGUMENTS_AT + 8 * index), step(comparison, value, 0, 1), refuse(error)]
 
 
-def _if_equal(index: int, value: int, steps: Sequence[bytes]) -> list[bytes]:
-    """Run these steps only if this argument has this value.
+def _if_equal(index: int, value: int, steps: Sequence[bytes], mask: int = 0xFFFFFFFF) -> list[bytes]:
+    """Run these steps only if the bits in `mask` of this argument have this value.
 
     Some commands of a call have fewer arguments than others. A filter sees random values in the place of the rest.
     """
-    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(JUMP_IF_EQUAL, value, 0, len(steps)), *steps]
+    return [step(LOAD, ARGUMENTS_AT + 8 * index), step(AND, mask), step(JUMP_IF_EQUAL, value, 0, len(steps)), *steps]
 
 
 def without(index: int, flags: int, error: int = errno.EPERM) -> list[bytes]:
@@ -221,6 +227,7 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         "ioctl": _only(1, DEVICE_REQUESTS, errno.ENOTTY),
         "mmap": [*_only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN)],
         "madvise": _only(2, ADVICE, errno.EINVAL),
+        "futex": _if_equal(1, 0, _only(1, WAIT_OR_WAKE, errno.ENOSYS, FUTEX_OPERATION), mask=FUTEX_PRIVATE),
         "poll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
         "ppoll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
         "select": _refuse_if(0, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),

@@ -19,7 +19,7 @@ only with some arguments, see `_conditions` in seccomp.py:
     fork 57 -, vfork 58 -, open 2 -, openat 257 56, socket 41 198, socketpair 53 199, connect 42 203,
     sendto 44 206, sendmsg 46 211, sendmmsg 307 269, setsockopt 54 208, clone 56 220, fcntl 72 25, ioctl 16 29,
     mmap 9 222, madvise 28 233, fallocate 285 47, prctl 157 167, close_range 436 436, kill 62 129, tgkill 234 131,
-    prlimit64 302 261, poll 7 -, ppoll 271 73, select 23 -, pselect6 270 72
+    prlimit64 302 261, poll 7 -, ppoll 271 73, select 23 -, pselect6 270 72, futex 202 98
 reading and writing:
     read 0 63, write 1 64, readv 19 65, writev 20 66, pread64 17 67, pwrite64 18 68, preadv 295 69,
     pwritev 296 70, lseek 8 62, close 3 57, dup 32 23, dup2 33 -, dup3 292 24, pipe 22 -, pipe2 293 59
@@ -45,7 +45,7 @@ signals:
 the process itself:
     execve 59 221, exit 60 93, exit_group 231 94, wait4 61 260, waitid 247 95, set_tid_address 218 96,
     set_robust_list 273 99, get_robust_list 274 100, rseq 334 293, membarrier 324 283, arch_prctl 158 -,
-    futex 202 98, sched_yield 24 124, sched_getaffinity 204 123, sched_getparam 143 121,
+    sched_yield 24 124, sched_getaffinity 204 123, sched_getparam 143 121,
     sched_getscheduler 145 120, sched_get_priority_max 146 125, sched_get_priority_min 147 126, getcpu 309 168,
     getpid 39 172, gettid 186 178, getppid 110 173, getpgid 121 155, getpgrp 111 -, getsid 124 156,
     getuid 102 174, geteuid 107 175, getgid 104 176, getegid 108 177, getgroups 115 158, getresuid 118 148,
