@@ -14,7 +14,7 @@ import msgspec
 import psutil
 import pytest
 
-from labs.course.grade import dask_cluster
+from labs.course.grade import dask_cluster, unpacking
 from labs.course.grade.job import GradingJob, GradingResult
 from labs.processes.sandbox.layers import Layer, Name
 from labs.processes.sandbox.limits import Limits
@@ -188,6 +188,14 @@ def test_a_worker_opens_no_archives_that_the_grader_left_closed(
     job = GradingJob("eve", [], 1, None, 10.0, None, False, "all", 1.0)
     came = dask_cluster.work_on(msgspec.json.encode(job), Path(sent).read_bytes())
     assert msgspec.json.decode(came, type=GradingResult).outcome == "refused"
+
+
+def test_a_worker_gets_exactly_the_files_that_the_grader_has(tmp_path: Path) -> None:
+    """Otherwise, a file `\\lab.toml` would start programs on the worker of which the grader knows nothing."""
+    files = right(tmp_path / "files")
+    (files / "\\lab.toml").touch()
+    unpacking.extract(Path(shutil.make_archive(str(tmp_path / "sent"), "gztar", files)), tmp_path / "there")
+    assert unpacking.digest(tmp_path / "there") == unpacking.digest(files)
 
 
 def test_a_missing_cluster_is_an_error(tmp_path: Path) -> None:

@@ -97,8 +97,11 @@ def take(source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path |
 
 
 def extract(archive: Path, target: Path) -> None:
-    """Unpack an archive into the new folder `target`. Unlike `take`, this moves nothing and opens no inner archives."""
-    _Tree(target).add(items(archive))
+    """Unpack an archive into the new folder `target`. Unlike `take`, this moves nothing and opens no inner archives.
+
+    Backslashes stay in the names, so that the files are exactly those that were packed.
+    """
+    _Tree(target).add(items(archive, EVERY_PART))
 
 
 def digest(folder: Path) -> str:
