@@ -372,6 +372,13 @@ def test_a_backslash_in_a_download_does_not_change_the_owner(tmp_path: Path, sou
     assert [item.name for item in unpacking.items(tmp_path / source, entry.only)] == [ann]
 
 
+def test_a_file_that_was_on_time_does_not_hide_lateness(tmp_path: Path) -> None:
+    """Staff may unpack a later download into the same folder."""
+    (tmp_path / "eve_102_50002_notes.txt").touch()
+    (tmp_path / "eve_LATE_102_50900_lab1.zip").touch()
+    assert [entry.late for entry in intake.find([tmp_path], None)] == [True]
+
+
 def test_a_backslash_does_not_hide_lateness(tmp_path: Path) -> None:
     (tmp_path / r"eve_103_00000_x\_LATE_103_70003_lab1.zip").touch()
     assert [entry.late for entry in intake.find([tmp_path], None)] == [True]

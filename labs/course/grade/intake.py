@@ -57,7 +57,7 @@ class StudentEntry:
     only: tuple[str, ...] = ()
     """The files and folders in `source` that belong to this student, or () if all of them do."""
     late: bool = False
-    """Whether Canvas marks the submission as late."""
+    """Whether Canvas marks any file of the submission as late."""
     refused: str = ""
     """Why it is not graded, although something was handed in."""
     trusted: Path | None = None
@@ -244,11 +244,11 @@ def _by_student(source: Path, matches: Iterable[re.Match[str]]) -> list[StudentE
         if not is_unclear:
             clear.add(match["id"])
         is_late = bool(match["late"]) or (is_unclear and "_LATE_" in match["path"])
-        entry = students.setdefault(key, StudentEntry(*key, source, late=is_late))
+        entry = students.setdefault(key, StudentEntry(*key, source))
         if is_unclear and entry.only and part not in entry.only:
             entry = replace(entry, refused=f"it is not clear whose files {entry.only[0][:-1]} and {part[:-1]} are")
         if part not in entry.only:
-            students[key] = replace(entry, only=(*entry.only, part))
+            students[key] = replace(entry, only=(*entry.only, part), late=entry.late or is_late)
     return list(students.values())
 
 
