@@ -11,7 +11,7 @@ from labs.scoring.results import Attempt
 
 LOOK_EVERY: Final = 0.1
 """Seconds between two checks whether a submission is finished."""
-TELL_EVERY: Final = 0.5
+TELL_EVERY: Final = 1.0
 """Seconds between two reads of the results so far."""
 
 
