@@ -134,7 +134,7 @@ def _sandbox(
         run.make_folder()
         sandbox.enter()
         sandbox.limit_own_memory()
-        sandbox.close_files(*filter(None, [options.submission]))
+        sandbox.close_files(*([options.submission.resolve()] if options.submission else []))
     return sandbox
 
 

@@ -307,6 +307,11 @@ def test_servers_cannot_move_the_sleeping_threads_of_others(offered: Offered, op
     assert futex(operation | seccomp.FUTEX_PRIVATE) == "done"
 
 
+def test_servers_get_no_huge_pages(offered: Offered) -> None:
+    needs(offered, "calls")
+    assert filtered(lambda: mmap.mmap(-1, 2**21, mmap.MAP_PRIVATE | seccomp.HUGE_PAGES).close()) == "EPERM"
+
+
 def test_bytes_in_pipes_cannot_keep_more_memory_in_use(offered: Offered) -> None:
     needs(offered, "calls")
     reading, writing = os.pipe()
@@ -707,6 +712,55 @@ def test_java_can_read_its_settings(tmp_path: Path) -> None:
     assert "version 4" in done.stdout, done.stdout + done.stderr
 
 
+def test_other_environments_of_conda_are_hidden(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("lib", "envs/ours", "envs/other"):
+        (tmp_path / name).mkdir(parents=True)
+    monkeypatch.setattr(sys, "base_prefix", str(tmp_path))
+    monkeypatch.setattr(sys, "prefix", str(tmp_path / "envs/ours"))
+    found = {path for path in plan.readable() if path.is_relative_to(tmp_path)}
+    assert found == {tmp_path / "lib", tmp_path / "envs/ours"}
+
+
+@pytest.mark.parametrize("handed_in", ["eve", "eve/lab"])
+@pytest.mark.parametrize("layer", ["landlock", "user"])
+def test_a_submission_that_has_become_a_link_is_not_followed(
+    handed_in: str, layer: layers.Name, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A student who can still change the submission could otherwise stop the grading, or let root close any folder."""
+    target = tmp_path / "usr"
+    (target / "lab").mkdir(parents=True)
+    for folder in (target, target / "lab"):
+        folder.chmod(0o777)
+    (tmp_path / "eve").symlink_to(target)
+    monkeypatch.setattr(plan, "readable", lambda: iter([target]))
+    monkeypatch.setattr(plan, "packages_folder", lambda: target / "lab")
+    changed: list[int] = []
+    for name in ("chmod", "fchmod"):  # the real ones would close this machine's /tmp
+        monkeypatch.setattr(os, name, lambda file, *_, **__: changed.append(os.stat(file).st_ino))
+    monkeypatch.setattr(atexit, "register", lambda *_: None)
+    sandbox = Sandbox([layers.Layer(layer, True, "")], Limits())
+    sandbox.check_secret(tmp_path / handed_in)
+    sandbox.close_files(tmp_path / handed_in)
+    assert not {target.stat().st_ino, (target / "lab").stat().st_ino} & set(changed)
+
+
+def test_without_landlock_servers_cannot_change_code_that_root_runs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """After `chmod -R 777`, every user may write to a checkout."""
+    files = [tmp_path / "common" / "host.py", tmp_path / ".venv" / "lib" / "msgspec.py"]
+    for file in files:
+        file.parent.mkdir(parents=True)
+        file.touch()
+    subprocess.run(["chmod", "-R", "777", tmp_path], check=True)
+    monkeypatch.setattr(plan, "packages_folder", lambda: tmp_path)
+    monkeypatch.setattr(sys, "prefix", str(tmp_path / ".venv"))
+    monkeypatch.setattr(permissions, "close", lambda _: None)  # it would close this machine's /tmp
+    monkeypatch.setattr(atexit, "register", lambda *_: None)
+    Sandbox([layers.Layer("user", True, "")], Limits()).close_files()
+    assert {path.stat().st_mode & 0o777 for path in tmp_path.rglob("*")} == {0o775}
+
+
 def test_servers_do_not_inherit_secrets_from_the_environment() -> None:
     given = {"PATH": "/bin", "LC_ALL": "C", "API_TOKEN": "hunter2", "LD_PRELOAD": "x"}
     assert harmless(given) == {"PATH": "/bin", "LC_ALL": "C"}
@@ -739,6 +793,10 @@ def test_lab_doctor_lists_every_layer_and_the_consequences(monkeypatch: pytest.M
     assert "Use another machine to grade" in doctor._sandbox()[-1].follows
 
 
+def test_staff_are_warned_if_servers_can_read_each_others_command_lines() -> None:
+    assert "can ignore cut links" in layers.consequence(["landlock", "processes", "network"])
+
+
 def test_a_layer_that_kills_the_process_counts_as_missing(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     def check(_: object) -> str:
         os._exit(3)
@@ -767,7 +825,7 @@ def test_a_secret_that_cannot_be_closed_stops_the_grading(monkeypatch: pytest.Mo
     def read_only(*_: object) -> None:
         raise OSError(errno.EROFS, "Read-only file system")
 
-    monkeypatch.setattr(Path, "chmod", read_only)
+    monkeypatch.setattr(os, "fchmod", read_only)
     with pytest.raises(BadUsage, match="Every submission could read /usr"):
         permissions.close([Path("/usr")])
 

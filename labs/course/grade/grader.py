@@ -210,9 +210,10 @@ class Grader:
         """Prepare the sandbox. Return why submissions must not run at the same time, or "" if they may."""
         if self._plan.limits is None or self._plan.cluster:  # trusted, or checked in dask_cluster.py
             return ""
-        secret = [self._out, *self._hidden, *self._handed_in(), *_installed_solutions()]
+        ours = [self._out, *self._hidden, *_installed_solutions()]
+        secret = [*map(Path.resolve, ours), *self._handed_in()]
         sandbox = Sandbox.prepare(self._plan.limits, self._out)
-        sandbox.check_secret(*secret, Path(tempfile.gettempdir()))  # the servers run copies of their code there
+        sandbox.check_secret(*secret, Path(tempfile.gettempdir()).resolve())  # servers run copies of their code there
         sandbox.close_files(*secret)
         self._layers = sandbox.layers
         if not sandbox.keeps_apart:

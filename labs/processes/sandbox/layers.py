@@ -60,7 +60,7 @@ def consequence(missing: Collection[Name], exposed: bool = False) -> str:
     """Explain how missing layers of the sandbox affect the grades. `exposed` has the same meaning as in `Findings`."""
     if exposed:
         return "submissions could change their grades. Use another machine to grade, or --no-sandbox if you trust them"
-    if "links" in missing:
+    if "links" in missing or ("landlock" in missing and "processes" in missing):
         return "submissions can ignore cut links, so tests with partitions may pass although they should fail"
     return "you need not do anything, because other layers protect the grades"
 

@@ -7,10 +7,11 @@ could also exchange data through public folders such as /tmp. With Landlock, onl
 
 import atexit
 import contextlib
+import errno
 import os
 import stat
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
@@ -24,48 +25,66 @@ def close(secret: Iterable[Path]) -> None:
     """Until this process ends, do not let other users read the files in `secret`, or write to public folders.
 
     The folders above `secret` count as public, too: a student may have made one of them, and allowed everybody to write
-    to it. Raises `BadUsage` if a file in `secret` stays readable.
+    to it. Paths that lead through a link are ignored. Raises `BadUsage` if a file in `secret` stays readable.
     """
-    public = {*map(Path, PUBLIC), Path(tempfile.gettempdir())}
+    public = {Path(folder).resolve() for folder in (*PUBLIC, tempfile.gettempdir())}
     for path in secret:
-        public.update(path.resolve().parents)
+        public.update(path.parents)
         try:
             _take(path, stat.S_IRWXO)
-        except FileNotFoundError:
-            pass
         except OSError as error:
-            if all(folder.stat().st_mode & stat.S_IXOTH for folder in path.resolve().parents):
+            if all(folder.stat().st_mode & stat.S_IXOTH for folder in path.parents):
                 raise BadUsage(
                     f"Every submission could read {path}, because its permissions cannot be changed "
                     f"({error.strerror}). Make it writable, or move it into a folder that only root can enter."
                 ) from None
     for path in public:
-        with contextlib.suppress(OSError):  # it does not exist, or nobody can write to it
+        with contextlib.suppress(OSError):  # nobody can write to it
             _take(path, stat.S_IWOTH)
+
+
+def make_read_only(folder: Path) -> None:
+    """Until this process ends, do not let other users change anything in this folder."""
+    for above, _, names in os.walk(folder.resolve()):
+        for path in (above, *(os.path.join(above, name) for name in names)):
+            with contextlib.suppress(OSError):  # nobody can write to it
+                if os.lstat(path).st_mode & stat.S_IWOTH:
+                    _take(Path(path), stat.S_IWOTH)
 
 
 def hide(folder: Path) -> None:
     """Until this process ends, do not let other users enter this folder, if its permissions can be changed."""
     with contextlib.suppress(OSError):
-        _take(folder, stat.S_IRWXO)
+        _take(folder.resolve(), stat.S_IRWXO)
 
 
 def _take(path: Path, rights: int) -> None:
-    mode = stat.S_IMODE(path.stat().st_mode)
-    if mode & rights:
-        path.chmod(mode & ~rights)
-        atexit.register(_give_back, path.resolve(), mode)
+    with _opened(path) as file:
+        if file is not None and (mode := stat.S_IMODE(os.fstat(file).st_mode)) & rights:
+            os.fchmod(file, mode & ~rights)
+            atexit.register(_give_back, path, mode)
 
 
 def _give_back(path: Path, mode: int) -> None:
-    """Restore the permissions of a file, unless its path now leads through a link.
+    with contextlib.suppress(OSError), _opened(path) as file:
+        if file is not None:
+            os.fchmod(file, mode)
 
-    A student can choose the permissions of a submission. If a server could replace it by a link, any file would get
-    these permissions.
+
+@contextlib.contextmanager
+def _opened(path: Path) -> Iterator[int | None]:
+    """Open a file or folder by its absolute path. Yield None if it is not there, or if the path leads through a link.
+
+    A student could replace a submission by a link at any time. We must not change the permissions of its target.
     """
-    with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
-        descriptor = os.open(path, os.O_PATH)
-        stack.callback(os.close, descriptor)
-        opened = Path(f"/proc/self/fd/{descriptor}")
-        if opened.readlink() == path:
-            opened.chmod(mode)
+    with contextlib.ExitStack() as stack:
+        file = None
+        try:
+            for part in path.parts:
+                file = os.open(part, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=file)
+                stack.callback(os.close, file)
+        except OSError as error:
+            if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENXIO, errno.EACCES):
+                raise
+            file = None
+        yield file

@@ -126,24 +126,29 @@ class Sandbox(msgspec.Struct, frozen=True):
             resource.setrlimit(resource.RLIMIT_DATA, (OWN_MEMORY, hard))
 
     def close_files(self, *secret: Path) -> None:
-        """Protect our files and those in `secret` from other users, unless another layer already does this."""
+        """Protect our files and those in `secret` from other users, unless another layer already does this.
+
+        The paths must be resolved already, because a student could put a link in the place of a submission.
+        """
         if self.has("user") and not self.has("landlock"):
             allowed = list(readable())
             ours = [
-                path
+                path.resolve()
                 for path in packages_folder().iterdir()
                 if not any(path.is_relative_to(each) or each.is_relative_to(path) for each in allowed)
             ]
             permissions.close([*ours, *secret])
+            for code in (packages_folder() / "common", Path(sys.prefix)):  # root runs this code, too
+                permissions.make_read_only(code)
         elif self.has("user") and not self.has("processes") and self.results:
             permissions.hide(Path(self.results))  # Landlock does not hide which files exist, and how large they are
 
     def check_secret(self, *secret: Path) -> None:
-        """Raise `BadUsage` if one of these files or folders is in a folder that every server may read."""
+        """Raise `BadUsage` if one of these resolved paths is in a folder that every server may read."""
         if self.has("landlock") or not self.has("user"):  # otherwise, `close_files` protects them
             allowed = [folder.resolve() for folder in readable()]
             for path in secret:
-                folder = next(filter(path.resolve().is_relative_to, allowed), None)
+                folder = next(filter(path.is_relative_to, allowed), None)
                 if folder is not None:
                     raise BadUsage(f"Every submission can read {folder}, so it could also read {path}. Move that.")
 
@@ -227,6 +232,7 @@ def _without_ours(paths: Iterable[Path]) -> Iterator[Path]:
         or (is_checkout() and path.name != "common" and not Path(sys.prefix).resolve().is_relative_to(path))
     ]
     hidden += [Path(folder).resolve() for folder in PRIVATE]
+    hidden += Path(sys.base_prefix).resolve().glob("envs")  # conda's other environments may have the reference solution
     for path in dict.fromkeys(paths):
         if path.exists():
             yield from _without(path, hidden)

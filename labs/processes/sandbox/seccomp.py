@@ -106,12 +106,14 @@ POPULATE: Final = 0xA000
 """With these flags of `mmap`, MAP_LOCKED and MAP_POPULATE, the same is possible."""
 GROWS_DOWN: Final = 0x100
 """With this flag of `mmap`, the memory is a stack, and the kernel's limit for data does not apply to it."""
+HUGE_PAGES: Final = 0x40000
+"""With this flag of `mmap`, the memory comes from a reserve of the machine, and our measurements would miss it."""
 FUTEX_PRIVATE: Final = 0x80
 """With this flag of `futex`, the call affects only the threads of this process."""
 FUTEX_OPERATION: Final = 0x7F
 WAIT_OR_WAKE: Final = (0, 1, 9, 10)
-"""The allowed operations of `futex` without that flag. C libraries use them when a thread ends. With the others, servers
-could move each other's sleeping threads to chosen addresses in a file, and use these as a shared memory."""
+"""The allowed operations of `futex` without that flag. C libraries use them when a thread ends. With the others,
+servers could move each other's sleeping threads to chosen addresses in a file, and use these as a shared memory."""
 MSG_FASTOPEN: Final = 0x20000000
 """With this flag, sending data also opens the connection."""
 MOST_POLLED: Final = 128
@@ -225,7 +227,7 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         "fallocate": [refuse(errno.EOPNOTSUPP)],  # programs then write the data, so that we can measure it
         "fcntl": [*_only(1, FILE_COMMANDS), *_if_equal(1, fcntl.F_SETFL, without(2, DIRECT, errno.EINVAL))],
         "ioctl": _only(1, DEVICE_REQUESTS, errno.ENOTTY),
-        "mmap": [*_only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN)],
+        "mmap": [*_only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN | HUGE_PAGES)],
         "madvise": _only(2, ADVICE, errno.EINVAL),
         "futex": _if_equal(1, 0, _only(1, WAIT_OR_WAKE, errno.ENOSYS, FUTEX_OPERATION), mask=FUTEX_PRIVATE),
         "poll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
