@@ -192,8 +192,7 @@ class ShardKV:
     async def _follow(self) -> None:
         """Apply the next configurations.
 
-        Stop when the masters have no newer one, or when the group is not ready for the next one. Only the leader needs
-        a new configuration at once, so the other replicas wait a while before they ask again.
+        Stop when the masters have no newer one, or when the group is not ready for the next one.
         """
         while (config := await self._masters.get(self.group.config.num + 1)) is not None:
             if not await self._is_my_turn(self.group.gid):
@@ -202,8 +201,6 @@ class ShardKV:
                 self._start(self._seek)
                 break
             await self.rsm.submit(NextConfig(config))
-        if not self._leads():
-            await self.host.sleep(PATIENCE / 2)
 
     async def _seek(self) -> None:
         """Ask all groups that have ever joined for the shards that this group waits for."""
