@@ -58,6 +58,7 @@ class PBServer {
       const request = { me: this.#host.name, viewnum: told };
       const reply = await this.#try(this.#viewserver, 'Ping', request, PING_TIMEOUT);
       if (reply === null) return;
+      if (told > 0) this.#replica.hasAcknowledged = true;
       const [viewnum, primary, backup] = reply;
       if (this.#replica.learn({ viewnum, primary, backup })) {
         this.#host.log(`view ${viewnum}: primary ${primary}, backup ${backup || 'none'}`);
@@ -80,7 +81,7 @@ class PBServer {
 
   /** Puts a clerk's operation into the queue. The clerk gets the reply when the operation's batch has been executed. */
   operate({ client, seq, what, key, value }) {
-    if (!this.#replica.isPrimary) return ['NotPrimary'];
+    if (!this.#replica.mayAnswer) return ['NotPrimary'];
     return new Promise((answer) => {
       this.#queue.push({ operation: [client, seq, what, key, value], answer });
       this.#wake();

@@ -22,6 +22,8 @@ export class Replica {
   backupIsSynced = false;
   /** Whether the backup cannot be reached, so that the view service may replace it. Only the primary uses this. */
   backupSeemsDead = false;
+  /** Whether the view service has replied to a Ping of this server with a number other than 0. */
+  hasAcknowledged = false;
   #values = new Map();
   /** The duplicate table: the number of each client's newest write, and the reply to it. */
   #newest = new Map();
@@ -63,6 +65,14 @@ export class Replica {
   /** Whether this server is the primary and has the data. */
   get isPrimary() {
     return this.view.primary === this.name && this.isValid;
+  }
+
+  /**
+   * Whether this server may answer clerks. Until the very first primary has acknowledged its view, the view service
+   * would not notice if it restarted. It would then be primary again, without its data.
+   */
+  get mayAnswer() {
+    return this.isPrimary && (this.view.viewnum > 1 || this.hasAcknowledged);
   }
 
   /** Whether this server is the backup, with or without the data. */
