@@ -307,6 +307,21 @@ def test_servers_cannot_move_the_sleeping_threads_of_others(offered: Offered, op
     assert futex(operation | seccomp.FUTEX_PRIVATE) == "done"
 
 
+def test_a_server_cannot_keep_its_closed_connections_for_longer(offered: Offered) -> None:
+    """Without a network of its own, these would occupy the ports of all later submissions."""
+    needs(offered, "calls")
+
+    def set_option(level: int, option: int) -> str:
+        return filtered(lambda: socket.socket().setsockopt(level, option, 100))
+
+    for option in (socket.TCP_USER_TIMEOUT, socket.TCP_LINGER2):
+        assert set_option(socket.IPPROTO_TCP, option) == "ENOPROTOOPT"
+    for option in (socket.TCP_NODELAY, socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL, socket.TCP_KEEPCNT):
+        assert set_option(socket.IPPROTO_TCP, option) == "done"
+    for option in (socket.SO_KEEPALIVE, socket.SO_RCVBUF, socket.SO_SNDBUF, socket.SO_REUSEADDR):
+        assert set_option(socket.SOL_SOCKET, option) == "done"
+
+
 def test_servers_get_no_huge_pages(offered: Offered) -> None:
     needs(offered, "calls")
     assert filtered(lambda: mmap.mmap(-1, 2**21, mmap.MAP_PRIVATE | seccomp.HUGE_PAGES).close()) == "EPERM"

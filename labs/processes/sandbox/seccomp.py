@@ -96,9 +96,12 @@ Others reserve disk space, or send signals to other processes."""
 PROCESS_OPTIONS: Final = (2, 3, 15, 16, 21, 23, 29, 38, 39)
 """The allowed options of `prctl`, such as the name of a thread. With others, a process could hide from us, or
 outlive its keeper."""
-SOCKET_OPTIONS: Final = (1, 2, 3, 4, 5, 6, 7, 8, 9, 12, 13, 15, 18, 20, 21)
-"""The allowed options of sockets, such as SO_KEEPALIVE and TCP_NODELAY. With TCP_FASTOPEN_CONNECT, `connect` would only
-seem to work: the first data opens the connection, and by then another server could listen at the port."""
+SOCKET_OPTIONS: Final = (6, 7, 8, 9, 12, 18, 20, 21)
+"""The allowed options of all sockets, such as SO_KEEPALIVE."""
+TCP_OPTIONS: Final = (1, 2, 3, 4, 5, 6, 9, 12, 13)
+"""The allowed options of TCP, such as TCP_NODELAY. With TCP_FASTOPEN_CONNECT, `connect` would only seem to work: the
+first data opens the connection, and by then another server could listen at the port. With TCP_USER_TIMEOUT or
+TCP_LINGER2, a closed connection could occupy its port long after the end of the server."""
 ADVICE: Final = (0, 1, 2, 4, 8, 14, 15)
 """The allowed values for `madvise`. With others, a server can keep its memory map locked for seconds. Meanwhile, we can
 neither read the address in a `connect` nor measure the server."""
@@ -249,7 +252,8 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         "setsockopt": [
             *_ignore_options(),
             *_only(1, (socket.SOL_SOCKET, socket.IPPROTO_TCP), errno.ENOPROTOOPT),
-            *_only(2, SOCKET_OPTIONS, errno.ENOPROTOOPT),
+            *_if_equal(1, socket.SOL_SOCKET, _only(2, SOCKET_OPTIONS, errno.ENOPROTOOPT)),
+            *_if_equal(1, socket.IPPROTO_TCP, _only(2, TCP_OPTIONS, errno.ENOPROTOOPT)),
         ],
         "sendto": without(3, MSG_FASTOPEN, errno.EOPNOTSUPP),
         "sendmsg": without(2, MSG_FASTOPEN, errno.EOPNOTSUPP),
