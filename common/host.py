@@ -88,16 +88,16 @@ class Host(Protocol):
 async def every(host: Host, seconds: float, action: Callable[[], Awaitable[None] | None]) -> None:
     """Run `action` every `seconds`, forever. Call this with `host.spawn`.
 
-    The time that the action takes is part of these seconds. On a busy machine a sleep can end late. The next sleep is
-    then shorter, so that the delays do not add up. After a long delay, the missed runs are skipped.
+    On a busy machine a sleep can end late. The next sleep is then shorter, so that the delays do not add up. After a
+    long delay, the missed runs are skipped.
     """
     late = 0.0
     while True:
-        began, wait = host.now(), seconds - late
         outcome = action()
         if outcome is not None:
             await outcome
-        await host.sleep(max(0.0, wait - (host.now() - began)))
+        began, wait = host.now(), seconds - late
+        await host.sleep(wait)
         late = min(host.now() - began - wait, seconds)
         if abs(late) < CLOCK_ERROR:
             late = 0.0

@@ -51,13 +51,9 @@ def test_without_delays_the_action_is_done_every_second() -> None:
     assert times(lambda _: 0.0, 3.5) == [0.0, 1.0, 2.0, 3.0]
 
 
-def test_a_slow_action_is_not_done_less_often() -> None:
-    """Otherwise, a server would ping too rarely if the replies are slow, and two lost Pings could look like a death."""
-    assert times(lambda _: 0.0, 3.5, takes=0.5) == [0.0, 1.0, 2.0, 3.0]
-
-
-def test_an_action_that_takes_too_long_is_repeated_at_once() -> None:
-    assert times(lambda _: 0.0, 4.5, takes=2.0) == [0.0, 2.0, 4.0]
+def test_the_sleep_begins_after_the_action() -> None:
+    """A Ping that follows a timeout at once is easily lost in the same outage, and costs a second timeout."""
+    assert times(lambda _: 0.0, 3.5, takes=0.5) == [0.0, 1.5, 3.0]
 
 
 def test_delays_do_not_add_up() -> None:

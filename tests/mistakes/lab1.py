@@ -297,16 +297,13 @@ VIEW_SERVICE = [
         "the time that a tick takes comes on top of the time between two",
         "Dead servers are detected too late.",
         (
+            Edit(VIEW_SERVER, "def tick(self) -> None:", "async def tick(self) -> None:"),
             Edit(
                 VIEW_SERVER,
+                "self.service.tick()",
                 """
-                await every(self.host, PING_INTERVAL / TICKS_PER_PING, self.tick)
-                """,
-                """
-                while True:
-                    await self.host.sleep(PING_INTERVAL / TICKS_PER_PING)  # the time that the tick takes
-                    self.tick()
-                    await self.host.sleep(PING_INTERVAL / TICKS_PER_PING)
+                await self.host.sleep(PING_INTERVAL / TICKS_PER_PING)
+                self.service.tick()
                 """,
             ),
         ),

@@ -114,7 +114,7 @@ def test_a_task_that_waits_outside_of_the_labs_code_is_reported() -> None:
 
     said = play(scenario).stuck
     assert "  task every\n" in said
-    assert "in every: await host.sleep(max(0.0, wait - (host.now() - began)))\n" in said
+    assert "in every: await host.sleep(wait)\n" in said
 
 
 def test_a_server_that_is_paused_is_not_asked() -> None:
