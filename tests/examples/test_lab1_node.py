@@ -182,8 +182,16 @@ async def test_an_unknown_role_is_reported(cluster: ProcessCluster) -> None:
 @pytest.mark.parametrize(
     ("suite", "tests"),
     [
-        ("viewservice", "test_first_backup or test_restarted_primary_is_dead or test_dead_servers_are_forgotten"),
-        ("pbservice", "test_restart_before_ack or test_primary_failure or test_duplicates_move or test_any_text"),
+        (
+            "viewservice",
+            "test_first_backup or test_backup_takes_over or test_restarted_primary_is_dead"
+            " or test_dead_servers_are_forgotten",
+        ),
+        (
+            "pbservice",
+            "test_single_primary or test_primary_failure or test_duplicates_move_with_data or test_any_text"
+            " or test_restart_before_acknowledgement",
+        ),
     ],
 )
 @pytest.mark.parametrize("options", [[], ["--sandbox"]], ids=["trusted", "sandbox"])
