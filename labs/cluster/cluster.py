@@ -233,6 +233,12 @@ class Cluster(ABC):
     async def sleep(self, seconds: float) -> None:
         """Sleep for `seconds`."""
 
+    async def timed_sleep(self, seconds: float) -> float:
+        """Sleep, and return how many seconds too long that took because the machine was busy with other programs."""
+        began, used = self.now(), self.processor_time()
+        await self.sleep(seconds)
+        return max(0.0, self.now() - began - seconds - (self.processor_time() - used))
+
     def processor_time(self) -> float:
         """Return the seconds for which the servers and the harness have computed. The simulation counts none."""
         return 0.0

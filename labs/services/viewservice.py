@@ -59,10 +59,9 @@ class Players:
 
     async def wait(self, seconds: float) -> None:
         """Wait, and record how much longer this took because the machine was busy with other programs."""
-        began, used = self.cluster.now(), self.cluster.processor_time()
-        await self.cluster.sleep(seconds)
+        late = await self.cluster.timed_sleep(seconds)
         self.waits += 1
-        self.late += max(0.0, self.cluster.now() - began - seconds - (self.cluster.processor_time() - used))
+        self.late += late
 
     def silence(self, *names: str) -> None:
         """Let these servers die. If they ping again later, they no longer know any view."""

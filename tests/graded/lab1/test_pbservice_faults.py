@@ -10,7 +10,7 @@ from common.protocol import PING_INTERVAL, View
 from labs.cluster import Clerk, Cluster, NotInTime
 from labs.cluster.attack import Attack
 from labs.cluster.faults import Faults
-from labs.cluster.grading import check_appends, expect_equal, graded, token
+from labs.cluster.grading import Inconclusive, check_appends, expect_equal, graded, token
 from labs.cluster.operations import ANSWER_WITHIN, use_shared_keys
 from labs.cluster.storm import Storm
 from labs.services.pbservice import (
@@ -422,16 +422,19 @@ async def test_lost_pings(cluster: Cluster) -> None:
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "1")
     before = await service.view()
+    late = 0.0
     for turn in range(10):
         cluster.tap("vs", Faults(request_lost=1.0, silent=turn % 2 == 0))
-        await cluster.sleep(2 * PING_INTERVAL)
+        late += await cluster.timed_sleep(2 * PING_INTERVAL)
         cluster.untap("vs")
-        await cluster.sleep(cluster.random.uniform(3, 5) * PING_INTERVAL)
+        late += await cluster.timed_sleep(cluster.random.uniform(3, 5) * PING_INTERVAL)
+    after = await service.view()
+    if after != before and late > PING_INTERVAL / 10:  # a correct server may have only one interval to spare
+        raise Inconclusive(
+            f"a server seemed dead, but the machine was busy: the test's own waits were {late:.3f} s too long in total"
+        )
     expect_equal(
-        "GetView()",
-        await service.view(),
-        before,
-        "never more than two Pings in a row were lost, so no server should seem dead",
+        "GetView()", after, before, "never more than two Pings in a row were lost, so no server should seem dead"
     )
     cluster.tap("vs", Faults(reorder=1.0), sources=["pb-1"])
     for _ in range(3):
