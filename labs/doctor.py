@@ -128,13 +128,14 @@ def _version(program: str, question: str) -> str:
 def _sandbox() -> list[Finding]:
     """Test the layers of the sandbox."""
     found = layers.probe(Path())
+    missing = {layer.name for layer in found.layers if not layer.works}
+
+    def consequence(name: layers.Name) -> str:
+        together = missing & layers.KEEP_FILES_APART if name in layers.KEEP_FILES_APART else {name}
+        return layers.consequence(together, found.exposed)
+
     return [
-        Finding(
-            f"Sandbox: {layer.name}",
-            layer.found,
-            layer.works,
-            "" if layer.works else layers.consequence([layer.name], found.exposed),
-        )
+        Finding(f"Sandbox: {layer.name}", layer.found, layer.works, "" if layer.works else consequence(layer.name))
         for layer in found.layers
     ]
 

@@ -6,6 +6,7 @@ import pytest
 from click.testing import CliRunner
 
 from labs import cli, doctor
+from labs.processes.sandbox import layers
 
 
 def runtime(folder: Path, name: str, text: str) -> None:
@@ -43,3 +44,12 @@ def test_the_last_line_says_whether_everything_is_there() -> None:
     python = doctor.Finding("Python", "3.12", True)
     assert doctor.conclusion([python, doctor.Finding("Sandbox: user", "no", False)]).startswith("Everything")
     assert doctor.conclusion([python, doctor.Finding("Memory", "0.1 GiB", False)]).endswith("has: Memory")
+
+
+@pytest.mark.parametrize(("missing", "warnings"), [({"landlock"}, 0), ({"landlock", "processes", "network"}, 2)])
+def test_it_warns_if_servers_could_share_files(
+    monkeypatch: pytest.MonkeyPatch, missing: set[str], warnings: int
+) -> None:
+    found = [layers.Layer(name, name not in missing, "") for name in layers.MEANING]
+    monkeypatch.setattr(layers, "probe", lambda _: layers.Findings(found, exposed=False))
+    assert sum("ignore cut links" in finding.follows for finding in doctor.examine()) == warnings

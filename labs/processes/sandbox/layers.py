@@ -37,6 +37,8 @@ MEANING: Final[dict[Name, str]] = {
     "user": "a separate user for each server",
 }
 """A short description of each layer of the sandbox."""
+KEEP_FILES_APART: Final[frozenset[Name]] = frozenset({"landlock", "processes"})
+"""If both of these layers are missing, servers can share files, and so talk to each other when their link is cut."""
 
 
 class Layer(msgspec.Struct, frozen=True):
@@ -60,7 +62,7 @@ def consequence(missing: Collection[Name], exposed: bool = False) -> str:
     """Explain how missing layers of the sandbox affect the grades. `exposed` has the same meaning as in `Findings`."""
     if exposed:
         return "submissions could change their grades. Use another machine to grade, or --no-sandbox if you trust them"
-    if "links" in missing or ("landlock" in missing and "processes" in missing):
+    if "links" in missing or KEEP_FILES_APART.issubset(missing):
         return "submissions can ignore cut links, so tests with partitions may pass although they should fail"
     return "you need not do anything, because other layers protect the grades"
 
