@@ -34,7 +34,7 @@ from labs.processes import leftovers, logs, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
 from labs.processes.disk_server import DiskServer
 from labs.processes.pacing import PacedChannel
-from labs.processes.sandbox import consumption, files
+from labs.processes.sandbox import consumption, files, tcp_table
 from labs.processes.sandbox.consumption import Meter, Processors
 from labs.processes.sandbox.gate import Gate, Links, is_right, own_socket, socket_at
 from labs.processes.sandbox.limits import Limits, show_size
@@ -204,6 +204,7 @@ class ProcessCluster(Cluster):
         self._is_over = False
         """Whether the checks of the servers have ended. From then on, no server may start."""
         self._closed = False
+        self._table: list[tcp_table.Socket] = []
         self._log_writer = ThreadPoolExecutor(1)
         """The thread that changes logs. It may have to wait for a server, which can keep its own log locked."""
 
@@ -392,7 +393,7 @@ class ProcessCluster(Cluster):
         """Wait for the server's socket file. Raises `ServerStopped` or `NotInTime`."""
         limit = LISTEN_LIMIT * self.patience
         deadline = time.monotonic() + limit
-        pause = 0.002
+        pause = 0.005
         trouble = "there is none"
         while time.monotonic() < deadline:
             self.check()
@@ -545,8 +546,15 @@ class ProcessCluster(Cluster):
             in_files = consumption.size_of_files([each.pid for each in family], self.net / name)
         except OSError as error:
             raise AssertionError(f"the files of {name} cannot be measured: {error.strerror}") from None
-        in_buffers = consumption.size_of_buffers(process.pid) if self._sandboxed else 0
+        in_buffers = consumption.size_of_buffers(process.pid, self._sockets()) if self._sandboxed else 0
         return sum(map(_memory, family)) + in_files + in_buffers
+
+    def _sockets(self) -> list[tcp_table.Socket]:
+        """Return the kernel's table of sockets. It is slow to read, so we keep it until the test waits again."""
+        if not self._table:
+            self._table += tcp_table.read()
+            asyncio.get_running_loop().call_soon(self._table.clear)
+        return self._table
 
     async def snapshot(self, name: str) -> Snapshot:
         if not self.running(name):
@@ -638,7 +646,7 @@ class ProcessCluster(Cluster):
 
     def _confined(self) -> dict[str, Server]:
         """Return all running servers in the sandbox."""
-        return {name: server for name, server in self._servers.items() if self._sandboxed and self.running(name)}
+        return {name: server for name, server in self._servers.items() if self.running(name)} if self._sandboxed else {}
 
     def _stop(self, name: str, why: str, error: type[ServerStopped] = ServerStopped) -> None:
         """Stop all servers, because this one has broken a rule of the sandbox. The test fails with this reason."""
@@ -708,8 +716,9 @@ class ProcessCluster(Cluster):
         server = self._servers[name]
         usage = server.meter.usage
         log = self._log_file(name)
-        written = server.left_out + consumption.space_of(log.stat()) if is_running else 0
-        kept = min(logs.size_of(log), logs.MOST_BYTES) + (logs.size_of(logs.earlier(log)) if server.deaths else 0)
+        size = consumption.space_of(log)
+        written = server.left_out + size if is_running else 0
+        kept = min(size, logs.MOST_BYTES) + (logs.size_of(logs.earlier(log)) if server.deaths else 0)
         return usage._replace(memory=usage.memory + self._buffered(name), disk=usage.disk + kept, output=written)
 
     def _buffered(self, name: str) -> int:

@@ -532,7 +532,7 @@ def test_space_behind_the_end_of_a_log_is_measured(tmp_path: Path) -> None:
     with (tmp_path / "log").open("wb") as log:
         keep_size = 1
         ctypes.CDLL(None).fallocate(log.fileno(), keep_size, ctypes.c_long(0), ctypes.c_long(1_000_000))
-        assert consumption.space_of(os.fstat(log.fileno())) >= 1_000_000
+        assert consumption.space_of(tmp_path / "log") >= 1_000_000
 
 
 def test_strange_names_do_not_prevent_the_measurement(tmp_path: Path) -> None:

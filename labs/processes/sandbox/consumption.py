@@ -14,7 +14,7 @@ import sys
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -192,10 +192,11 @@ def _memory(status: dict[str, int]) -> int:
     return 1024 * sum(status.get(kind, 0) for kind in MEMORY)
 
 
-def size_of_buffers(process: int) -> int:
+def size_of_buffers(process: int, sockets: Sequence[tcp_table.Socket]) -> int:
     """Return how many bytes wait in the TCP connections of a process, plus the most that its pipes can hold.
 
-    This includes connections that it has not accepted yet, and the closed ends of its connections.
+    This includes connections that it has not accepted yet, and the closed ends of its connections. `sockets` are all
+    sockets of the network.
     """
     proc = f"/proc/{process}"
     files: list[os.stat_result] = []
@@ -204,7 +205,6 @@ def size_of_buffers(process: int) -> int:
     own = {file.st_ino for file in files if stat.S_ISSOCK(file.st_mode)}
     pipes = {file.st_ino for file in files if stat.S_ISFIFO(file.st_mode)}
     user = _living_user(process)
-    sockets = list(tcp_table.read())
     own |= {each.inode for each in sockets if each.user == user != os.geteuid()}  # no other server has this user
     ports = {each.port for each in sockets if each.inode and each.inode in own}
     theirs = (each for each in sockets if (each.inode in own if each.inode else ports & {each.port, each.peer_port}))
@@ -320,8 +320,12 @@ def _deleted_maps(proc: str) -> set[str]:
     return {ZERO if ZERO in line else line.split()[4] for line in lines}
 
 
-def space_of(file: os.stat_result) -> int:
-    """Return the length of a file or the disk space that it uses, whichever is larger."""
+def space_of(path: Path) -> int:
+    """Return the length of a file or the disk space that it uses, whichever is larger. Return 0 if it is missing."""
+    try:
+        file = path.stat()
+    except FileNotFoundError:
+        return 0
     return max(file.st_size, file.st_blocks * BLOCK)
 
 
