@@ -194,9 +194,16 @@ def test_a_cell_that_a_student_has_written_changes_nothing(tmp_path: Path, cell:
         "Identifier,Full name\nParticipant 101,Ann Lee\nParticipant 103,Eve 101\n",
         "Identifier,Full name\nParticipant 101,Ann Lee\nParticipant 103,101\n",
         "First name,Last name,Email address\nAnn,Lee,ann@example.org\nEve,101,eve@example.org\n",
+        "First name,Last name,Email address\nAnn,Lee,ann@example.org\n101,\u00a0,eve@example.org\n",
     ],
 )
 def test_a_student_cannot_get_a_submission_by_putting_its_number_into_her_name(tmp_path: Path, text: str) -> None:
     (tmp_path / "class/Ann Lee_101_assignsubmission_file_").mkdir(parents=True)
     found = intake.find([tmp_path / "class"], written(tmp_path / "class.csv", text))
     assert [entry.name for entry in found if entry.source] == ["Ann Lee"]
+
+
+def test_a_column_of_names_may_contain_numbers_instead(tmp_path: Path) -> None:
+    (tmp_path / "class/Ann Lee_101_assignsubmission_file_").mkdir(parents=True)
+    found = intake.find([tmp_path / "class"], written(tmp_path / "class.csv", "Email,Student\na@x,101\nb@x,102\n"))
+    assert [entry.id for entry in found if entry.source and not entry.refused] == ["101"]

@@ -75,7 +75,7 @@ class Roster(NamedTuple):
         rows = [row for row in self.rows if self._is_student(row)]
         submissions = [set(map(same, names)) - {""} for names in known]
         preferred = [column for name in IDS if (column := self.column(name)) is not None]
-        columns = [[self._id(row, number) for row in rows] for number in [*preferred, *range(len(self.head)), None]]
+        columns = [self._ids(rows, number) for number in [*preferred, *range(len(self.head)), None]]
 
         def rating(column: list[str]) -> float:
             everybody = set(column)
@@ -100,14 +100,18 @@ class Roster(NamedTuple):
         names = set(ids.values()) - {""}
         return ids if len(names) == len(ids) and not names.isdisjoint(earlier) else {}
 
-    def _id(self, row: Row, column: int | None) -> str:
-        """Return a student's id if the ids are in this column. None stands for the whole name.
+    def _ids(self, rows: list[Row], column: int | None) -> list[str]:
+        """Return the students' ids if these are in this column. None stands for the whole name.
 
-        Students choose their names, so "Eve 101" does not stand for participant 101.
+        Students choose their names, so "Eve 101" does not stand for participant 101. Neither does the name "101",
+        unless most of the names are numbers.
         """
-        cell = same(self.name(row) if column is None else row.cells[column])
-        is_name = column is None or self.head[column].strip().lower() in (*NAMES, *chain(*FIRST_AND_LAST))
-        return self.name(row) if is_name and cell.isdigit() else cell
+        ids = [same(self.name(row) if column is None else row.cells[column]) for row in rows]
+        if column is not None and self.head[column].strip().lower() not in (*NAMES, *chain(*FIRST_AND_LAST)):
+            return ids
+        ids = [self.name(row) if cell.isdigit() else cell for row, cell in zip(rows, ids, strict=True)]
+        are_numbers = 2 * sum(map(str.isdigit, ids)) > len(ids)
+        return [f"{name} (name)" if name.isdigit() and not are_numbers else name for name in ids]
 
     def _is_student(self, row: Row) -> bool:
         """Whether a row is about a student, and not about the assignments."""
