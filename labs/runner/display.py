@@ -3,6 +3,8 @@
 `Reporter` is a pytest plugin. It replaces pytest's own terminal reporter in the main process.
 """
 
+import signal
+import subprocess
 import sys
 import time
 from collections.abc import Callable
@@ -156,6 +158,8 @@ class Reporter:
             attempt.failure = Failure(report.longreprtext, seed=0, replay="", folder=str(self.folder))
             attempt.failure.tidy()
             if report.when not in ("setup", "call", "teardown"):  # its worker died, and so cannot report the end
+                if _was_killed(report):  # by Linux, for example, because other programs needed too much memory
+                    attempt.status, attempt.runs, attempt.undecided = "inconclusive", 1, 1
                 self.pytest_runtest_logfinish(report.nodeid)
 
     def pytest_runtest_logfinish(self, nodeid: str) -> None:
@@ -386,3 +390,10 @@ def _verdict(attempts: list[Attempt], result: TestResult) -> Text:
     if result.starved:
         said += f"\n{result.starved} more failed while the machine was too busy"
     return Text(said, COLOURS[result.status])
+
+
+def _was_killed(report: pytest.TestReport) -> bool:
+    """Whether the worker that died during this test got SIGKILL. Pytest-xdist has no public way to ask that."""
+    with suppress(AttributeError, subprocess.TimeoutExpired):
+        return bool(report.node.gateway._io.popen.wait(timeout=5) == -signal.SIGKILL)
+    return False

@@ -17,7 +17,7 @@ import psutil
 import pytest
 
 from labs.processes.interruption import run
-from labs.support.usage import handled, interruptible
+from labs.support.usage import FAILED, INCONCLUSIVE, handled, interruptible
 from tests.commands import LIMIT
 from tests.harness.marked import MARK, marked
 
@@ -89,14 +89,20 @@ def test_a_killed_run_leaves_nothing(tmp_path: Path, workers: int) -> None:
     assert not run.socket_files()
 
 
-def test_the_death_of_a_worker_fails_only_the_test_that_it_ran(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("number", "status", "code"), [(signal.SIGSEGV, "error", FAILED), (signal.SIGKILL, "inconclusive", INCONCLUSIVE)]
+)
+def test_the_death_of_a_worker_affects_only_the_test_that_it_ran(
+    tmp_path: Path, number: int, status: str, code: int
+) -> None:
+    """A crash may be the work of the test's servers. But another submission can cause a SIGKILL, by using up memory."""
     with LongRun(tmp_path / "run", workers=2, tests="single_primary or add_backup") as run:
-        next(worker for worker in psutil.Process(run.process.pid).children() if worker.children()).kill()
+        next(worker for worker in psutil.Process(run.process.pid).children() if worker.children()).send_signal(number)
         said = run.finish()
-    assert run.process.returncode == 1
+    assert run.process.returncode == code
     assert "left behind" not in said
     found = json.loads((run.out / "result.json").read_text())
-    assert sorted(test["status"] for test in found["tests"]) == ["error", "passed"]
+    assert sorted(test["status"] for test in found["tests"]) == [status, "passed"]
     assert (found["points"], found["max_points"]) == (2, 4)
 
 
