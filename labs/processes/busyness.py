@@ -14,6 +14,8 @@ Linux also reports "steal": processor time that the hypervisor gave to other vir
 stolen, the machine counts as busy, too. The same holds if tasks wait for the disk most of the time: then servers can be
 slow because they write to their logs. The "pressure" is the share of time in which tasks waited for a core. It is only
 reported, and has no effect on verdicts: it reaches 100 % long before tests start to fail.
+
+Finally, a failure does not count if Linux had to kill a process during the test, because memory ran out.
 """
 
 import contextlib
@@ -126,11 +128,13 @@ class Watch:
         self.used = used
         self.traffic = traffic
         self._ignores_disk = ignores_disk
+        self._kills_before = self._kills = 0
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._watch, daemon=True)
 
     def start(self) -> None:
         """Start measuring."""
+        self._kills_before = self._kills = memory_kills()
         self._thread.start()
 
     def stop(self) -> None:
@@ -150,6 +154,7 @@ class Watch:
                 if now.clock - counters[0].clock >= (WINDOW / 2 if self._stopped.is_set() else WINDOW):
                     self._counted(counters[0], now)
                 counters.append(now)
+        self._kills = memory_kills()
 
     def _ticked(self, took: float, ours: float, own: float) -> None:
         """Add one measurement.
@@ -175,6 +180,8 @@ class Watch:
 
         If the test's own servers kept the disk busy, the verdict counts anyway.
         """
+        if self._kills > self._kills_before:
+            return "it ran out of memory, and Linux killed a process"
         return "" if sum(self.traffic()) > MOST_TRAFFIC else self._delays()
 
     def _delays(self) -> str:
@@ -248,6 +255,13 @@ def read_counters() -> Counters:
     with contextlib.suppress(OSError, IndexError, ValueError):
         stolen = int(_read("/proc/stat").split(maxsplit=9)[8]) / os.sysconf("SC_CLK_TCK")
     return Counters(time.monotonic(), stolen, _pressure("cpu"), _pressure("io"), _disks())
+
+
+def memory_kills() -> int:
+    """Return how many processes Linux has killed because the machine or a container had no memory left."""
+    with contextlib.suppress(OSError, IndexError, ValueError):
+        return int(_read("/proc/vmstat").partition(b"\noom_kill ")[2].split(maxsplit=1)[0])
+    return 0
 
 
 def _disks() -> float:

@@ -83,7 +83,10 @@ END_WITHIN: Final = 1.0
 
 
 class ServerSuspected(ServerStopped):
-    """The sandbox stopped a server because a check of it took too long. A very busy machine can cause that, too."""
+    """A server was stopped, but the machine may be the cause.
+
+    Either a check of the sandbox took too long, or the server or its keeper got SIGKILL, perhaps for lack of memory.
+    """
 
 
 class HarnessClient(PacedChannel, Client):
@@ -514,7 +517,8 @@ class ProcessCluster(Cluster):
         for name, server in self._servers.items():
             process = server.process
             if process is not None and process.how is not None and not process.killed:
-                raise ServerStopped(self._obituary(name, server))
+                error = ServerSuspected if "SIGKILL" in process.how else ServerStopped
+                raise error(self._obituary(name, server))
 
     def _obituary(self, name: str, server: Server) -> str:
         how = "" if server.process is None else server.process.how

@@ -353,7 +353,7 @@ class ServerStarter:
         self._log.seek(0)
         self._output = self._log.read().decode(errors="replace")
         self._log.close()
-        self._tell(f"{reason} ({process.returncode})")
+        self._tell(f"{reason} ({system.describe_end(process.returncode)})")
 
     def _tell(self, reason: str) -> None:
         """Tell all tasks that wait for the keeper or for its servers that the keeper has ended."""

@@ -4,6 +4,7 @@ import io
 import os
 import stat
 import tarfile
+import tracemalloc
 import zipfile
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -314,6 +315,16 @@ def test_the_digest_depends_on_names_contents_and_permissions(tmp_path: Path) ->
         (folder / name).chmod(mode)
         seen.add(unpacking.digest(folder))
     assert len(seen) == 4
+
+
+def test_the_digest_of_a_large_file_needs_little_memory(tmp_path: Path) -> None:
+    (tmp_path / "large").write_bytes(bytes(20_000_000))
+    tracemalloc.start()
+    try:
+        unpacking.digest(tmp_path)
+        assert tracemalloc.get_traced_memory()[1] < 2_000_000
+    finally:
+        tracemalloc.stop()
 
 
 def test_packing_and_unpacking_a_folder_keeps_its_digest(tmp_path: Path) -> None:

@@ -472,6 +472,18 @@ async def test_data_in_the_buffers_of_the_kernel_counts_as_memory(cluster: Proce
     cluster.cancel(hoarding)
 
 
+async def test_if_memory_runs_out_linux_kills_a_server_and_not_the_harness(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    server = psutil.Process(cluster.pid("a"))
+    assert oom_score_adj(server.pid) == 1000
+    assert oom_score_adj(server.ppid()) == oom_score_adj(os.getpid()), "the keeper should live as long as the harness"
+
+
+def oom_score_adj(process: int) -> int:
+    """Return how much Linux prefers to kill this process when memory runs out, from -1000 to 1000."""
+    return int(Path(f"/proc/{process}/oom_score_adj").read_text())
+
+
 def is_paused(cluster: ProcessCluster, name: str) -> bool:
     return psutil.Process(cluster.pid(name)).status() == psutil.STATUS_STOPPED
 

@@ -60,6 +60,18 @@ def test_a_busy_disk_is_reported() -> None:
     assert "programs waited for the disk 90% of the time" in seen.complaint()
 
 
+@pytest.mark.parametrize("after", [7, 8])
+def test_a_process_that_was_killed_for_lack_of_memory_is_reported(monkeypatch: pytest.MonkeyPatch, after: int) -> None:
+    """The servers then often read from the disk, because their files were dropped from memory."""
+    counters = {"/proc/vmstat": b"pgfault 99\noom_kill 7\nnuma_hit 5\n"}
+    monkeypatch.setattr(busyness, "_read", lambda path: counters.get(path, b""))
+    seen = Watch(traffic=lambda: Traffic(2 * MOST_TRAFFIC, 0))
+    seen.start()
+    counters["/proc/vmstat"] = b"pgfault 99\noom_kill %d\nnuma_hit 5\n" % after
+    seen.stop()
+    assert ("out of memory" in seen.complaint()) == (after == 8)
+
+
 def test_a_long_delay_is_reported() -> None:
     seen = Watch()
     seen._ticked(took=3 * MOST_LAG, ours=0.0, own=0.0)

@@ -108,10 +108,10 @@ def digest(folder: Path) -> str:
     """Return the SHA-256 of the names, contents and executable bits of all files."""
     found = hashlib.sha256()
     for file in sorted(path for path in folder.rglob("*") if path.is_file()):
-        content = file.read_bytes()
-        executable = bool(file.stat().st_mode & stat.S_IXUSR)
-        name = os.fsencode(file.relative_to(folder))
-        found.update(b"%d %d %d " % (len(name), len(content), executable) + name + content)
+        name, status = os.fsencode(file.relative_to(folder)), file.stat()
+        found.update(b"%d %d %d " % (len(name), status.st_size, bool(status.st_mode & stat.S_IXUSR)) + name)
+        with file.open("rb") as content:  # in pieces, so that large files do not make the grader grow
+            hashlib.file_digest(content, lambda: found)
     return found.hexdigest()
 
 

@@ -133,6 +133,7 @@ def _live(
         signal.set_wakeup_fd(-1)
         os.setsid()
         system.redirect(place.log)
+        _die_first()
         if "processes" in plan.layers:
             namespaces.keep_user()
             namespaces.enter_root(str(place.root), plan.readable, [str(place.folder), *DEVICES])
@@ -168,6 +169,12 @@ def _live(
     finally:
         sys.stderr.flush()
         os._exit(1)
+
+
+def _die_first() -> None:
+    """If the machine runs out of memory, let Linux kill this process before any process of the harness."""
+    with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "wb", buffering=0) as file:
+        file.write(b"1000")
 
 
 def _become_nobody(plan: SandboxSettings, user: User | None) -> None:
