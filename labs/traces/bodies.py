@@ -1,6 +1,7 @@
 """Convert the bodies of messages to JSON for the trace, and cut long ones."""
 
 import math
+from functools import lru_cache
 from typing import Any, Final
 
 import msgspec
@@ -16,10 +17,13 @@ _parts: msgspec.msgpack.Decoder[list[msgspec.Raw]] = msgspec.msgpack.Decoder(lis
 
 
 def body_of(encoded: bytes | msgspec.Raw) -> Any:
-    """Convert an encoded body (the params or the result in MessagePack) to a value for JSON."""
+    """Convert an encoded body (the params or the result in MessagePack) to a value for JSON.
+
+    Do not change the result, because equal bodies may share it.
+    """
     raw = memoryview(encoded)
     if len(raw) <= LARGE:
-        return plain(_decoded(raw))
+        return _small_body(bytes(raw))
     if bytes(raw[:1]) == LONG_ARRAY:  # its parts could need too much memory
         return _left_out(raw)
     try:
@@ -27,6 +31,11 @@ def body_of(encoded: bytes | msgspec.Raw) -> Any:
     except (msgspec.DecodeError, RecursionError):
         return _left_out(raw)
     return plain(parts)
+
+
+@lru_cache(maxsize=256)  # many messages are sent again and again, such as Pings
+def _small_body(encoded: bytes) -> Any:
+    return plain(_decoded(encoded))
 
 
 def plain(value: Any) -> Any:
