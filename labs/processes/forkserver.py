@@ -18,6 +18,7 @@ the harness watches it.
 In the sandbox, the keeper also pauses the servers if the harness has not checked their resources for a while. A server
 may find a way to delay this check, or a reply that takes very long to decode. While such a reply is decoded, no thread
 of the harness can run, so only another process can do this. The harness resumes the servers after its next check.
+If no check comes for a long time, the keeper kills them.
 
     to the keeper     {"id": 1, "do": "start", "role", "name", "net", "log", "arguments"}
                       {"id": 1, "do": "start", "argv", "folder", "name", "net", "log"}      for a command
@@ -66,6 +67,8 @@ if TYPE_CHECKING:
 
 BLOCK: Final = 512
 """The unit in which the system counts what a process reads from the disk and writes to it, in bytes."""
+MOST_PAUSES: Final = 8
+"""If this many checks in a row are missing, the servers are killed. Paused servers still hold what they have taken."""
 
 
 class ForkServer:
@@ -91,8 +94,8 @@ class ForkServer:
         """
         self._pause_at = 0.0
         """When the servers in the sandbox are paused, unless the harness has checked them by then."""
-        self._paused = False
-        """Whether the servers were paused since the last check."""
+        self._pauses = 0
+        """How often the servers were paused since the last check."""
         self._received = b""
         self._signals, self._wakeup = os.pipe()
         for end in (self._signals, self._wakeup):
@@ -149,9 +152,16 @@ class ForkServer:
         return None if self._cell is None or not self._servers else max(0.0, self._pause_at - time.monotonic())
 
     def _pause(self) -> None:
-        self._pause_at, self._paused = time.monotonic() + UNCHECKED, True
+        self._pause_at = time.monotonic() + UNCHECKED
+        self._pauses += 1
         for pid in self._servers:
-            system.pause(pid)
+            if self._pauses < MOST_PAUSES:
+                system.pause(pid)
+            else:
+                system.kill(pid)
+
+    def _await_check(self) -> None:
+        self._pause_at, self._pauses = time.monotonic() + UNCHECKED, 0
 
     def say(self, descriptor: int | None = None, **message: Any) -> None:
         """Send a message to the harness.
@@ -177,9 +187,9 @@ class ForkServer:
                 self.say(listener, id=command["id"], pid=pid, net=command["net"])
             return
         if command["do"] == "checked":
-            if self._paused:
+            if self._pauses:
                 self.say(paused=True)
-            self._pause_at, self._paused = time.monotonic() + UNCHECKED, False
+            self._await_check()
             return
         doomed = [pid for pid, net in self._servers.items() if pid == command.get("pid") or net == command.get("net")]
         for pid in doomed:
@@ -199,7 +209,7 @@ class ForkServer:
             if pid == 0:
                 self._become(command)
         if not self._servers:
-            self._pause_at = time.monotonic() + UNCHECKED
+            self._await_check()
         self._servers[pid] = command["net"]
         return pid, listener
 

@@ -16,7 +16,7 @@ from functools import lru_cache, partial
 from pathlib import Path
 from random import Random
 from types import TracebackType
-from typing import Any, Final, Self, TypeVar, cast
+from typing import Annotated, Any, Final, Self, TypeVar, cast
 from weakref import WeakSet
 
 import msgspec
@@ -25,9 +25,10 @@ import psutil
 from common import links, snapshot
 from common.host import CallFailed
 from common.mistakes import BLOCKED
+from common.protocol import Query
 from common.snapshot import Snapshot
 from common.tcp import Client
-from common.wire import FrameReader, Request
+from common.wire import FrameReader, Malformed, Request, RequestFrame, ResponseFrame
 from labs.cluster import POLL, Cluster, Held, NotInTime, ServerStopped
 from labs.cluster.faults import NONE, Slowdown
 from labs.processes import leftovers, logs, system
@@ -65,6 +66,8 @@ MAX_REPLIES: Final = 256 * 1024 * 1024
 """The maximum length of all replies to the harness during a test. No graded test needs more than 190 MB."""
 ELEMENT: Final = 64
 """Each element of a list or a map in a reply counts as this many more bytes, because it needs them when decoded."""
+MAX_GROUPS: Final = 5000
+"""The maximum number of groups in a configuration that is sent to the harness."""
 MAX_SNAPSHOT: Final = 4 * 1024 * 1024
 """The harness reads at most this many bytes of a snapshot."""
 SNAPSHOT_WITHIN: Final = 1.0
@@ -111,6 +114,13 @@ class HarnessClient(PacedChannel, Client):
 
     def malformed(self, reason: str) -> None:
         self.connection_lost(ValueError(f"its reply is invalid: {reason}"))
+
+    def frame_received(self, frame: RequestFrame | ResponseFrame) -> None:
+        if isinstance(frame, ResponseFrame) and frame.msgid in self._calls:
+            _, request, _, _ = self._calls[frame.msgid]
+            if request is Query:
+                _check_groups(frame.result)
+        super().frame_received(frame)
 
     def data_received(self, data: bytes) -> None:
         if self._count(len(data)):
@@ -887,6 +897,20 @@ class ProcessCluster(Cluster):
 def _log_in(folder: Path, name: str) -> Path:
     """Return the file for a server's log. Each check of the servers needs this, and new paths are slow to make."""
     return folder / f"{name}.log"
+
+
+def _check_groups(config: msgspec.Raw) -> None:
+    """Raise `Malformed` if an encoded configuration has more than `MAX_GROUPS` groups.
+
+    No other reply has numbers as keys. A server can choose numbers whose hashes collide. A long map of them takes
+    minutes to decode, and no thread of the harness can run meanwhile.
+    """
+    if len(memoryview(config)) > 2 * MAX_GROUPS:  # each group needs two bytes at least
+        groups = Annotated[dict[int, msgspec.Raw], msgspec.Meta(max_length=MAX_GROUPS)]
+        try:
+            msgspec.msgpack.decode(config, type=tuple[int, msgspec.Raw, groups])
+        except (msgspec.DecodeError, RecursionError) as error:
+            raise Malformed(f"expected a configuration with at most {MAX_GROUPS:,} groups: {error}") from None
 
 
 def _elements(value: object) -> int:

@@ -121,7 +121,7 @@ class Tap:
 
     def held(self) -> list[Held]:
         """Return the held requests, oldest first."""
-        return [Held(number, call.method, params_text(call.frame.params)) for number, call in self._held.items()]
+        return [Held(number, call.method, call.params_text) for number, call in self._held.items()]
 
     def deliver(self, number: int) -> None:
         """Forward one held request. Raises `KeyError`."""
@@ -141,6 +141,7 @@ class Tap:
         if self.waiting > MOST_WAITING or len(self._held) >= MOST_HELD:
             call.lost("lose request")
         elif self._holds:
+            call.params_text = params_text(frame.params)  # in `held`, all requests together could block the event loop
             self._held_ever += 1
             self._held[self._held_ever] = call
         else:
@@ -210,11 +211,13 @@ class Tap:
 class TappedCall:
     """One request that passes through a tap."""
 
-    __slots__ = ("_caller", "_over", "_size", "_tap", "fate", "frame", "id", "method", "silent")
+    __slots__ = ("_caller", "_over", "_size", "_tap", "fate", "frame", "id", "method", "params_text", "silent")
 
     def __init__(self, tap: Tap, caller: "Caller", frame: RequestFrame) -> None:
         self.frame = frame
         self.method = cut_text(frame.method, MOST)
+        self.params_text = ""
+        """The parameters as readable text, if the request is held."""
         self.fate: Fate
         """The faults that were drawn for this request. Not set while the request is held."""
         self.silent = False

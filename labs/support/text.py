@@ -10,7 +10,7 @@ SHOWN: Final = 160
 """The maximum number of characters of a value that are shown."""
 LONGEST: Final = 10_000
 """Longer texts are shortened to this many characters."""
-MAX_PARAMS: Final = 100_000
+MAX_PARAMS: Final = 16_000
 """If the parameters of a request are longer, in bytes, only their length is shown."""
 BEFORE: Final = 40
 """How many characters are shown before the first difference between two values."""

@@ -15,7 +15,7 @@ import threading
 import time
 import uuid
 from collections.abc import AsyncIterator, Iterable, Iterator
-from contextlib import nullcontext, suppress
+from contextlib import closing, nullcontext, suppress
 from pathlib import Path
 from typing import Any, Final
 from unittest.mock import Mock
@@ -26,17 +26,20 @@ import pytest
 from common.disk import DiskFailed
 from common.host import CallFailed
 from common.links import Endpoint
+from common.protocol import Config, Query
 from common.tcp import MAX_RUNNING, Client
+from common.wire import encode_result
 from labs.cluster import NotInTime, ServerStopped
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.processes import logs
+from labs.processes.forkserver import MOST_PAUSES
 from labs.processes.leftovers import Leftovers, sweep
-from labs.processes.process_cluster import ProcessCluster, ServerSuspected
+from labs.processes.process_cluster import MAX_GROUPS, HarnessClient, ProcessCluster, ServerSuspected
 from labs.processes.sandbox import consumption, files, foreign, gate, kernel, layers, seccomp, tcp_table
 from labs.processes.sandbox.files import TamperedFile
 from labs.processes.sandbox.gate import GRACE, is_pending, socket_at
-from labs.processes.sandbox.limits import Limits
+from labs.processes.sandbox.limits import UNCHECKED, Limits
 from labs.processes.sandbox.plan import Sandbox
 from labs.processes.servers import ANSWER_LIMIT, NotConfined, ServerProcess, ServerStarter
 from labs.processes.taps import MOST_HELD
@@ -506,12 +509,42 @@ async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: P
 
 
 async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster: ProcessCluster) -> None:
-    """A reply whose keys all have the same hash takes minutes to decode, and Python runs no other thread meanwhile."""
+    """Python runs no other thread while it decodes a reply."""
     await cluster.start("rogue", "a")
     is_paused = f"grep -q '^State:.T' /proc/{cluster.pid('a')}/status"
     wait = f'timeout {SOON} sh -c "until {is_paused}; do sleep 0.1; done"'
     assert ctypes.PyDLL(None).system(wait.encode()) == 0  # unlike CDLL, this keeps the interpreter's lock
     assert await cluster.call("a", Hello()) == "a"
+
+
+async def test_servers_are_killed_if_the_harness_cannot_check_them_for_long(cluster: ProcessCluster) -> None:
+    """Otherwise, they could exceed a limit just before the pause, and keep what they took."""
+    await cluster.start("rogue", "a")
+    server, deadline = psutil.Process(cluster.pid("a")), time.monotonic() + MOST_PAUSES * UNCHECKED + SOON
+    while server.is_running():
+        assert time.monotonic() < deadline
+        time.sleep(0.05)  # noqa: ASYNC251 (this blocks the checks)
+    with pytest.raises(ServerSuspected, match="SIGKILL"):
+        await cluster.until(lambda: False, SOON, "the end of a")
+
+
+@pytest.mark.parametrize("groups", [MAX_GROUPS, MAX_GROUPS + 1])
+async def test_a_configuration_with_very_many_groups_is_not_decoded(groups: int) -> None:
+    """If the hashes of their numbers collide, that takes minutes."""
+    config = Config(1, [], {gid: [] for gid in range(1000, 1000 + groups)})
+
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.read(1)
+        writer.write(encode_result(0, config))
+        await reader.read()
+        writer.close()
+
+    async with await asyncio.start_server(answer, "127.0.0.1") as server:
+        with (
+            closing(HarnessClient(Endpoint(*server.sockets[0].getsockname()), lambda: True, lambda _: False)) as client,
+            pytest.raises(CallFailed, match="at most 5,000 groups") if groups > MAX_GROUPS else nullcontext(),
+        ):
+            assert await client.ask(Query(-1), SOON) == config
 
 
 async def test_servers_are_paused_while_both_the_harness_and_the_keeper_are_blocked(cluster: ProcessCluster) -> None:
