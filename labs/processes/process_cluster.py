@@ -66,8 +66,8 @@ MAX_REPLIES: Final = 256 * 1024 * 1024
 """The maximum length of all replies to the harness during a test. No graded test needs more than 190 MB."""
 ELEMENT: Final = 64
 """Each element of a list or a map in a reply counts as this many more bytes, because it needs them when decoded."""
-MAX_GROUPS: Final = 5000
-"""The maximum number of groups in a configuration that is sent to the harness."""
+MAX_CONFIG: Final = 5000
+"""The maximum number of groups, and of shards, in a configuration that is sent to the harness."""
 MAX_SNAPSHOT: Final = 4 * 1024 * 1024
 """The harness reads at most this many bytes of a snapshot."""
 SNAPSHOT_WITHIN: Final = 1.0
@@ -83,6 +83,11 @@ SEARCH_LIMIT: Final = 3.0
 """A search for hidden files takes a few milliseconds, unless the server prevents it."""
 END_WITHIN: Final = 1.0
 """When a connection has closed, the harness waits this many seconds to see whether the server has died."""
+
+_short = msgspec.Meta(max_length=MAX_CONFIG)
+_short_config = msgspec.msgpack.Decoder(
+    tuple[int, Annotated[list[int], _short], Annotated[dict[int, msgspec.Raw], _short]]
+)
 
 
 class ServerSuspected(ServerStopped):
@@ -119,7 +124,7 @@ class HarnessClient(PacedChannel, Client):
         if isinstance(frame, ResponseFrame) and frame.msgid in self._calls:
             _, request, _, _ = self._calls[frame.msgid]
             if request is Query:
-                _check_groups(frame.result)
+                _check_length(frame.result)
         super().frame_received(frame)
 
     def data_received(self, data: bytes) -> None:
@@ -899,18 +904,17 @@ def _log_in(folder: Path, name: str) -> Path:
     return folder / f"{name}.log"
 
 
-def _check_groups(config: msgspec.Raw) -> None:
-    """Raise `Malformed` if an encoded configuration has more than `MAX_GROUPS` groups.
+def _check_length(config: msgspec.Raw) -> None:
+    """Raise `Malformed` if an encoded configuration has more than `MAX_CONFIG` groups or shards.
 
-    No other reply has numbers as keys. A server can choose numbers whose hashes collide. A long map of them takes
-    minutes to decode, and no thread of the harness can run meanwhile.
+    A server can choose numbers of groups whose hashes collide. A long map or set of them takes minutes to build, and no
+    thread of the harness can run meanwhile.
     """
-    if len(memoryview(config)) > 2 * MAX_GROUPS:  # each group needs two bytes at least
-        groups = Annotated[dict[int, msgspec.Raw], msgspec.Meta(max_length=MAX_GROUPS)]
+    if len(memoryview(config)) > MAX_CONFIG:  # each element needs a byte at least
         try:
-            msgspec.msgpack.decode(config, type=tuple[int, msgspec.Raw, groups])
+            _short_config.decode(config)
         except (msgspec.DecodeError, RecursionError) as error:
-            raise Malformed(f"expected a configuration with at most {MAX_GROUPS:,} groups: {error}") from None
+            raise Malformed(f"expected a Config with at most {MAX_CONFIG:,} groups and shards: {error}") from None
 
 
 def _elements(value: object) -> int:

@@ -35,7 +35,7 @@ from labs.cluster.faults import Faults
 from labs.processes import logs
 from labs.processes.forkserver import MOST_PAUSES
 from labs.processes.leftovers import Leftovers, sweep
-from labs.processes.process_cluster import MAX_GROUPS, HarnessClient, ProcessCluster, ServerSuspected
+from labs.processes.process_cluster import MAX_CONFIG, HarnessClient, ProcessCluster, ServerSuspected
 from labs.processes.sandbox import consumption, files, foreign, gate, kernel, layers, seccomp, tcp_table
 from labs.processes.sandbox.files import TamperedFile
 from labs.processes.sandbox.gate import GRACE, is_pending, socket_at
@@ -528,10 +528,11 @@ async def test_servers_are_killed_if_the_harness_cannot_check_them_for_long(clus
         await cluster.until(lambda: False, SOON, "the end of a")
 
 
-@pytest.mark.parametrize("groups", [MAX_GROUPS, MAX_GROUPS + 1])
-async def test_a_configuration_with_very_many_groups_is_not_decoded(groups: int) -> None:
-    """If the hashes of their numbers collide, that takes minutes."""
-    config = Config(1, [], {gid: [] for gid in range(1000, 1000 + groups)})
+@pytest.mark.parametrize(("groups", "shards"), [(MAX_CONFIG, MAX_CONFIG), (MAX_CONFIG + 1, 0), (0, MAX_CONFIG + 1)])
+async def test_a_very_long_configuration_is_not_decoded(groups: int, shards: int) -> None:
+    """If the hashes of its numbers collide, that takes minutes."""
+    config = Config(1, [0] * shards, {gid: [] for gid in range(groups)})
+    is_too_long = max(groups, shards) > MAX_CONFIG
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.read(1)
@@ -542,7 +543,7 @@ async def test_a_configuration_with_very_many_groups_is_not_decoded(groups: int)
     async with await asyncio.start_server(answer, "127.0.0.1") as server:
         with (
             closing(HarnessClient(Endpoint(*server.sockets[0].getsockname()), lambda: True, lambda _: False)) as client,
-            pytest.raises(CallFailed, match="at most 5,000 groups") if groups > MAX_GROUPS else nullcontext(),
+            pytest.raises(CallFailed, match="at most 5,000 groups") if is_too_long else nullcontext(),
         ):
             assert await client.ask(Query(-1), SOON) == config
 

@@ -175,6 +175,17 @@ async def test_a_held_request_arrives_when_it_is_released(cluster: ProcessCluste
     assert await arrived(cluster) == [1, 2, 3]
 
 
+async def test_listing_the_held_requests_decodes_none(cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A server can choose parameters that are slow to decode. Many of them at once would block the event loop."""
+    await start(cluster)
+    cluster.hold("a", "b")
+    sent = cluster.spawn(send(cluster, 1))
+    await cluster.until(lambda: cluster.held("a", "b"), SOON, "the request at the tap")
+    monkeypatch.delattr("labs.processes.taps.params_text")
+    assert cluster.held("a", "b") == [Held(1, "Add", "1")]
+    cluster.cancel(sent)
+
+
 async def test_held_requests_are_delivered_and_dropped_one_by_one(cluster: ProcessCluster) -> None:
     await start(cluster)
     cluster.hold("a", "b")
