@@ -52,7 +52,7 @@ async def test_grows(cluster):
 @graded(part="A", points=1, within=20.0)
 async def test_crashes(cluster):
     """The harness crashes."""
-    os.kill(os.getpid(), 9)
+    os.abort()
 
 
 @graded(part="A", points=1, within=200.0)
