@@ -12,7 +12,6 @@ import os
 import signal
 import sys
 import time
-from collections import Counter
 from dataclasses import replace
 from pathlib import Path
 from types import FrameType, ModuleType
@@ -23,7 +22,7 @@ import msgspec
 import psutil
 import pytest
 
-from labs.cluster.grading import GradingInfo, grade_of
+from labs.cluster.grading import grade_of
 from labs.processes import leftovers, system
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
@@ -42,8 +41,6 @@ OWN_OPTIONS: Final = {
 }
 """The options of `lab test` that this plugin adds to pytest. The other options already exist in pytest, or are not
 needed there."""
-SHORT: Final = 60.0
-"""Tests with a time limit below this many seconds usually need only a few seconds."""
 
 
 class Variant(NamedTuple):
@@ -78,7 +75,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="N",
         help="Processes that share the seeds of a simulated test.  [default: 1]",
     )
-    group.addoption("--mixed", action="store_true", help="Run the tests in an order that keeps all workers busy.")
 
 
 def _asked_for(config: pytest.Config) -> TestOptions:
@@ -182,10 +178,7 @@ def pytest_collect_directory(path: Path, parent: pytest.Collector) -> pytest.Dir
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """If `-k` is the name or title of a graded test, select that test. Otherwise pytest looks for parts of names.
-
-    With `--mixed`, also change the order of the tests.
-    """
+    """If `-k` is the name or title of a graded test, select that test. Otherwise pytest looks for parts of names."""
     keyword = config.getoption("keyword").strip()
     tests = [
         (item, grade) for item in items if isinstance(item, pytest.Function) and (grade := grade_of(item.function))
@@ -197,25 +190,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         config.hook.pytest_deselected(items=[item for item in items if item not in named])
         items[:] = named
         config.option.keyword = ""
-    if config.getoption("mixed"):
-        order = _mixed_order(tests)
-        items.sort(key=lambda item: order.get(item, ()))
-
-
-def _mixed_order(tests: list[tuple[pytest.Function, GradingInfo]]) -> dict[pytest.Item, tuple[bool, float]]:
-    """Return a key for each test. If the tests are sorted by these keys, they keep several workers busy.
-
-    The suites advance side by side, so that tests that mostly wait run beside tests that compute a lot. Short tests
-    come last, so that all workers finish at about the same time.
-    """
-    sizes = Counter(item.module.SUITE for item, _ in tests)
-    seen: Counter[str] = Counter()
-    order: dict[pytest.Item, tuple[bool, float]] = {}
-    for item, grade in tests:
-        suite = item.module.SUITE
-        order[item] = grade.within < SHORT, seen[suite] / sizes[suite]
-        seen[suite] += 1
-    return order
 
 
 def pytest_collection_finish() -> None:

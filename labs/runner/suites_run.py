@@ -289,8 +289,9 @@ def _arguments(options: TestOptions, files: list[str], workers: _Workers) -> lis
     arguments += ["-p", "no:tmpdir"]  # it would delete the files of earlier runs of pytest, which can take a minute
     arguments += ["-p", "no:logging"]  # it would keep each logged error in memory, with the messages that caused it
     arguments += ["--sim-workers", str(workers.seeds)]
-    if workers.tests and not options.first:  # each worker takes the next test when it has finished one
-        arguments += ["--mixed", "--maxschedchunk", "1"]
+    if workers.tests and not options.first:
+        # Each worker begins in another part of the list. So tests that mostly wait run beside tests that compute a lot.
+        arguments += ["--dist", "worksteal"]
     if options.sandbox:  # servers can crash a worker, and that must not end the run
         arguments += ["--max-worker-restart", "1000"]
     if options.junit is not None:

@@ -6,7 +6,6 @@ import re
 import shlex
 import shutil
 import subprocess
-import sys
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -181,16 +180,6 @@ def test_with_one_seed_the_workers_share_the_tests(monkeypatch: pytest.MonkeyPat
         assert suites_run._workers(one_seed, 60) == (8, 1)
         assert suites_run._workers(one_seed, 3) == (0, 8)
     assert suites_run._workers(options.TestOptions(world="sim", seeds=2, seed=7), 60) == (0, 8)
-
-
-def test_workers_run_the_suites_side_by_side_and_short_tests_last() -> None:
-    short = "tests/graded/lab1/test_viewservice.py::test_first_primary"
-    lab1 = [f"tests/graded/lab1/test_pbservice_faults.py::test_{name}" for name in ("lost_pings", "few_calls")]
-    lab3 = [f"tests/graded/lab3/test_shardkv_moves.py::test_{name}" for name in ("any_key", "group_comes_back")]
-    arguments = suites_run._arguments(options.TestOptions(), [short, *lab1, *lab3], suites_run._Workers(2, 1))
-    command = [sys.executable, "-m", "pytest", *arguments, "--collect-only", "-q"]
-    listed = subprocess.run(command, capture_output=True, text=True, check=True, cwd=ROOT).stdout
-    assert listed.split()[:5] == [lab1[0], lab3[0], lab1[1], lab3[1], short]
 
 
 def test_seeds_of_one_test_run_in_parallel_and_their_rate_is_shown(lab: Lab, tmp_path: Path) -> None:
