@@ -217,7 +217,7 @@ def test_other_files_are_an_error(tmp_path: Path, name: str, complaint: str) -> 
 
 
 def test_each_id_gets_its_own_folder_with_a_safe_name() -> None:
-    names = ["alice", "Alice B.", "../x", "..", "-rf", "a/b", "a_b", "ä", "", "x" * 300, "x" * 301, "con\n"]
+    names = ["alice", "alice.", "Alice B.", "../x", "..", "-rf", "a/b", "a_b", "ä", "", "x" * 300, "x" * 301, "con\n"]
     folders = [intake.StudentEntry(name, name, None).folder for name in names]
     assert len(set(folders)) == len(names)
     assert folders[0] == "alice"
@@ -225,6 +225,7 @@ def test_each_id_gets_its_own_folder_with_a_safe_name() -> None:
         assert folder == Path(folder).name
         assert folder.isascii()
         assert folder[0] not in ".-"
+        assert not folder.endswith(".")
         assert len(folder) < 100
 
 

@@ -70,7 +70,7 @@ class StudentEntry:
         If the id cannot be the name, a hash is added. The hash is long, and the character before it occurs in no plain
         name. So students cannot choose an id that leads to the folder of another student.
         """
-        plain = re.sub(r"[^A-Za-z0-9._-]", "_", self.id)[:LONGEST].lstrip(".-")
+        plain = re.sub(r"[^A-Za-z0-9._-]", "_", self.id)[:LONGEST].lstrip(".-").rstrip(".")  # FAT ignores a last dot
         if plain and plain == self.id:
             return plain
         return f"{plain or '_'}~{hashlib.sha256(self.id.encode()).hexdigest()[:16]}"
