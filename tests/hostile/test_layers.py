@@ -845,6 +845,24 @@ def test_a_secret_that_cannot_be_closed_stops_the_grading(monkeypatch: pytest.Mo
         permissions.close([Path("/usr")])
 
 
+def test_a_file_system_that_ignores_chmod_stops_the_grading(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Some folders that Docker shares with another operating system do this."""
+    monkeypatch.setattr(os, "fchmod", lambda *_: None)
+    monkeypatch.setattr(atexit, "register", lambda *_: None)
+    with pytest.raises(BadUsage, match=r"Every submission could read /usr.*ignores chmod"):
+        permissions.close([Path("/usr")])
+
+
+def test_files_that_are_added_to_read_only_code_are_read_only_too(tmp_path: Path) -> None:
+    before = os.umask(0)
+    try:
+        permissions.make_read_only(tmp_path)
+        (tmp_path / "__pycache__").mkdir()
+    finally:
+        os.umask(before)
+    assert (tmp_path / "__pycache__").stat().st_mode & 0o777 == 0o775
+
+
 def test_permissions_are_restored_but_not_through_a_link(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     at_exit: list[Callable[[], None]] = []
     monkeypatch.setattr(atexit, "register", lambda *call: at_exit.append(partial(*call)))

@@ -45,6 +45,7 @@ def close(secret: Iterable[Path]) -> None:
 
 def make_read_only(folder: Path) -> None:
     """Until this process ends, do not let other users change anything in this folder."""
+    os.umask(os.umask(0o077) | stat.S_IWOTH)  # Python may add compiled modules to it
     for above, _, names in os.walk(folder.resolve()):
         for path in (above, *(os.path.join(above, name) for name in names)):
             with contextlib.suppress(OSError):  # nobody can write to it
@@ -63,6 +64,8 @@ def _take(path: Path, rights: int) -> None:
         if file is not None and (mode := stat.S_IMODE(os.fstat(file).st_mode)) & rights:
             os.fchmod(file, mode & ~rights)
             atexit.register(_give_back, path, mode)
+            if os.fstat(file).st_mode & rights:
+                raise OSError(errno.ENOTSUP, "its file system ignores chmod")
 
 
 def _give_back(path: Path, mode: int) -> None:

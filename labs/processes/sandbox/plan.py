@@ -5,6 +5,7 @@ import re
 import resource
 import shutil
 import sys
+import sysconfig
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final, Self
@@ -138,8 +139,8 @@ class Sandbox(msgspec.Struct, frozen=True):
                 if not any(path.is_relative_to(each) or each.is_relative_to(path) for each in allowed)
             ]
             permissions.close([*ours, *secret])
-            for code in (packages_folder() / "common", Path(sys.prefix)):  # root runs this code, too
-                permissions.make_read_only(code)
+            for code in (packages_folder() / "common", Path(sys.prefix), Path(sysconfig.get_path("stdlib"))):
+                permissions.make_read_only(code)  # root runs this code, too
         elif self.has("user") and not self.has("processes") and self.results:
             permissions.hide(Path(self.results))  # Landlock does not hide which files exist, and how large they are
 
