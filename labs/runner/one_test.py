@@ -224,7 +224,7 @@ class Runner:
                     status: Status = "inconclusive"
                     failure.message = "the test was not started, because the machine had no free ports."
                 else:
-                    status = run(self._live(item, seed, place, failure, self.options.record is True))
+                    status = self._once(item, seed, place, failure, self.options.record is True)
             tried += 1
             if status == "passed":
                 needed -= 1
@@ -249,7 +249,7 @@ class Runner:
         """
         again = Failure("", seed, failure.replay, str(folder / events.AGAIN))
         with self._turn():
-            status = run(self._live(item, seed, folder / events.AGAIN, again, tap_all=True))
+            status = self._once(item, seed, folder / events.AGAIN, again, tap_all=True)
         if status == "failed" and (again.where or again.kind()) == (failure.where or failure.kind()):
             return again
         what = {"passed": "passed", "failed": "failed in another way"}.get(status, "gave no verdict")
@@ -257,6 +257,13 @@ class Runner:
             f"It ran once more to record all messages, and {what}. That run is in {short(folder / events.AGAIN)}"
         )
         return failure
+
+    def _once(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
+        """Run the test once. Its files count towards `MOST_KEPT`, even if its servers have made the harness fail."""
+        try:
+            return run(self._live(item, seed, folder, failure, tap_all))
+        finally:
+            self._keep_if_there_is_room(folder)
 
     async def _live(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
         """Run the test in a new cluster, and record it. If it does not pass, write the reason into `failure`."""
@@ -279,7 +286,6 @@ class Runner:
                 cluster.history.write(folder / "history.jsonl")
         if status == "passed" and not tap_all and (folder / events.FILE).stat().st_size > LARGE_TRACE:
             (folder / events.FILE).unlink()
-        self._keep_if_there_is_room(folder)
         return status
 
     def _keep_if_there_is_room(self, folder: Path) -> None:

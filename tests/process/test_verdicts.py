@@ -1,6 +1,7 @@
 """Test the results of graded tests in real processes: on a busy machine, with `--until-confident`, and when stuck."""
 
 import asyncio
+import contextlib
 import os
 import signal
 from collections.abc import Awaitable, Callable
@@ -406,6 +407,19 @@ def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path)
     assert (tmp_path / "0" / FILE).exists()
     assert [path.name for path in (tmp_path / "9").iterdir() if path.is_file()] == ["deleted.txt"]
     assert all(report.failure and "expected 1, got 2" in report.failure.message for report in reports)
+
+
+def test_files_also_count_if_the_harness_fails_after_the_test(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def runs_out_of_memory(*_: object) -> Event:
+        raise MemoryError
+
+    monkeypatch.setattr(one_test, "verdict_of", runs_out_of_memory)
+    runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
+    item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
+    runner._room = 0
+    with contextlib.closing(runner), pytest.raises(MemoryError):
+        runner.run(item, "process", [1], tmp_path)
+    assert [path.name for path in tmp_path.rglob("*") if path.is_file()] == ["deleted.txt"]
 
 
 def test_the_import_does_not_count_towards_the_time_of_the_first_test(tmp_path: Path) -> None:
