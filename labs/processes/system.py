@@ -18,6 +18,8 @@ from labs.processes.sandbox import kernel, system_calls
 
 PR_SET_PDEATHSIG: Final = 1
 PR_SET_CHILD_SUBREAPER: Final = 36
+CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
+"""A process ends with one of these signals if it crashes. With any other signal, somebody has killed it."""
 
 _prctl = ctypes.CDLL(None, use_errno=True).prctl if sys.platform == "linux" else None
 

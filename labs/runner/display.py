@@ -3,7 +3,6 @@
 `Reporter` is a pytest plugin. It replaces pytest's own terminal reporter in the main process.
 """
 
-import signal
 import subprocess
 import sys
 import time
@@ -22,6 +21,7 @@ from rich.table import Table
 from rich.text import Text
 from xdist.dsession import Interrupted as StoppedAfterFailure
 
+from labs.processes.system import CRASHES
 from labs.runner.one_test import SeedsLeft
 from labs.runner.pytest_plugin import RUN
 from labs.scoring.results import (
@@ -393,7 +393,8 @@ def _verdict(attempts: list[Attempt], result: TestResult) -> Text:
 
 
 def _was_killed(report: pytest.TestReport) -> bool:
-    """Whether the worker that died during this test got SIGKILL. Pytest-xdist has no public way to ask that."""
+    """Whether the worker that died during this test was killed. Pytest-xdist has no public way to ask that."""
     with suppress(AttributeError, subprocess.TimeoutExpired):
-        return bool(report.node.gateway._io.popen.wait(timeout=5) == -signal.SIGKILL)
+        number: int = -report.node.gateway._io.popen.wait(timeout=5)
+        return number > 0 and number not in CRASHES
     return False

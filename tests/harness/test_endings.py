@@ -90,7 +90,12 @@ def test_a_killed_run_leaves_nothing(tmp_path: Path, workers: int) -> None:
 
 
 @pytest.mark.parametrize(
-    ("number", "status", "code"), [(signal.SIGSEGV, "error", FAILED), (signal.SIGKILL, "inconclusive", INCONCLUSIVE)]
+    ("number", "status", "code"),
+    [
+        (signal.SIGSEGV, "error", FAILED),
+        (signal.SIGKILL, "inconclusive", INCONCLUSIVE),
+        (signal.SIGUSR1, "inconclusive", INCONCLUSIVE),
+    ],
 )
 def test_the_death_of_a_worker_affects_only_the_test_that_it_ran(
     tmp_path: Path, number: int, status: str, code: int

@@ -19,7 +19,7 @@ import msgspec
 from msgspec.structs import replace
 
 from labs.course.grade.grades import Outcome, Points, TestGrade, points, test_grades
-from labs.processes import leftovers, logs
+from labs.processes import leftovers, logs, system
 from labs.processes.sandbox.layers import FOUND, Findings, Layer, Name
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import missing_layers
@@ -36,8 +36,6 @@ GRACE: Final = 10.0
 """After `lab test` was told to stop, it has this many seconds to clean up."""
 WORDS: Final = 2000
 """If `lab test` itself fails, this many characters from the end of its output are shown."""
-CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
-"""A process ends with one of these signals if it crashes."""
 CONTINUED: Final = "after-crash"
 """After a crash, the other tests run in a subfolder of the run. It has this name and a number."""
 CRASHED: Final = "the harness crashed during this test. Perhaps the servers made it use too much memory."
@@ -291,7 +289,7 @@ class Running:
         assert self._process, "a test has begun"
         if self._process.returncode == FAILED:
             return b"MemoryError" in self._words.read_bytes()
-        return -self._process.returncode in CRASHES
+        return -self._process.returncode in system.CRASHES
 
     # --- the result --------------------------------------------------------------------------------------------------
 
