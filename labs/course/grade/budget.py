@@ -4,15 +4,10 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from labs.course.grade.grades import Grade
-from labs.processes.quota import tests_at_once
+from labs.processes.quota import TESTS_PER_CORE, tests_at_once
 
 SUBMISSIONS_PER_CORE: Final = 6
 """Grade this many submissions at the same time on each core. Each runs one test at a time. See docs/grading.md."""
-WORKERS_PER_CORE: Final = 3
-"""If there are few submissions, run this many tests at the same time on each core.
-
-More are no faster. On full processors each test takes longer, and its servers keep sending messages meanwhile.
-"""
 BUSY: Final = 0.85
 """If the processors were busy for at least this share of the time, they were the bottleneck."""
 IDLE_SLOTS: Final = 0.7
@@ -34,7 +29,7 @@ def share(submissions: int, at_once: int | None, workers: int | None) -> Paralle
     Each extra worker for a submission costs processor time. So first fill all slots with submissions. Only if there are
     fewer submissions than slots, run several tests of each.
     """
-    tests = tests_at_once(WORKERS_PER_CORE)
+    tests = tests_at_once(TESTS_PER_CORE)
     if at_once is None:
         at_once = tests_at_once(SUBMISSIONS_PER_CORE) if workers is None else tests // workers
     at_once = max(1, min(at_once, submissions))
