@@ -15,7 +15,8 @@ stolen, the machine counts as busy, too. The same holds if tasks wait for the di
 slow because they write to their logs. The "pressure" is the share of time in which tasks waited for a core. It is only
 reported, and has no effect on verdicts: it reaches 100 % long before tests start to fail.
 
-Finally, a failure does not count if Linux had to kill a process during the test, because memory ran out.
+Finally, a failure does not count if memory ran out during the test: if Linux had to kill a process, or had too little
+memory for TCP. All connections of a machine share this memory, even those in different containers.
 """
 
 import contextlib
@@ -75,6 +76,8 @@ RESET: Final = struct.pack("ii", 1, 0)
 """With this value of SO_LINGER, a closed connection leaves its port free at once."""
 PORTS_WITHIN: Final = 70.0
 """Seconds to wait for free ports. Linux keeps the port of a closed connection occupied for a minute."""
+TCP_MEMORY_WITHIN: Final = 300.0
+"""Seconds to wait for memory for TCP. Linux keeps the unsent data of a closed connection for some minutes."""
 
 
 class Counters(NamedTuple):
@@ -129,6 +132,7 @@ class Watch:
         self.traffic = traffic
         self._ignores_disk = ignores_disk
         self._kills_before = self._kills = 0
+        self._had_tcp_memory = True
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._watch, daemon=True)
 
@@ -154,6 +158,7 @@ class Watch:
                 if now.clock - counters[0].clock >= (WINDOW / 2 if self._stopped.is_set() else WINDOW):
                     self._counted(counters[0], now)
                 counters.append(now)
+                self._had_tcp_memory &= has_tcp_memory()
         self._kills = memory_kills()
 
     def _ticked(self, took: float, ours: float, own: float) -> None:
@@ -182,6 +187,8 @@ class Watch:
         """
         if self._kills > self._kills_before:
             return "it ran out of memory, and Linux killed a process"
+        if not self._had_tcp_memory:
+            return "Linux had too little memory for TCP connections"
         return "" if sum(self.traffic()) > MOST_TRAFFIC else self._delays()
 
     def _delays(self) -> str:
@@ -239,10 +246,26 @@ def _occupied_ports() -> float:
     return 0.0
 
 
+def has_tcp_memory() -> bool:
+    """Whether Linux has enough memory for TCP. If not, all connections are slow. Other systems do not tell."""
+    with contextlib.suppress(OSError, IndexError):
+        return _read("/proc/net/protocols").partition(b"\nTCP ")[2].split(maxsplit=4)[3] != b"yes"
+    return True
+
+
 def wait_for_ports() -> bool:
     """Wait until the network has enough free ports for a test. Return False if it has none after `PORTS_WITHIN`."""
-    deadline = time.monotonic() + PORTS_WITHIN
-    while not has_free_ports():
+    return _wait_until(has_free_ports, PORTS_WITHIN)
+
+
+def wait_for_tcp_memory() -> None:
+    """Wait until Linux has enough memory for TCP, but no longer than `TCP_MEMORY_WITHIN`."""
+    _wait_until(has_tcp_memory, TCP_MEMORY_WITHIN)
+
+
+def _wait_until(condition: Callable[[], bool], seconds: float) -> bool:
+    deadline = time.monotonic() + seconds
+    while not condition():
         if time.monotonic() > deadline:
             return False
         time.sleep(1)

@@ -19,7 +19,7 @@ from common.host import CallFailed, CallRefused
 from labs import linearizability
 from labs.cluster import Cluster, NotInTime, ServerStopped, Situation, stuck
 from labs.cluster.grading import GradedTest, GradingInfo, Inconclusive
-from labs.processes.busyness import Watch, wait_for_ports
+from labs.processes.busyness import Watch, wait_for_ports, wait_for_tcp_memory
 from labs.processes.interruption import run
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.processes.sandbox.plan import Sandbox, original_paths
@@ -215,6 +215,8 @@ class Runner:
         while needed and starved < TRIES:
             if needed == PROOF:
                 time.sleep(PAUSE)
+                if self.options.sandbox:  # the closed connections of an earlier submission can hold this memory
+                    wait_for_tcp_memory()
             with self._turn(alone=tried > 0):
                 if self.options.sandbox and self.options.seed is None:
                     seed = secrets.randbits(SEED_BITS)

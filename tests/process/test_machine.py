@@ -72,6 +72,17 @@ def test_a_process_that_was_killed_for_lack_of_memory_is_reported(monkeypatch: p
     assert ("out of memory" in seen.complaint()) == (after == 8)
 
 
+@pytest.mark.parametrize("pressure", [b"yes", b"no"])
+def test_a_lack_of_memory_for_tcp_is_reported(monkeypatch: pytest.MonkeyPatch, pressure: bytes) -> None:
+    table = b"protocol size sockets memory press\nTCPv6 2640 0 9 no 192\nTCP       2496 1 9 %s 192 yes\n" % pressure
+    monkeypatch.setattr(busyness, "_read", lambda path: table if path == "/proc/net/protocols" else b"")
+    seen = Watch()
+    seen.start()
+    time.sleep(2 * busyness.TICK)
+    seen.stop()
+    assert ("memory for TCP" in seen.complaint()) == (pressure == b"yes")
+
+
 def test_a_long_delay_is_reported() -> None:
     seen = Watch()
     seen._ticked(took=3 * MOST_LAG, ours=0.0, own=0.0)

@@ -15,6 +15,7 @@ from toy_lab.messages import Echo, Send
 from common.host import CallFailed
 from labs.cluster import Cluster
 from labs.cluster.grading import GradingInfo, Inconclusive
+from labs.processes import busyness
 from labs.processes import process_cluster as process_cluster
 from labs.processes.busyness import Watch
 from labs.runner import one_test, options
@@ -407,6 +408,19 @@ def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path)
     assert (tmp_path / "0" / FILE).exists()
     assert [path.name for path in (tmp_path / "9").iterdir() if path.is_file()] == ["deleted.txt"]
     assert all(report.failure and "expected 1, got 2" in report.failure.message for report in reports)
+
+
+def test_in_the_sandbox_a_repetition_waits_for_memory_for_tcp(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The closed connections of an earlier submission can hold this memory for minutes."""
+    answers = [False, False, True]
+    monkeypatch.setattr(busyness, "has_tcp_memory", lambda: answers.pop(0) if answers else True)
+    monkeypatch.setattr(Watch, "_watch", lambda _: None)
+
+    async def needs_memory(cluster: Cluster) -> None:
+        assert not answers
+
+    bench.busy = [True]
+    assert bench.run(needs_memory, sandbox=True).status == "passed"
 
 
 def test_files_also_count_if_the_harness_fails_after_the_test(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
