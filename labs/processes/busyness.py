@@ -74,10 +74,11 @@ CONNECT_WITHIN: Final = 1.0
 """The time limit for a connection that only checks a port, in seconds."""
 RESET: Final = struct.pack("ii", 1, 0)
 """With this value of SO_LINGER, a closed connection leaves its port free at once."""
-PORTS_WITHIN: Final = 70.0
-"""Seconds to wait for free ports. Linux keeps the port of a closed connection occupied for a minute."""
-TCP_MEMORY_WITHIN: Final = 300.0
-"""Seconds to wait for memory for TCP. Linux keeps the unsent data of a closed connection for some minutes."""
+FREE_WITHIN: Final = 300.0
+"""Seconds to wait for free ports, or for memory for TCP.
+
+A closed connection keeps its port for a minute. If it has unsent data, it keeps the port and the data for some minutes.
+"""
 
 
 class Counters(NamedTuple):
@@ -254,17 +255,17 @@ def has_tcp_memory() -> bool:
 
 
 def wait_for_ports() -> bool:
-    """Wait until the network has enough free ports for a test. Return False if it has none after `PORTS_WITHIN`."""
-    return _wait_until(has_free_ports, PORTS_WITHIN)
+    """Wait until the network has enough free ports for a test. Return False if it has none after `FREE_WITHIN`."""
+    return _wait_until(has_free_ports)
 
 
 def wait_for_tcp_memory() -> None:
-    """Wait until Linux has enough memory for TCP, but no longer than `TCP_MEMORY_WITHIN`."""
-    _wait_until(has_tcp_memory, TCP_MEMORY_WITHIN)
+    """Wait until Linux has enough memory for TCP, but no longer than `FREE_WITHIN`."""
+    _wait_until(has_tcp_memory)
 
 
-def _wait_until(condition: Callable[[], bool], seconds: float) -> bool:
-    deadline = time.monotonic() + seconds
+def _wait_until(condition: Callable[[], bool]) -> bool:
+    deadline = time.monotonic() + FREE_WITHIN
     while not condition():
         if time.monotonic() > deadline:
             return False
