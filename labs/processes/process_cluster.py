@@ -553,16 +553,13 @@ class ProcessCluster(Cluster):
         process = self._servers[name].process
         if process is None or process.how is not None:
             return 0
-        try:
-            root = psutil.Process(process.pid)
-            family = [root, *root.children(recursive=True)]
-        except psutil.NoSuchProcess:  # the server has ended just now
-            return 0
-        if any(consumption.is_headless(each.pid) for each in family):
+        sandbox = self._keeper.sandbox  # psutil would read about all processes, and other submissions can delay that
+        family = system.tree(process.pid) if sandbox is None else sandbox.processes_of(process.pid)
+        if any(map(consumption.is_headless, family)):
             self._stop(name, consumption.HEADLESS)
             self.check()
         try:  # a server could keep its data in files instead, for example in a file in memory
-            in_files = consumption.size_of_files([each.pid for each in family], self.net / name)
+            in_files = consumption.size_of_files(family, self.net / name)
         except OSError as error:
             raise AssertionError(f"the files of {name} cannot be measured: {error.strerror}") from None
         in_buffers = consumption.size_of_buffers(process.pid, self._sockets()) if self._sandboxed else 0
@@ -938,8 +935,10 @@ def _hard_link(source: Path, target: Path) -> None:
     draft.rename(target)
 
 
-def _memory(process: psutil.Process) -> int:
+def _memory(process: int) -> int:
     try:
-        return consumption.memory_of(process.pid) if sys.platform == "linux" else int(process.memory_full_info().uss)
+        if sys.platform == "linux":
+            return consumption.memory_of(process)
+        return int(psutil.Process(process).memory_full_info().uss)
     except (OSError, psutil.NoSuchProcess):
         return 0
