@@ -551,7 +551,7 @@ class ProcessCluster(Cluster):
 
     def memory(self, name: str) -> int:
         process = self._servers[name].process
-        if process is None or process.how is not None:
+        if process is None or process.how is not None or not psutil.pid_exists(process.pid):
             return 0
         sandbox = self._keeper.sandbox  # psutil would read about all processes, and other submissions can delay that
         family = system.tree(process.pid) if sandbox is None else sandbox.processes_of(process.pid)
