@@ -106,8 +106,8 @@ class _Search:
         """Run tests on all cores until one fails, or until this time. `told` is called with the progress, in words."""
         workers = max(1, int(quota.cores()) if self._options.workers is None else self._options.workers)
         with ThreadPoolExecutor(workers) as pool:
-            threads = [pool.submit(self._work) for _ in range(workers)]
             try:
+                threads = [pool.submit(self._work) for _ in range(workers)]
                 while time.monotonic() < until or not self._passed:
                     told(f"{len(self._passed):,} runs passed, {max(0.0, until - time.monotonic()):.0f} s left")
                     if wait(threads, PROGRESS_EVERY, FIRST_COMPLETED).done:
