@@ -22,6 +22,12 @@ MAX_UNSYNCED_BYTES: Final = 2 * CAPACITY
 
 A real system would write the oldest to the disk. But then a server could make empty changes instead of a sync.
 """
+MAX_SURVIVING_BYTES: Final = 4 * CAPACITY
+"""If the files have more bytes than this after a death, the disk loses all of them.
+
+When only some renames of a file survive, it has several names, and each name gets a copy. With thousands of renames, a
+server could fill the harness's memory.
+"""
 
 
 class DataChange(NamedTuple):
@@ -179,7 +185,10 @@ class StoredFiles:
             rest = remains(change, fate)
             if rest is not None:
                 self._durable.apply(rest)
-        self._hold({name: bytes(self._durable.contents[number]) for name, number in self._durable.names.items()})
+        files = {name: self._durable.contents[number] for name, number in self._durable.names.items()}
+        if sum(map(len, files.values())) > MAX_SURVIVING_BYTES:
+            files.clear()
+        self._hold({name: bytes(content) for name, content in files.items()})
         return fates
 
     def lose(self) -> None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from functools import partial
-from itertools import product
+from itertools import cycle, product
 from typing import Any
 
 import pytest
@@ -175,6 +175,21 @@ def test_the_disk_of_a_server_that_never_syncs_fails(monkeypatch: pytest.MonkeyP
         do(files, [("append", "log", bytes(size))] * 100)
     files.die(lambda _: LOST)
     assert contents(files) == {}
+
+
+@pytest.mark.parametrize(("renames", "left"), [(6, 4), (8, 0)])
+def test_lost_renames_cannot_multiply_a_file_without_limit(
+    monkeypatch: pytest.MonkeyPatch, renames: int, left: int
+) -> None:
+    monkeypatch.setattr(stored_files, "MAX_SURVIVING_BYTES", 400)
+    files = StoredFiles()
+    files.write("f0", bytes(100))
+    files.sync(files.changes)
+    for number in range(renames):
+        files.rename(f"f{number}", f"f{number + 1}")
+    fates = cycle([LOST, KEPT])
+    files.die(lambda _: next(fates))
+    assert len(files.names()) == left
 
 
 def test_a_full_disk_refuses_changes_and_keeps_its_files() -> None:
