@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import copy
 import math
 import re
 import shutil
@@ -214,8 +215,8 @@ class ProcessCluster(Cluster):
         """The maximum length of all replies to the harness, in bytes. `lab up` has no maximum."""
         self._received = 0
         """The length of all replies so far."""
-        self._stopped: Callable[[], ServerStopped] | None = None
-        """Makes the error for the test, if a server was stopped because it broke a rule."""
+        self._stopped: Callable[[], Exception] | None = None
+        """Makes the error for the test, if the servers were stopped, for example because one broke a rule."""
         self._caring: list[asyncio.Task[None]] = []
         self._spawned: WeakSet[asyncio.Task[Any]] = WeakSet()
         """The background tasks of the test."""
@@ -402,10 +403,14 @@ class ProcessCluster(Cluster):
             self.traffic = self.traffic.plus(process.traffic).plus(Traffic(0 if gate is None else gate.read, 0))
         if process.killed:
             return
-        self._follow(name)
-        self.record("crash", name, text=process.how or "")
-        if self._disk_after_death(name):
-            self._bury(name, process)  # a server has to stop when its disk has failed
+        try:
+            self._follow(name)
+            self.record("crash", name, text=process.how or "")
+            if self._disk_after_death(name):
+                self._bury(name, process)  # a server has to stop when its disk has failed
+        except Exception as error:  # the other servers may still have links to its port, so they must not go on
+            self._stopped = self._stopped or partial(copy.copy, error)
+            self._kill_at_once()
 
     async def _listening(self, name: str, process: ServerProcess) -> links.Endpoint:
         """Wait for the server's socket file. Raises `ServerStopped` or `NotInTime`."""
@@ -497,7 +502,7 @@ class ProcessCluster(Cluster):
     def pause(self, name: str) -> None:
         process = self._running(name)
         process.paused = True
-        system.pause(process.pid)
+        process.pause()
         self._mark(name, "paused")
         self.record("pause", name)
 
@@ -678,7 +683,7 @@ class ProcessCluster(Cluster):
         for server in self._servers.values():
             if server.process is not None and server.process.how is None:
                 server.process.killed = bool(self._stopped)
-                system.kill(server.process.pid)
+                server.process.kill()
 
     async def _guard(self, thoroughly: bool = False) -> None:
         """Check the resources that the servers in the sandbox use. Stop a server that uses too much.
@@ -699,8 +704,9 @@ class ProcessCluster(Cluster):
         late = await self._measure(due, sandbox.limits) if due else []
         used = {name: self._usage(name, name in confined) for name in trees}
         self.processors.add(everybody)
-        if self.processors.are_greedy():
-            consumption.make_way(everybody)
+        if self.processors.are_greedy():  # some of `everybody` may have ended during the measurement
+            living = [each.process.pid for each in confined.values() if each.process and each.process.has_its_pid()]
+            consumption.make_way(process for pid in living for process in sandbox.processes_of(pid))
         offence = consumption.excess(used, sandbox.limits)
         if offence is not None:
             self._stop(*offence)

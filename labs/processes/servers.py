@@ -52,8 +52,9 @@ class KeeperFailed(Exception):
 class ServerProcess:
     """One server process."""
 
-    def __init__(self, pid: int, net: str, listener: int | None = None) -> None:
+    def __init__(self, pid: int, keeper: int, net: str, listener: int | None = None) -> None:
         self.pid = pid
+        self._keeper = keeper
         self.net = net
         self.listener = listener
         """An open file that reports some calls of a confined server (sandbox/seccomp.py). The gate closes it."""
@@ -74,13 +75,31 @@ class ServerProcess:
         self.ended.set()
         self._when_ended()
 
+    def has_its_pid(self) -> bool:
+        """Return False if the process is known to have ended, or if another process has its id now.
+
+        The keeper's message about its end may reach us so late that the id is used again.
+        """
+        return self.how is None and system.parent_of(self.pid) in (self._keeper, None)
+
     def signal(self, number: Signals) -> None:
         """Send a signal to the process and to those that it has started."""
-        with contextlib.suppress(ProcessLookupError):  # it may have ended just now
-            os.killpg(self.pid, number)
+        if self.has_its_pid():
+            with contextlib.suppress(ProcessLookupError):  # it may have ended just now
+                os.killpg(self.pid, number)
+
+    def pause(self) -> None:
+        """Stop the process and those that it has started, until they get SIGCONT."""
+        if self.has_its_pid():
+            system.pause(self.pid)
+
+    def kill(self) -> None:
+        """Kill the process. Do not wait for its end."""
+        if self.has_its_pid():
+            system.kill(self.pid)
 
     def when_ended(self, callback: Callable[[], None]) -> None:
-        """Call `callback` when the process ends, or at once if it has already ended."""
+        """Call `callback` when the process ends, or at once if it has already ended. It must not raise errors."""
         self._when_ended = callback
         if self.how is not None:
             callback()
@@ -249,10 +268,8 @@ class ServerStarter:
             checks, processes = self._checks, list(self._processes.values())
             time.sleep(UNCHECKED)
             if processes and self._checks == checks and self._process is keeper:
-                living = system.children(keeper.pid)
                 for process in processes:
-                    if process.pid in living:
-                        system.pause(process.pid)
+                    process.pause()
                 self._has_paused = True
 
     def _resume(self) -> None:
@@ -281,6 +298,13 @@ class ServerStarter:
 
     def _readable(self) -> None:
         try:
+            self._receive()
+        except Exception:  # we may have missed that a server has started or ended
+            self._lost("the harness could not handle a message of its keeper")
+            raise
+
+    def _receive(self) -> None:
+        try:
             data, descriptors, _, _ = socket.recv_fds(self._socket, 65536, MOST_DESCRIPTORS)
         except BlockingIOError:
             return
@@ -298,8 +322,9 @@ class ServerStarter:
         if "id" in message:
             if "pid" in message:  # create the process now, because the next message may already report its end
                 listener = self._descriptors.pop(0) if "listener" in message else None
-                process = message["process"] = ServerProcess(message["pid"], message["net"], listener)
-                self._processes[process.pid] = process
+                assert self._process is not None
+                process = ServerProcess(message["pid"], self._process.pid, message["net"], listener)
+                self._processes[process.pid] = message["process"] = process
             answer = self._answers.pop(message["id"], None)
             if answer is not None and not answer.done():
                 answer.set_result(message)
@@ -382,7 +407,7 @@ def _abandon(answer: dict[str, Any]) -> None:
         return
     if process.how is None:
         process.killed = True
-        system.kill(process.pid)
+        process.kill()
     if process.listener is not None:
         os.close(process.listener)
 

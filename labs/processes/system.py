@@ -55,7 +55,7 @@ def children(pid: int) -> list[int]:
             with open(f"/proc/{pid}/task/{thread}/children", "rb", buffering=0) as file:
                 found += map(int, file.read().split())
     except OSError:  # not Linux, a kernel without this list, or a thread that has just ended
-        return [process.pid for process in psutil.process_iter() if _parent(process) == pid]
+        return [each for each in psutil.pids() if parent_of(each) == pid]
     return found
 
 
@@ -69,10 +69,14 @@ def tree(pid: int, enough: int = sys.maxsize) -> list[int]:
     return found
 
 
-def _parent(process: psutil.Process) -> int | None:
+def parent_of(pid: int) -> int | None:
+    """Return the parent of a process, or None if we cannot find the process."""
     try:
-        return process.ppid()
-    except psutil.NoSuchProcess:
+        if sys.platform != "linux":
+            return psutil.Process(pid).ppid()
+        with open(f"/proc/{pid}/status", "rb", buffering=0) as file:  # psutil reads a file that the process can lock
+            return int(file.read().partition(b"\nPPid:")[2].split(maxsplit=1)[0])
+    except (OSError, psutil.Error):
         return None
 
 

@@ -34,14 +34,14 @@ from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.processes import logs
 from labs.processes.forkserver import MOST_PAUSES
-from labs.processes.leftovers import Leftovers, sweep
+from labs.processes.leftovers import Leftovers, belonging, sweep
 from labs.processes.process_cluster import MAX_CONFIG, HarnessClient, ProcessCluster, ServerSuspected
 from labs.processes.sandbox import consumption, files, foreign, gate, kernel, layers, seccomp, tcp_table
 from labs.processes.sandbox.files import TamperedFile
 from labs.processes.sandbox.gate import GRACE, is_pending, socket_at
 from labs.processes.sandbox.limits import UNCHECKED, Limits
 from labs.processes.sandbox.plan import Sandbox
-from labs.processes.servers import ANSWER_LIMIT, NotConfined, ServerProcess, ServerStarter
+from labs.processes.servers import ANSWER_LIMIT, KeeperFailed, NotConfined, ServerProcess, ServerStarter
 from labs.processes.taps import MOST_HELD
 from tests.hostile.places import TRACE_CALLS
 
@@ -774,6 +774,58 @@ async def test_a_folder_in_place_of_a_link_harms_no_other_server(cluster: Proces
     with pytest.raises(TamperedFile, match="in a folder that a server can change"):
         cluster.join("a", "b")
     assert await cluster.call("b", Hello()) == "b"
+
+
+async def test_a_folder_in_place_of_a_link_cannot_hide_the_end_of_other_servers(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a", disk=True)
+    await cluster.start("rogue", "b")
+    await cluster.start("rogue", "c")
+    await cluster.call("a", Tamper("a", "folder"))
+    disk = cluster.disks["a"].life
+    assert disk is not None
+    disk.is_excused = True  # so the harness goes on after the end of a, and deletes the links to it
+    for name in "ab":  # the event loop does not run meanwhile, so it gets both messages of the keeper at once
+        process = psutil.Process(cluster.pid(name))
+        process.kill()
+        process.wait(SOON)
+    async with asyncio.timeout(SOON):
+        while any(map(cluster.running, "abc")):
+            await asyncio.sleep(0.01)
+    with pytest.raises(TamperedFile, match="in a folder that a server can change"):
+        cluster.check()
+
+
+@pytest.mark.parametrize("action", ["kill", "pause"])
+async def test_no_signal_goes_to_a_process_that_has_got_the_id_of_a_server(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch, action: str
+) -> None:
+    await cluster.start("rogue", "a")
+    pipe = subprocess.PIPE
+    other = await asyncio.create_subprocess_exec("cat", stdin=pipe, stdout=pipe, start_new_session=True)
+    with monkeypatch.context() as patch:
+        patch.setattr(cluster._servers["a"].process, "pid", other.pid)
+        if action == "kill":
+            cluster._kill_at_once()
+        else:
+            cluster.pause("a")
+    try:
+        answer, _ = await asyncio.wait_for(other.communicate(b"alive"), SOON)
+        assert answer == b"alive"
+    finally:
+        with suppress(ProcessLookupError):
+            other.kill()
+
+
+async def test_no_server_runs_on_if_the_harness_fails_to_note_its_start(
+    cluster: ProcessCluster, keeper: ServerStarter, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start("rogue", "a")
+    asyncio.get_running_loop().set_exception_handler(lambda *_: None)
+    with monkeypatch.context() as patch:
+        patch.setattr(keeper, "_hear", Mock(side_effect=MemoryError))
+        with pytest.raises(KeeperFailed, match="could not handle a message"):
+            await cluster.start("rogue", "b")
+    assert not list(belonging(keeper.run))
 
 
 async def test_the_harness_follows_no_link_in_the_folder_of_a_server(cluster: ProcessCluster, tmp_path: Path) -> None:
