@@ -58,7 +58,8 @@ class Follower:
         if start > self._place:
             self._rest, new = f"… ({start - self._place} bytes)\n", new.partition("\n")[2]
         self._place = size
-        *lines, self._rest = (self._rest + new).split("\n")
+        *lines, rest = (self._rest + new).split("\n")
+        self._rest = rest[:MOST_AT_ONCE]  # the server may never end this line
         return [self._line(line, seen) for line in lines if line.strip() and not _MARK.match(line)]
 
     def _line(self, line: str, seen: datetime) -> LogLine:

@@ -48,6 +48,16 @@ def test_a_log_that_becomes_shorter_is_read_from_its_start(tmp_path: Path) -> No
     assert [line.text for line in follower.lines()] == ["new"]
 
 
+def test_an_endless_line_does_not_stay_in_memory(tmp_path: Path) -> None:
+    log = tmp_path / "log"
+    follower = logs.Follower(log, "a")
+    for _ in range(3):
+        logs.append(log, "x" * logs.MOST_AT_ONCE)
+        assert follower.lines() == []
+    logs.append(log, "\n")
+    assert [len(line.text) for line in follower.lines()] == [logs.MOST_AT_ONCE]
+
+
 @pytest.mark.anyio
 async def test_an_endless_log_is_cut_but_keeps_its_last_lines(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
