@@ -173,6 +173,7 @@ def test_the_filter_forbids_ways_around_the_network(offered: Offered) -> None:
     assert filtered(lambda: kernel.unshare(kernel.CLONE_NEWUSER)) == "ENOSYS"
     assert filtered(lambda: socket.socket(proto=MULTIPATH_TCP)) == "EPROTONOSUPPORT"
     assert filtered(lambda: socket.socketpair(type=socket.SOCK_DGRAM)) == "EACCES"
+    assert filtered(lambda: socket.socketpair(socket.AF_TIPC)) == "EACCES"
     assert filtered(lambda: socket.socket().setsockopt(socket.IPPROTO_TCP, TCP_FASTOPEN_CONNECT, 1)) == "ENOPROTOOPT"
     assert filtered(lambda: kernel.syscall(foreign.PIDFD_GETFD, 0, 0, 0)) == "ENOSYS"
     assert filtered(lambda: kernel.syscall(425, 1, None)) == "ENOSYS"  # io_uring_setup
@@ -579,6 +580,14 @@ def test_no_server_can_hide_files_in_a_folder_that_it_closes(mode: int) -> None:
         files.remove_tree(folder)
         assert "Permission denied" in found
         assert not folder.exists()
+
+    assert in_a_child(deed) == "done"
+
+
+def test_the_harness_writes_no_core_file_if_a_server_makes_it_crash(offered: Offered) -> None:
+    def deed() -> None:
+        Sandbox(list(offered.values()), Limits()).limit_own_memory()
+        assert resource.getrlimit(resource.RLIMIT_CORE) in ((0, 0), (1, 1))
 
     assert in_a_child(deed) == "done"
 

@@ -16,7 +16,7 @@ from labs.processes import system
 from labs.processes.sandbox import layers, namespaces, permissions
 from labs.processes.sandbox.confine import OVERSHOOT, SandboxSettings
 from labs.processes.sandbox.layers import Layer, Name
-from labs.processes.sandbox.limits import Limits
+from labs.processes.sandbox.limits import NO_CORE, Limits
 from labs.support.paths import is_checkout, packages_folder
 from labs.support.submission import SubmissionCommand
 from labs.support.suites import BORROWS
@@ -120,8 +120,10 @@ class Sandbox(msgspec.Struct, frozen=True):
     def limit_own_memory(self) -> None:
         """Limit the memory of this process, in case a server finds messages that make the harness grow.
 
-        The test then fails with a `MemoryError`, and the other submissions are not affected.
+        The test then fails with a `MemoryError`, and the other submissions are not affected. If the process crashes
+        instead, it writes no core file, because these could fill the disk.
         """
+        system.lower_limits({resource.RLIMIT_CORE: NO_CORE})
         soft, hard = resource.getrlimit(resource.RLIMIT_DATA)
         if soft == resource.RLIM_INFINITY or soft > OWN_MEMORY:
             resource.setrlimit(resource.RLIMIT_DATA, (OWN_MEMORY, hard))

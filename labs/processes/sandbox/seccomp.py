@@ -248,7 +248,10 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
             *_only(2, (0, socket.IPPROTO_TCP), errno.EPROTONOSUPPORT),
             *_only(0, (socket.AF_INET,), errno.EAFNOSUPPORT),  # programs then use IPv4
         ],
-        "socketpair": _only(1, (socket.SOCK_STREAM,), errno.EACCES, TYPE_OF_SOCKET),
+        "socketpair": [
+            *_only(0, (socket.AF_UNIX,), errno.EACCES),
+            *_only(1, (socket.SOCK_STREAM,), errno.EACCES, TYPE_OF_SOCKET),
+        ],
         "setsockopt": [
             *_ignore_options(),
             *_only(1, (socket.SOL_SOCKET, socket.IPPROTO_TCP), errno.ENOPROTOOPT),
