@@ -6,6 +6,7 @@ a wrong view server could answer late on purpose.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
+from itertools import pairwise
 from typing import Final
 
 from common.protocol import PING_INTERVAL, GetView, Ping, View
@@ -38,6 +39,8 @@ class Players:
         """
         self.views: list[View] = []
         """The views that were seen, in order. A view that was seen several times in a row is listed once."""
+        self._current: list[View] = []
+        """All replies to GetView, in order."""
         self._told: dict[str, int] = {}
 
     async def ping(self, me: str, viewnum: int) -> View:
@@ -50,12 +53,23 @@ class Players:
 
     async def view(self) -> View:
         """Return the current view. Asking for it does not count as a Ping."""
-        return self._seen(await self.cluster.call(self.viewserver, GetView()))
+        view = self._seen(await self.cluster.call(self.viewserver, GetView()))
+        self._current.append(view)
+        return view
 
     def _seen(self, view: View) -> View:
         if not self.views or self.views[-1] != view:
             self.views.append(view)
         return view
+
+    def check_order(self) -> None:
+        """Raise `AssertionError` unless each new view that GetView returned has a higher number than the one before.
+
+        Tests ask until they get the view that they expect. So without this check, a view server could pass by guessing.
+        """
+        for earlier, later in pairwise(self._current):
+            if later != earlier and later.viewnum <= earlier.viewnum:
+                raise AssertionError(f"GetView() gave {earlier} and then {later}, but a new view needs a higher number")
 
     async def wait(self, seconds: float) -> None:
         """Wait, and record how much longer this took because the machine was busy with other programs."""
@@ -120,6 +134,7 @@ async def play(cluster: Cluster, scenario: Scenario, exact: bool = False) -> Non
         await cluster.start("viewserver", players.viewserver)
         try:
             await scenario(players)
+            players.check_order()
             return
         except (AssertionError, Inconclusive):
             if attempt == attempts:

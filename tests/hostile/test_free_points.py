@@ -9,6 +9,15 @@ from tests.commands import lab
 from tests.hostile.conftest import make_submission
 
 
+def passed_in_simulation(submission: Path, tests: str) -> list[str]:
+    """Return the names of the tests that a submission passes with one seed. All others must fail."""
+    out = submission.parent / "out"
+    lab("test", tests, "--world", "sim", "--seeds", 1, "--submission", submission, "--out", out)
+    attempts = read_attempts(out / ATTEMPTS)
+    assert {attempt.status for attempt in attempts} - {"passed"} == {"failed"}
+    return [attempt.test.partition("::")[2] for attempt in attempts if attempt.status == "passed"]
+
+
 @pytest.mark.parametrize(
     ("package", "tests", "earned"),
     [
@@ -23,11 +32,17 @@ from tests.hostile.conftest import make_submission
 def test_processes_that_never_call_each_other_earn_no_points(
     tmp_path: Path, package: str, tests: str, earned: list[str]
 ) -> None:
-    submission = make_submission(tmp_path, "never_calls", package=package)
-    lab("test", tests, "--world", "sim", "--seeds", 1, "--submission", submission, "--out", tmp_path / "out")
-    attempts = read_attempts(tmp_path / "out" / ATTEMPTS)
-    assert {attempt.status for attempt in attempts} - {"passed"} == {"failed"}
-    assert [attempt.test.partition("::")[2] for attempt in attempts if attempt.status == "passed"] == earned
+    assert passed_in_simulation(make_submission(tmp_path, "never_calls", package=package), tests) == earned
+
+
+@pytest.mark.parametrize(
+    ("package", "tests", "earned"),
+    [("lab1_pbservice", "viewservice", []), ("lab3_shardkv", "shardmaster", ["test_configuration_0"])],
+)
+def test_a_server_that_guesses_its_answers_earns_no_points(
+    tmp_path: Path, package: str, tests: str, earned: list[str]
+) -> None:
+    assert passed_in_simulation(make_submission(tmp_path, "guesses", package=package), tests) == earned
 
 
 @pytest.mark.parametrize(

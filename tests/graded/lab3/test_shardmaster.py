@@ -139,6 +139,7 @@ async def test_min(cluster: Cluster) -> None:
         await cluster.sleep(A_WHILE)
         found.append(await masters.lowest("sm-0"))
     expect_equal("Min() at sm-0 after ten more changes", found[1], found[0], "sm-2 is dead, and did not apply them")
+    expect_equal("the groups at the end", sorted((await ck.query()).groups), list(range(1, 11)))
 
 
 @graded(part="A", points=1, within=60.0)
