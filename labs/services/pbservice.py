@@ -247,12 +247,14 @@ class Service(Asking):
         await self.cluster.sleep(3 * PING_INTERVAL)  # earlier calls are answered now
         for _ in range(10):
             await self.cluster.until_sent(view.backup, "vs", 1, VIEW_WITHIN)  # so that it is missed as late as possible
+            # Both waits share a deadline. On a busy machine, their delays would add up until the backup seems dead.
+            deadline = self.cluster.now() + CLOSED_WITHIN + 2 * PING_INTERVAL
             for name in (*pair, ck.name):
                 self.cluster.cut(name, "vs")
             await self.cluster.sleep(CLOSED_WITHIN)
             cut_off = True
             killing = self.cluster.spawn(put_and_kill())
-            await self.cluster.finishes(killing, 2 * PING_INTERVAL)
+            await self.cluster.finishes(killing, deadline - self.cluster.now())
             cut_off = False
             for name in (*pair, ck.name):
                 self.cluster.join(name, "vs")
