@@ -12,9 +12,10 @@ from collections.abc import Callable, Collection, Coroutine, Iterable
 from itertools import chain
 from typing import Any, Final, Self
 
-from common.protocol import DEFAULT_SHARDS, Config, GetShards, Join, Leave, Move, Query, Shards, shard_of
+from common.protocol import DEFAULT_SHARDS, NOBODY, Config, GetShards, Join, Leave, Move, Query, Shards, shard_of
 from labs.cluster import CallFailed, Clerk, Cluster
 from labs.cluster.faults import Faults
+from labs.cluster.grading import expect_equal
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, Asking
 from labs.services.majorities import check_store
 
@@ -55,6 +56,7 @@ class Service(Asking):
         super().__init__(cluster)
         self.masters = [f"sm-{number}" for number in range(3)]
         self.groups = {gid: [f"kv-{gid}-{number}" for number in range(3)] for gid in range(A, A + groups)}
+        self._shards = DEFAULT_SHARDS
         self._probed: Counter[int] = Counter()
         """The number of keys in each shard that `check_each_alone` has written."""
         self._sent: list[Change] = []
@@ -76,6 +78,7 @@ class Service(Asking):
 
     async def start_all(self, shards: int = DEFAULT_SHARDS, asleep: tuple[int, ...] = ()) -> None:
         """Start the masters, all groups except those in `asleep`, and the master clerk mck."""
+        self._shards = shards
         for name in self.masters:
             await self.cluster.start("shardmaster", name, disk=self.disks, servers=self.masters, shards=shards)
         for gid in self.groups:
@@ -139,6 +142,7 @@ class Service(Asking):
         """Return the newest configuration. It must show the earlier changes, or else no shard might ever move."""
         expected, sent = [*self._in_effect], len(self._sent)
         config = await self.answer(self.cluster.call("mck", Query(-1), timeout=None), "Query(-1) by mck")
+        self._check_possible(config)
         for change in expected:
             if len(self._sent) == sent and not _shows(config, change):
                 raise AssertionError(f"{change} was answered, but the newest configuration does not show it: {config}")
@@ -146,6 +150,15 @@ class Service(Asking):
         if without and len(config.groups) <= len(config.shards) and not any(isinstance(c, Move) for c in self._sent):
             raise AssertionError(f"group {without[0]} has no shard, although the master must divide them: {config}")
         return config
+
+    def _check_possible(self, config: Config) -> None:
+        """Check that no shard is missing and no group is invented. Later checks would skip such shards and groups."""
+        expect_equal(f"the number of shards in configuration {config.num}", len(config.shards), self._shards)
+        joined = {change.gid for change in self._sent if isinstance(change, Join)}
+        if invented := config.groups.keys() - joined:
+            raise AssertionError(f"group {min(invented)} has never joined, but it is in {config}")
+        if missing := set(config.shards) - set(config.groups or [NOBODY]):
+            raise AssertionError(f"group {min(missing)} has shards, but it is not among the groups of {config}")
 
     async def shard_at(self, gid: int) -> int:
         """Return the first shard that belongs to this group in the newest configuration."""
