@@ -193,13 +193,19 @@ class Service(Asking):
                 f"confirmation"
             )
 
-    async def kill_primary(self, after_put: bool = True) -> None:
+    async def kill_primary(self, name: str | None, after_put: bool = True) -> None:
         """Kill the primary, and wait until its backup has become primary.
+
+        `name` is the server that must be the primary now. Use None only if the test cannot know it. The view server
+        then names the server that dies, so it could protect one that has the only copy of the data.
 
         With `after_put`, the primary is killed as soon as it has answered a Put, and its backup must have the value.
         The backup must also have older data.
         """
-        before = await self.until(lambda view: bool(view.backup), "a view with a backup")
+        before = await self.until(
+            lambda view: name in (None, view.primary) and view.backup not in ("", view.primary),
+            f"{name or 'a server'} to be primary with a backup",
+        )
         self._probes += 1
         ck = await self.clerk(f"probe-{self._probes}")
         if after_put:
@@ -289,7 +295,7 @@ async def concurrent_appends(cluster: Cluster, service: Service, clients: int, c
     await cluster.gather(*(append_tokens(ck, client, "k", count) for client, ck in enumerate(clerks)))
     value = await service.get(clerks[0], "k")
     check_appends('Get("k") from pb-1', value, [count] * clients)
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     from_backup = await service.get(clerks[0], "k")
     check_appends('Get("k") from pb-2 after pb-1 was killed', from_backup, [count] * clients)
     expect_equal('Get("k") from pb-2', from_backup, value, "pb-1 had that, and both must execute in the same order")
@@ -310,7 +316,7 @@ async def crash_and_restart(service: Service, over: asyncio.Event, at_once: bool
         players["idle"] = next(name for name in service.servers if name not in players.values())
         victim = players[part]
         if part == "primary" and not at_once:
-            await service.kill_primary()
+            await service.kill_primary(victim)
         else:
             await cluster.kill(victim)
         if at_once:

@@ -36,6 +36,7 @@ class Avoided(NamedTuple):
 DESIGNS: Final = [
     Avoided("view_service_keeps_data", "pbservice", "test_clerk_keeps_trying", 20),
     Avoided("view_service_is_the_backup", "pbservice", "test_single_primary", 23),
+    Avoided("view_service_protects_the_primary", "pbservice", "test_single_primary", 23),
     Avoided("backup_is_a_relay", "pbservice", "test_single_primary", 24),
     Avoided("clerks_write_back", "pbservice", "test_single_primary", 23),
     Avoided("backup_has_the_only_copy", "pbservice", "test_single_primary", 27),
@@ -65,6 +66,7 @@ DESIGNS: Final = [
     Avoided("first_group_keeps_shards", "shardkv", "test_any_key", 7),
     Avoided("masters_keep_data", "shardkv", "test_nobody_serves_at_first", 5),
     Avoided("groups_are_caches", "shardkv", "test_nobody_serves_at_first", 17),
+    Avoided("shards_only_seem_to_move", "sharddurability", "test_masters_restart", 4),
     Avoided("shards_are_not_reported", "shardkv", "test_nobody_serves_at_first", 2),
 ]
 

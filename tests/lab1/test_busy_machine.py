@@ -34,7 +34,7 @@ def test_delays_do_not_add_up_while_the_backup_is_cut_off_from_the_view_service(
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(SimCluster, "sleep", lambda self, seconds: sleep(self, seconds + MOST_LAG))
             patch.setattr(SimCluster, "finishes", lambda self, task, within: finishes(self, task, within + 0.04))
-            await service.kill_primary()
+            await service.kill_primary("pb-1")
 
     for seed in range(50):
         outcome = run(kill_primary, "lab1_pbservice", seed)

@@ -57,7 +57,7 @@ async def test_add_backup(cluster: Cluster) -> None:
     await service.put(ck, "4", "44")
     await service.check(ck, "4", "44")
     await service.check(ck, "1", "v1a", "it was written before pb-2 started")
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
 
 
 @graded(part="B", points=2, within=60.0)
@@ -107,7 +107,7 @@ async def test_primary_failure(cluster: Cluster) -> None:
     await service.settle()
     await service.put(ck, "4", "44")
     await service.append(ck, "ak", "yy")
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     await service.check(ck, "1", "v1a", "pb-1 should have sent it to pb-2, with all the data, when pb-2 became backup")
     await service.check(ck, "3", "33", "it was written while pb-2 became backup")
     await service.check(ck, "4", "44", "pb-1 should have forwarded it to pb-2")
@@ -124,7 +124,7 @@ async def test_new_server_is_not_active(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, second_backup=True)
     ck = await service.clerk("ck-1")
     await service.put(ck, "1", "v1a")
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     await service.settle()
     await cluster.kill("pb-2")
     await service.add_server()
@@ -175,7 +175,7 @@ async def test_put_after_backup_failure(cluster: Cluster) -> None:
     await service.settle()
     await service.check(ck, "a", "aaa", "it was written when pb-2 was dead, but still backup in the view")
     await service.check(ck, "b", "bb", "it was written before pb-2 died, and pb-1 should still have it")
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     await service.check(ck, "a", "aaa", "pb-1 should have sent it to pb-3 when pb-3 became backup")
 
 
@@ -195,7 +195,7 @@ async def test_put_after_primary_failure(cluster: Cluster) -> None:
     await service.check(ck, "a", "aa")
     await service.check(ck, "b", "bbb", "it was written right after pb-1, the primary, was killed")
     await service.check(ck, "c", "cc")
-    await service.kill_primary()
+    await service.kill_primary("pb-2")
     await service.check(ck, "b", "bbb", "pb-2 should have sent it to pb-3 when pb-3 became backup")
 
 
@@ -213,7 +213,7 @@ async def concurrent_puts(cluster: Cluster, service: Service, seconds: float) ->
         await service.put(clerks[0], key, "x")
     await cluster.gather(*map(put_random, clerks))
     values = [await service.get(clerks[0], key) for key in keys]
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     for key, value in zip(keys, values, strict=True):
         await service.check(clerks[0], key, value, "pb-1 had that value, and pb-2 should have the same")
 

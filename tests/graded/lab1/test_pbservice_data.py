@@ -59,7 +59,7 @@ async def test_equal_appends(cluster: Cluster) -> None:
             await service.append(ck, "k", "z")
     await service.append(clerks[0], "k", "z")
     await service.check(clerks[0], "k", "zzzzzzz", "seven Appends were answered")
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     await service.check(clerks[0], "k", "zzzzzzz", "seven Appends were answered")
 
 
@@ -73,7 +73,7 @@ async def test_backup_knows_duplicates(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, second_backup=True)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     append = await append_without_reply(service, ck, other)
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     await service.finish(append, 'Append("k", "D") by ck-1')
     await service.check(other, "k", "D", "pb-1 and pb-2 had both executed it before pb-2 got the retry")
 
@@ -92,7 +92,7 @@ async def test_duplicates_move_with_data(cluster: Cluster) -> None:
     await service.add_server()
     await service.until_view("pb-1", "pb-2")
     await service.settle()
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1')
     await service.check(other, "k", "D", "pb-1 had executed it, and pb-2 should have learned that with the data")
@@ -118,8 +118,8 @@ async def test_late_retry(cluster: Cluster) -> None:
     await service.finish(append, 'Append("k", "D") by ck-1, which is no longer cut off,')
     for _ in range(2):
         await service.check(other, "k", "D" + 20 * "e", "D was executed before the other clerk's Appends")
-        if (await service.view()).primary == "pb-1":
-            await service.kill_primary()
+        if cluster.running("pb-1"):
+            await service.kill_primary("pb-1")
 
 
 @graded(part="B+", points=1, within=40.0)
@@ -135,7 +135,7 @@ async def test_clerk_restarts(cluster: Cluster) -> None:
         await service.append(ck, "k", letter)
         await cluster.kill("ck-1")
         await cluster.restart("ck-1")
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     await service.check(ck, "k", "abc", "three Appends were answered")
 
 
@@ -158,7 +158,7 @@ async def test_no_answer_before_backup(cluster: Cluster) -> None:
     cluster.cut("pb-1", "pb-2")
     put = cluster.spawn(ck.put("a", "2"))
     answered = await cluster.finishes(put, A_WHILE)
-    await service.kill_primary(after_put=False)
+    await service.kill_primary("pb-1", after_put=False)
     value = await service.get(other, "a")
     if answered:
         expect_equal('Get("a") by ck-2', value, "2", "pb-1 answered the Put, so pb-2 should have had it by then")
@@ -167,7 +167,7 @@ async def test_no_answer_before_backup(cluster: Cluster) -> None:
     cluster.join("pb-1", "pb-2")
     await cluster.restart("pb-1")
     await service.until_view("pb-2", "pb-1")
-    await service.kill_primary()
+    await service.kill_primary("pb-2")
 
 
 @graded(part="B+", points=1, within=60.0)
@@ -189,7 +189,7 @@ async def test_retried_append_reaches_backup(cluster: Cluster) -> None:
     cluster.untap("pb-2")
     await service.finish(append, 'Append("k", "R") by ck-1')
     await service.finish(later, 'Append("k", "S") by ck-2')
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     value = await service.get(ck, "k")
     hint = "both Appends were answered, so pb-2 should have had each of them exactly once"
     expect_equal('Get("k") by ck-1, sorted,', "".join(sorted(value)), "RS", hint)
@@ -220,7 +220,7 @@ async def test_lost_reply_of_backup(cluster: Cluster) -> None:
     await service.finish(append, 'Append("k", "A") by ck-1')
     value = await service.get(other, "k")
     expect_equal('Get("k") by ck-2, sorted,', "".join(sorted(value)), "AB", "each Append has to be executed once")
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     await service.check(other, "k", value, "pb-1 had that value, and both must execute in the same order")
 
 
@@ -294,11 +294,11 @@ async def test_late_transfer(cluster: Cluster) -> None:
         await service.settle()
         cluster.tap(new, sources=[old])
         if new == "pb-3":
-            await service.kill_primary()
+            await service.kill_primary(old)
         await service.put(ck, "a", new)
         await cluster.sleep(delay + PING_INTERVAL)
         if new == "pb-2":
-            await service.kill_primary()
+            await service.kill_primary(old)
         await service.check(ck, "a", new, f"{new} had that value when old messages from {old} arrived again")
 
 
@@ -333,7 +333,7 @@ async def test_appends_during_transfer(cluster: Cluster) -> None:
 
     await cluster.gather(add_backup(), *(append(ck, client) for client, ck in enumerate(clerks)))
     check_appends('Get("k") from pb-1', await service.get(clerks[0], "k"), counts)
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     check_appends('Get("k") from pb-2 after pb-1 was killed', await service.get(clerks[0], "k"), counts)
     for key, value in big.items():
         await service.check(clerks[0], key, value, "pb-1 should have sent it to pb-2 when pb-2 became backup")
@@ -369,8 +369,8 @@ async def test_any_text(cluster: Cluster) -> None:
         for key, value in values.items():
             await service.check(ck, key, value + " and more")
         await service.check(ck, "never written", "", "a key that was never written holds the empty string")
-        if (await service.view()).primary == "pb-1":
-            await service.kill_primary()
+        if cluster.running("pb-1"):
+            await service.kill_primary("pb-1")
 
 
 # --- interrupted transfers -------------------------------------------------------------------------------------------
@@ -411,7 +411,7 @@ async def test_transfer_without_operations(cluster: Cluster) -> None:
         cluster.join(*link)
     await service.until_view("pb-1", "pb-2")
     await until_settled_by_itself(service)
-    await service.kill_primary(after_put=False)
+    await service.kill_primary("pb-1", after_put=False)
     for key in list(values)[::40]:
         await service.check(other, key, values[key], "pb-1 had it, and pb-2 had been backup long enough to get it")
     cluster.heal()
@@ -463,7 +463,7 @@ async def test_transfer_begins_again(cluster: Cluster) -> None:
         cluster.release(*link)
     await until_settled_by_itself(service)
     await service.until_view("pb-1", "pb-2")
-    await service.kill_primary(after_put=False)
+    await service.kill_primary("pb-1", after_put=False)
     reader = await service.clerk("reader")
     for key, value in values.items():
         await service.check(reader, key, value + "!", "pb-1 had it, and pb-2 had been backup long enough to get it")
@@ -523,7 +523,7 @@ async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     for key, value in (("a", "new"), ("b", "first"), ("c", "later")):
         await service.check(await service.clerk(f"reader-{key}"), key, value, "pb-1 has that value, and never died")
     await service.settle()
-    await service.kill_primary()
+    await service.kill_primary(None)
 
 
 @graded(part="B+", points=1, within=90.0)
@@ -599,7 +599,7 @@ async def test_next_backup(cluster: Cluster) -> None:
     await cluster.kill("pb-2")
     await service.until_view("pb-1", "pb-3")
     await until_settled_by_itself(service)
-    await service.kill_primary(after_put=False)
+    await service.kill_primary("pb-1", after_put=False)
     reader = await service.clerk("reader")
     await service.check(reader, "a", "2", "pb-1 had it, and pb-3 had been backup long enough to get it")
 
@@ -642,7 +642,7 @@ async def test_backup_comes_back(cluster: Cluster) -> None:
     await service.settle()
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1')
-    await service.kill_primary()
+    await service.kill_primary("pb-3")
     await service.check(ck, "k", "D", "pb-3 had that value, and pb-2 had been its backup long enough to get it")
 
 
@@ -670,7 +670,7 @@ async def test_long_keys(cluster: Cluster) -> None:
     await cluster.kill(view.backup)
     await service.until(lambda view: "pb-3" in (view.primary, view.backup), "pb-3 to replace the backup")
     await service.settle()
-    await service.kill_primary()
+    await service.kill_primary(None)
     for number in (0, -1):
         await service.check(clerks[0], keys[number], clerks[number].name, "the backup had the data by then")
 
@@ -713,5 +713,5 @@ async def test_late_duplicate(cluster: Cluster) -> None:
     for _ in range(2):
         await service.check(other, "k", "AB", "ck-1 appended A and B once each, and each must be executed exactly once")
         await service.check(other, "p", "new", "ck-1 put that value last")
-        if (await service.view()).primary == "pb-1":
-            await service.kill_primary()
+        if cluster.running("pb-1"):
+            await service.kill_primary("pb-1")

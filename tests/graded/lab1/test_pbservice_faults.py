@@ -46,7 +46,7 @@ async def test_at_most_once_with_backup(cluster: Cluster) -> None:
         await ck.append("counter", str(number))
     expected = "".join(map(str, range(100)))
     await service.check(ck, "counter", expected, "each Append has to be executed exactly once")
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     await service.check(ck, "counter", expected, "pb-1 had that value, and pb-2 should have the same")
 
 
@@ -96,7 +96,7 @@ async def test_reads_never_go_back(cluster: Cluster) -> None:
         crash_and_restart(service, over, at_once=True),
         *(append_and_read(ck, client) for client, ck in enumerate(clerks)),
     )
-    await service.kill_primary()
+    await service.kill_primary(None)
     check_appends('Get("0") by ck-0', await service.get(clerks[0], "0"), counts)
 
 
@@ -116,7 +116,7 @@ async def test_primary_restarts_at_once(cluster: Cluster) -> None:
     await service.put(ck, "a", "2")
     await service.until_view("pb-2", "pb-1")
     await service.settle()
-    await service.kill_primary()
+    await service.kill_primary("pb-2")
     await service.check(ck, "a", "2", "pb-2 should have sent it to pb-1 when pb-1 became backup")
 
 
@@ -183,7 +183,7 @@ async def test_get_after_put(cluster: Cluster) -> None:
     await not_stale(cluster, get, "1", "pb-1 is no longer primary, and would have learned that by asking pb-2")
     await heals(service, get, "111")
     await service.settle()
-    await service.kill_primary()
+    await service.kill_primary("pb-3")
 
 
 @graded(part="B+", points=1, within=60.0)
@@ -257,7 +257,7 @@ async def test_old_primary_completes_no_append(cluster: Cluster) -> None:
         await service.put(ck_new, "b", str(number))
     append = cluster.spawn(ck_old.append("k", "old"))
     answered = await cluster.finishes(append, A_WHILE)
-    await service.kill_primary()
+    await service.kill_primary("pb-2")
     await check_old_append(service, ck_new, answered, "an old primary, but pb-3 never got it")
     cluster.release("pb-1", "vs")
     await finish_old_append(service, ck_new, append)
@@ -280,7 +280,7 @@ async def test_backup_executes_nothing_by_itself(cluster: Cluster) -> None:
     answered = await cluster.finishes(append, A_WHILE)
     await check_old_append(service, ck_new, answered, "a backup, but the primary never got it")
     await finish_old_append(service, ck_new, append)
-    await service.kill_primary()
+    await service.kill_primary("pb-2")
     await service.check(ck_new, "k", "old", "pb-1 was backup when that was appended")
 
 
@@ -313,7 +313,7 @@ async def test_mutual_forwarding(cluster: Cluster) -> None:
         'Get("k") by ck-new, sorted,', "".join(sorted(value)), "NO", "each Append has to be executed exactly once"
     )
     await service.settle()
-    await service.kill_primary()
+    await service.kill_primary("pb-2")
 
 
 # --- clerks and the view server --------------------------------------------------------------------------------------
@@ -445,7 +445,7 @@ async def test_lost_pings(cluster: Cluster) -> None:
         await cluster.restart("pb-2")
         await service.until_view("pb-1", "pb-2")
         await service.settle()
-    await service.kill_primary()
+    await service.kill_primary("pb-1")
     await service.check(ck, "a", "1", "pb-1 should have sent it to pb-2 when pb-2 came back")
 
 
@@ -619,7 +619,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
             task, "the last request of a clerk, when all servers had recovered,", within=3 * ANSWER_WITHIN
         )
     values = {key: await service.get(readers[0], key) for key in "abc"}
-    await service.kill_primary()
+    await service.kill_primary(None)
     for key, value in values.items():
         await service.check(
             readers[1], key, value, "the primary gave that value before it was killed, and it was not changed since"
@@ -713,7 +713,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     for task in busy:
         await service.finish(task, "the last request of a clerk, after all failures had ended,")
     await quiet_view(service)
-    await service.kill_primary(after_put=False)
+    await service.kill_primary(None, after_put=False)
     for key in "abc":
         await service.get(reader, key)
 

@@ -29,7 +29,7 @@ async def test_join_leave_restart(cluster: Cluster) -> None:
         await change(gid)
         await service.kill(*service.everybody)
         await service.restart(*service.everybody)
-        await service.settle()
+        await service.settle_alone()
         await service.check_values(ck, "all servers have restarted with their disks")
 
 
@@ -79,7 +79,7 @@ async def test_dead_replicas_return(cluster: Cluster) -> None:
         dead = [group[number % 3] for group in (service.masters, *service.groups.values())]
         await service.kill(*dead)
         await change(gid)
-        await service.settle()
+        await service.settle_alone()
         await service.check_values(ck, f"only {', '.join(dead)} are dead")
         await service.restart(*dead)
 
@@ -109,7 +109,7 @@ async def append_and_move(cluster: Cluster, faults: Faults | None) -> None:
         await service.restart(*group)
     for client, task in enumerate(busy):
         await service.finish(task, f"a request of ck-{client} or mck-{client}", within=3 * ANSWER_WITHIN)
-    await service.settle()
+    await service.settle_alone()
     for client, ck in enumerate(clerks):
         check_appends(f'Get("{client}") by {ck.name}', await service.get(ck, str(client)), [count])
 

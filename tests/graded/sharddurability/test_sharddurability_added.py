@@ -66,6 +66,8 @@ async def die_during_moves(cluster: Cluster, *dying: int) -> None:
         await service.restart(*victims)
         await service.finish(append, f'Append("{KEYS[shard]}", …) by ck-2, after all servers had restarted,')
         await service.settle()
+        if number == rounds - 2:  # in the last round, the shard returns to its first group
+            await service.settle_alone()
     await service.check_all(ck, values, "all servers have restarted with their disks")
     check_appends(f'Get("{KEYS[shard]}") by ck-1', await service.get(ck, KEYS[shard]), [rounds])
 
@@ -146,7 +148,7 @@ async def test_lost_disks(cluster: Cluster) -> None:
         await change(B)
         await service.restart(*unlucky)
         await cluster.sleep(RECOVERY * cluster.patience)
-        await service.settle()
+        await service.settle_alone()
         await service.check_values(ck, f"only {', '.join(unlucky)} have lost their disks")
     await service.kill(*service.everybody)
     await service.restart(*service.everybody)
@@ -178,7 +180,7 @@ async def test_attack_on_shards_and_disks(cluster: Cluster) -> None:
     for name, task in busy.items():
         what = f"the last request of {name}, after all failures had ended,"
         await service.finish(task, what, within=3 * ANSWER_WITHIN)
-    await service.settle(within=2 * SETTLE_WITHIN)
+    await service.settle_alone(within=2 * SETTLE_WITHIN)
     clerks = [await service.clerk(f"reader-{number}") for number in range(2)]
     for key in KEYS[:4]:
         await service.check_same(clerks, key)
