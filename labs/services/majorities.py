@@ -3,6 +3,7 @@
 import asyncio
 import math
 from collections.abc import Callable, Coroutine, Sequence
+from itertools import product
 from typing import Any, Final
 
 from labs.cluster import Clerk, Cluster
@@ -26,8 +27,8 @@ async def check_any_majority(cluster: Cluster, names: Sequence[str], change: Cha
 
     At first, all links between the replicas are repaired, and their faults end. Then the leader, if there is one, is
     cut off three times. The second and the third time, a minority of the others misses its last change. Next, all
-    messages between the replicas are held back for a moment. In the end, the leader's requests arrive after
-    another replica has taken over.
+    messages between the replicas are held back for a moment. Then the leader's requests arrive after another replica
+    has taken over, and a change arrives after a newer one was read. In the end, two replicas compete for the votes.
     """
     cluster.partition(names)
     for name in names:
@@ -43,6 +44,8 @@ async def check_any_majority(cluster: Cluster, names: Sequence[str], change: Cha
     successor = cluster.busiest(before)  # it has led the others while the leader was cut off
     await _check_hung(cluster, names, [names.index(leader), *numbers[:2]], change, check)
     await _check_old_leader(cluster, names, leader, successor, change, check)
+    await _check_late_change(cluster, names, leader, successor, change, check)
+    await _check_rivals(cluster, names, change, check)
     for name in names:
         cluster.untap(name)
 
@@ -109,11 +112,7 @@ async def _check_old_leader(
     and without ballots, the old leader's requests would overwrite these.
     """
     rest = [name for name in names if name != old]
-    for name in rest:
-        cluster.hold(old, name)
-    rounds = await _let_through(cluster, old, rest, cluster.spawn(change(names.index(old))), math.inf)
-    older = cluster.spawn(change(names.index(old)))
-    await _let_through(cluster, old, rest, older, rounds - 1)
+    older = await _hold_last_round(cluster, old, rest, lambda: change(names.index(old)))
     late = [(name, held.number) for name in rest if name != new for held in cluster.held(old, name)]
     for name in rest:
         cluster.cut(name, old)
@@ -130,6 +129,64 @@ async def _check_old_leader(
     cluster.release(old, new)
     cluster.partition(names)
     await check(names.index(new), f"{old} answered that while {new} was cut off")
+
+
+async def _check_late_change(
+    cluster: Cluster, names: Sequence[str], old: str, new: str, change: Change, check: Check
+) -> None:
+    """Let the last requests of a change arrive after a newer change was answered and read.
+
+    The late change must come after the newer one. Replicas that sort changes by time stamps put it before.
+    """
+    rest = [name for name in names if name != old]
+    older = await _hold_last_round(cluster, old, rest, lambda: change(names.index(old)))
+    for name in rest:
+        cluster.cut(name, old)
+    await change(names.index(new))
+    await check(names.index(new), f"{new} had answered that itself")
+    for name in rest:
+        cluster.release(old, name)
+    cluster.partition(names)
+    await older
+    await check(names.index(new), f"that was answered, although the requests of {old} arrived late")
+
+
+async def _check_rivals(cluster: Cluster, names: Sequence[str], change: Change, check: Check) -> None:
+    """Let two replicas make changes while they cannot reach each other. Their requests reach the others in turns.
+
+    Both hear that nobody has voted yet, and then both ask for votes. Without promises, both get them.
+    """
+    rivals, rest = names[:2], names[2:]
+    cluster.partition(rivals[:1], rivals[1:])
+    for rival, name in product(rivals, rest):
+        cluster.hold(rival, name)
+        cluster.cut(name, rival)
+    changes = [cluster.spawn(change(number)) for number in range(2)]
+    await cluster.sleep(3 * UNDER_WAY)  # a replica may first try to pass its change on to the other one
+    for rival in [*rivals, *rivals]:
+        for name in rest:
+            cluster.release(rival, name)
+            cluster.hold(rival, name)
+        await cluster.sleep(ROUND)
+    for rival, name in product(rivals, rest):
+        cluster.release(rival, name)
+    cluster.partition(names)
+    for task in changes:
+        await task
+    for number in range(2):
+        await check(number, f"{' and '.join(rivals)} made changes at the same time, and both were answered")
+
+
+async def _hold_last_round(
+    cluster: Cluster, src: str, others: Sequence[str], change: Callable[[], Coroutine[Any, Any, None]]
+) -> "asyncio.Task[None]":
+    """Make a change at `src` to count its rounds of requests. Return a second change, whose last round stays held."""
+    for name in others:
+        cluster.hold(src, name)
+    rounds = await _let_through(cluster, src, others, cluster.spawn(change()), math.inf)
+    second = cluster.spawn(change())
+    await _let_through(cluster, src, others, second, rounds - 1)
+    return second
 
 
 async def _let_through(

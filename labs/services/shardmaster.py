@@ -291,6 +291,7 @@ class Masters(Waiting):
         at = await self.clerk_each()
         gids = count(10_000)
         answered: list[int] = []
+        seen: list[Config] = []
 
         async def join(number: int) -> None:
             gid = next(gids)
@@ -302,6 +303,11 @@ class Masters(Waiting):
             newest = await at[number].query()
             for gid in expected.difference(newest.groups):
                 raise AssertionError(f"Query(-1) by {at[number].name} gave {shown(newest)} without group {gid}: {hint}")
+            if seen:  # this Query is not recorded, because `check_order` expects only the newest configurations
+                what = f"Query({seen[-1].num}) by {at[number].name}"
+                again = await self.answer(self.cluster.call(at[number].name, Query(seen[-1].num), timeout=None), what)
+                expect_equal(what, again, seen[-1], "an earlier Query gave that, and a configuration never changes")
+            seen.append(newest)
 
         await check_any_majority(self.cluster, self.names, join, check)
         for gid in answered:

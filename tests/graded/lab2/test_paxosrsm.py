@@ -112,15 +112,20 @@ class Replicas:
     async def check_any_majority(self) -> None:
         """Check that any majority of replicas can go on, and that no minority can. No replica may have died."""
         turns = count()
+        # Fetch a long list only at the end. Otherwise, a correct replica could exceed the limit for all its replies.
+        is_long = sum(map(len, self.list)) > MEGABYTE
 
         async def submit(number: int) -> None:
             await self.answer(number, f"operation {next(turns)}")
 
         async def check(number: int, hint: str) -> None:
             await submit(number)
-            await self.applied(self.names[number])
+            if not is_long:
+                await self.applied(self.names[number])
 
         await check_any_majority(self.cluster, self.names, submit, check)
+        for name in self.names if is_long else []:
+            await self.applied(name)
 
     # --- what was applied --------------------------------------------------------------------------------------------
 
