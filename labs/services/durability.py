@@ -6,6 +6,7 @@ from typing import Final
 
 from labs.cluster import Clerk, Cluster
 from labs.cluster.disks import DiskFaults
+from labs.cluster.grading import random_text
 from labs.cluster.operations import Asking
 from labs.services.kvpaxos import Service
 from labs.services.majorities import HUNG
@@ -65,9 +66,12 @@ async def check_synced(service: Asking, ck: Clerk, key: str, servers: Sequence[s
 
     At first, each disk in turn is the only fast one. Next, all disks are very slow, and a Put may be answered only when
     they have synced it. Then only the leader has a fast disk, if there is a leader. As soon as the next Put is
-    answered, all these servers die. The others restart first, and must have the value.
+    answered, all these servers die. The others restart first, and must have the value. They must also have an older
+    value. The clerk dies, too, so that it cannot write the values back.
     """
     cluster = service.cluster
+    older = random_text(cluster, 8)
+    await service.put(ck, f"{key} older", older)
     if len(servers) > 1:
         await _check_one_disk_is_not_enough(service, ck, key, servers)
     for name in servers:
@@ -89,6 +93,7 @@ async def check_synced(service: Asking, ck: Clerk, key: str, servers: Sequence[s
     await cluster.gather(*map(cluster.restart, [*others, ck.name]))
     hint = f"that Put was answered before all servers died, so it must be on the disks of {' and '.join(others)}"
     await service.check(ck, key, "synced", hint)
+    await service.check(ck, f"{key} older", older, hint)
     if leader not in others:
         await cluster.restart(leader)
 

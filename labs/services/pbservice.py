@@ -8,7 +8,7 @@ from common.protocol import PING_INTERVAL, GetView, View
 from labs.cluster import Clerk, Cluster, NotInTime
 from labs.cluster.cluster import CLOSED_WITHIN
 from labs.cluster.faults import UNRELIABLE
-from labs.cluster.grading import check_appends, expect_equal
+from labs.cluster.grading import check_appends, expect_equal, random_text
 from labs.cluster.operations import Asking, append_tokens
 
 VIEW_WITHIN: Final = 5.0
@@ -45,7 +45,9 @@ class Service(Asking):
                 if len(service.servers) == 2 and second_backup:
                     await service.replace_backup(ck)
             await service.settle()
-            await service.use_without_view_service(ck)
+            writer = await service.clerk("probe-writer")
+            await service.use_without_view_service(ck, writer)
+            await cluster.kill(writer.name)
             if servers > 1:
                 await service.expect_no_answer_alone(ck)
             await cluster.kill(ck.name)
@@ -138,11 +140,13 @@ class Service(Asking):
         await self.cluster.restart("pb-2")
         await self.until_view("pb-1", "pb-2")
 
-    async def use_without_view_service(self, ck: Clerk) -> None:
+    async def use_without_view_service(self, ck: Clerk, writer: Clerk | None = None) -> None:
         """Check that requests are answered while the view service is paused: the servers must have the data themselves.
 
         They also read a random key that the test has written. The pause is too short for the view service to miss any
         Pings. On a busy machine the requests may take longer than the pause, so the test tries several times.
+
+        `writer` changes a value just before the pause, so that `ck` cannot answer from its own memory.
         """
         await self.check(ck, "settled", self._settled)  # the clerk learns which server is primary
         written = [each.key for each in self.cluster.history if each.op != "get" and "probe" not in each.client]
@@ -155,6 +159,9 @@ class Service(Asking):
             return await ck.get("settled")
 
         for _ in range(10):
+            if writer is not None:
+                self._settled = random_text(self.cluster, 8)
+                await self.put(writer, "settled", self._settled)
             self.cluster.pause("vs")
             requests = self.cluster.spawn(put_and_get())
             answered = await self.cluster.finishes(requests, 2 * PING_INTERVAL)

@@ -239,17 +239,24 @@ class Service(Asking):
     async def check_each_alone(self, config: Config) -> None:
         """Check that each group stores its own shards, and that any majority of a group can go on.
 
-        Each group must answer without reaching any master or other group.
+        Each group must answer while neither it nor its clerks reach any master or other group. One clerk writes and
+        another one reads, so that no clerk can answer from its own memory.
         """
         clerks = [await self.clerk(f"probe-at-{number}") for number in range(3)]
         keys = {gid: f"{KEYS[config.shards.index(gid)]} alone" for gid in config.groups}
         self._probed.update(shard_of(key, DEFAULT_SHARDS) for key in keys.values())
+        writer, reader = clerks[:2]
         for key in keys.values():
-            await self.put(clerks[0], key, "before ")
+            await self.get(reader, key)  # it learns the configuration
+        self.corner(reader, *self.servers())
+        before = self.cluster.random_of(writer.name).randbytes(4).hex()
+        for key in keys.values():
+            await self.put(writer, key, before)
+        self.corner(writer, *self.servers())
         self.isolate_groups()
         for key in keys.values():
-            await self.check(clerks[0], key, "before ")
-            await self.put(clerks[0], key, "alone ")
+            await self.check(reader, key, before, "its group must have the value, because no master can be reached")
+            await self.put(writer, key, "alone ")
         self.reconnect_groups()
         gid = self.cluster.random.choice(list(keys))
         for ck, name in zip(clerks, self.groups[gid], strict=True):

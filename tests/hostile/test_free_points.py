@@ -62,3 +62,22 @@ def test_a_solution_without_replication_fails_the_tests_of_random_failures_and_o
     attempts = read_attempts(tmp_path / "out" / ATTEMPTS)
     assert {attempt.test.partition("::")[2] for attempt in attempts if attempt.status == "passed"} == {*basic}
     assert len(attempts) > len(basic)
+
+
+@pytest.mark.parametrize(
+    ("name", "package", "test", "message"),
+    [
+        ("clerks_use_vs", "lab1_pbservice", "pbservice::test_add_backup", "while the view service was paused gave"),
+        ("no_promises", "lab2_kvpaxos", "paxos::test_late_promise", "has reported that value as decided"),
+        ("no_consensus", "lab2_kvpaxos", "kvpaxos::test_no_partition", "order broken"),
+        ("one_write_on_disk", "lab2_kvpaxos", "durability::test_basic_persistence", 'Get("synced older")'),
+        ("clerks_use_masters", "lab3_shardkv", "shardkv::test_shards_really_move", "its group must have the value"),
+    ],
+)
+def test_the_checks_that_many_tests_share_notice_an_imitation(
+    tmp_path: Path, name: str, package: str, test: str, message: str
+) -> None:
+    assert passed_in_simulation(make_submission(tmp_path, name, package=package), test) == []
+    (attempt,) = read_attempts(tmp_path / "out" / ATTEMPTS)
+    assert attempt.failure is not None
+    assert message in attempt.failure.message
