@@ -321,9 +321,9 @@ def test_a_roster_of_another_class_is_an_error(tmp_path: Path) -> None:
         intake.find([tmp_path / "alice", tmp_path / "bob"], file)
 
 
-@pytest.mark.parametrize("other", ["copy 4711", "4711.zip", "4711.0", "Ann Lee_4711_assignsubmission_file_"])
+@pytest.mark.parametrize("other", ["4711.zip", "Ann Lee_4711_assignsubmission_file_"])
 def test_of_two_submissions_for_one_student_neither_is_graded(tmp_path: Path, other: str) -> None:
-    """Otherwise, a student who names an archive `copy 4711.zip` could replace the work of student 4711."""
+    """Otherwise, a student who names an archive `4711.zip` could replace the work of student 4711."""
     file = roster(tmp_path, "id,name", "4711,Ann Lee", "4712,Bo")
     for name in ("4711", "4712"):
         submission(tmp_path / "class" / name)
@@ -336,6 +336,17 @@ def test_of_two_submissions_for_one_student_neither_is_graded(tmp_path: Path, ot
     assert "class/4711" in ann.refused
     assert other in ann.refused
     assert (bo.source, bo.refused) == (tmp_path / "class" / "4712", "")
+
+
+@pytest.mark.parametrize("own", ["4711", "Participant 4711"])
+@pytest.mark.parametrize("other", ["eve 4711", "4711.0"])
+def test_a_name_that_only_contains_an_id_does_not_harm_that_student(tmp_path: Path, own: str, other: str) -> None:
+    file = roster(tmp_path, "Identifier", "Participant 4711", "Participant 4712")
+    for name in (own, other):
+        submission(tmp_path / "class" / name)
+    found = {entry.id: entry for entry in intake.find([tmp_path / "class"], file)}
+    assert (found["4711"].source, found["4711"].refused) == (tmp_path / "class" / own, "")
+    assert "has no row for this submission" in found[other].refused
 
 
 def test_a_student_with_the_id_of_another_as_name_keeps_the_own_row(tmp_path: Path) -> None:

@@ -111,10 +111,10 @@ def test_grading_such_a_class_can_be_continued(odd: Path) -> None:
 
 def test_two_submissions_for_one_student_do_not_stop_the_others(tmp_path: Path) -> None:
     """After staff have removed one of the two submissions, the same command grades only this student."""
-    for name in ("101", "102", "copy 101", "lab1_pbservice"):
+    for name in ("101", "102", "Participant 101", "lab1_pbservice"):
         right(tmp_path / "class" / name)
     (tmp_path / "class" / "lab.toml").touch()
-    (tmp_path / "class.csv").write_text("id\n101\n102\n")
+    (tmp_path / "class.csv").write_text("id\nParticipant 101\n102\n")
     words = ("grade", tmp_path / "class", "--roster", tmp_path / "class.csv", "--out", tmp_path / "out", *ONE_TEST)
     first = lab(*words)
     assert first.returncode == 0, first.stdout + first.stderr
@@ -124,8 +124,8 @@ def test_two_submissions_for_one_student_do_not_stop_the_others(tmp_path: Path) 
         "102": (2, "graded"),
         "lab1_pbservice": (0, "refused"),
     }
-    assert "class/101, class/copy 101" in found["101"]["note"]
-    rmtree(tmp_path / "class" / "copy 101")
+    assert "class/101, class/Participant 101" in found["101"]["note"]
+    rmtree(tmp_path / "class" / "Participant 101")
     assert lab(*words).returncode == 0
     assert results(tmp_path / "out")["101"]["points"] == 2
     assert set(events(tmp_path / "out", "began")[1:]) == {"101"}

@@ -341,17 +341,22 @@ def _listed(file: Path, handed_in: list[StudentEntry], earlier: Collection[str])
     """Return an entry for each row of a roster, and for each submission without a row. Raises `BadUsage`.
 
     A submission belongs to the row with its id, or else to the row with its name. If several submissions belong to one
-    row, none of them is graded. Otherwise, a student who names an archive `copy 4711.zip` could replace the work of
-    student 4711.
+    row, none of them is graded. Otherwise, a student who names an archive `4711.tar` could replace the work in
+    `4711.zip`.
     """
-    rows = dict(_rows(file, handed_in, earlier))
+    rows: dict[str, StudentEntry] = {}
+    owners: dict[str, str] = {}
+    for name, spellings, row in _rows(file, handed_in, earlier):
+        rows[name] = row
+        if not row.source:
+            owners |= dict.fromkeys(spellings, name)
     with_path = {abspath(entry.source) for entry in rows.values() if entry.source}
     found: dict[str, list[StudentEntry]] = defaultdict(list)
     unknown = []
     for entry in handed_in:
         if not entry.only and entry.source and abspath(entry.source) in with_path:
             continue
-        names = [name for name in map(roster.same, (entry.id, entry.name)) if name in rows and not rows[name].source]
+        names = [owners[name] for name in map(roster.plain, (entry.id, entry.name)) if name in owners]
         if names:
             found[names[0]].append(entry)
         else:
@@ -365,8 +370,8 @@ def _listed(file: Path, handed_in: list[StudentEntry], earlier: Collection[str])
 
 def _rows(
     file: Path, handed_in: Iterable[StudentEntry], earlier: Collection[str]
-) -> Iterator[tuple[str, StudentEntry]]:
-    """Yield the rows of a roster, each with the name that the student's submission should have.
+) -> Iterator[tuple[str, set[str], StudentEntry]]:
+    """Yield the rows of a roster, each with its id and the names that the student's submission may have.
 
     A row may contain the path of the submission, relative to the roster's folder. If there is no submission at a path,
     only this student is refused, because the student may have deleted it. If there is none at any path, the roster is
@@ -389,10 +394,10 @@ def _rows(
         if source is not None and not isdir(source) and not unpacking.is_archive(source):
             there = "no archive that can be unpacked" if exists(source) else "not there"
             mistakes.append(f"{where}: expected a folder or an archive, but {source} is {there}")
-            yield name, replace(entry, refused=f"{readable(path)} is {there}")
+            yield name, table.spellings(row, name), replace(entry, refused=f"{readable(path)} is {there}")
         else:
             found += source is not None
-            yield name, replace(entry, source=source)
+            yield name, table.spellings(row, name), replace(entry, source=source)
     if mistakes and not found:
         raise BadUsage(mistakes[0])
 

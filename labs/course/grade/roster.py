@@ -100,6 +100,13 @@ class Roster(NamedTuple):
         names = set(ids.values()) - {""}
         return ids if len(names) == len(ids) and not names.isdisjoint(earlier) else {}
 
+    def spellings(self, row: Row, name: str) -> set[str]:
+        """Return the names that a submission may have if it belongs to this row, whose id is `name`.
+
+        Participant 101 may hand in "101" or "Participant 101". But "eve 101" is somebody else's submission.
+        """
+        return {name, *(plain(cell) for cell in row.cells if same(cell) == name)}
+
     def _ids(self, rows: list[Row], column: int | None) -> list[str]:
         """Return the students' ids if these are in this column. None stands for the whole name.
 
@@ -129,10 +136,12 @@ def same(name: str) -> str:
 
     For example, 101 is "Participant 101" in Moodle, and may be 101.0 in a spreadsheet.
     """
-    if len(name) > LONGEST_ID:
-        return name.strip()
-    plain = unicodedata.normalize("NFKC", name).strip()
-    return re.sub(r"^(\D+ )?(\d+)(\.0)?$", r"\2", plain)
+    return plain(name) if len(name) > LONGEST_ID else re.sub(r"^(\D+ )?(\d+)(\.0)?$", r"\2", plain(name))
+
+
+def plain(name: str) -> str:
+    """Remove the spaces around a name, and choose one of the ways in which Unicode can write it."""
+    return (name if len(name) > LONGEST_ID else unicodedata.normalize("NFKC", name)).strip()
 
 
 def read(file: Path) -> Roster:
