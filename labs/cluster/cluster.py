@@ -43,9 +43,16 @@ ONE_WAY: Final = 0.05
 ENOUGH_SEEDS: Final = 20
 """If a test is run with at least this many seeds, each situation in `Cluster.sometimes` must occur at least once."""
 
+ReplyCheck = Callable[[str, str | None, bytes | msgspec.Raw], None]
+"""Gets the name of the caller, and the error and the encoded result of a reply. Raises `ForbiddenReply`."""
+
 
 class ServerStopped(AssertionError):
     """A server ended although the test did not kill it, so the test has failed. The server's log has a traceback."""
+
+
+class ForbiddenReply(AssertionError):
+    """A server sent a reply that the assignment does not allow. See `Cluster.restrict`."""
 
 
 class NotInTime(AssertionError):
@@ -153,6 +160,8 @@ class Cluster(ABC):
         self.marks: dict[str, Situation] = {}
         self.names: list[str] = []
         """Every server and clerk that was ever started, in the order of their first start."""
+        self.restarted: set[str] = set()
+        """The servers and clerks that were started again after they had died."""
         self.disks: dict[str, ServerDisk] = {}
         """The disk of each server that has one. A test can read its size and its number of syncs."""
         self._links: dict[tuple[str, str], Link] = {}
@@ -163,6 +172,9 @@ class Cluster(ABC):
 
         They also apply to servers that are started later.
         """
+        self._restricted: dict[str, ReplyCheck] = {}
+        self._forbidden = ""
+        """A message about the first reply that was not allowed."""
 
     def choose(self, of: str, draw: Callable[[], T], simplest: T) -> T:
         """Return `draw()`, a random decision of the test that may later be simplified.
@@ -351,6 +363,7 @@ class Cluster(ABC):
         A server can be dead because the test killed it, or because it stopped when its disk failed.
         """
         await self._restart(name)
+        self.restarted.add(name)
         self._relink_all(name)
 
     @abstractmethod
@@ -369,8 +382,14 @@ class Cluster(ABC):
     def running(self, name: str) -> bool:
         """Whether the process exists, paused or not."""
 
-    @abstractmethod
     def check(self) -> None:
+        """Raise `ServerStopped` if a server has ended although the test did not kill it, or `ForbiddenReply`."""
+        if self._forbidden:
+            raise ForbiddenReply(self._forbidden)
+        self._check_servers()
+
+    @abstractmethod
+    def _check_servers(self) -> None:
         """Raise `ServerStopped` if a server has ended although the test did not kill it."""
 
     @abstractmethod
@@ -463,7 +482,19 @@ class Cluster(ABC):
         if src == dst:
             return True
         known = self._clerks.get(src)
-        return dst not in self._clerks and (known is None or dst in known)
+        return dst not in self._clerks and src not in self._restricted and (known is None or dst in known)
+
+    def restrict(self, name: str, check: ReplyCheck) -> None:
+        """Let a server call nobody, and check all its replies to servers and clerks. Call this before it starts."""
+        self._restricted[name] = check
+
+    def _check_reply(self, src: str, dst: str, error: str | None, result: bytes | msgspec.Raw) -> None:
+        """Check a reply of dst to src. The network calls this, so a failure is raised later, by `check`."""
+        if dst in self._restricted and not self._forbidden:
+            try:
+                self._restricted[dst](src, error, result)
+            except ForbiddenReply as forbidden:
+                self._forbidden = str(forbidden)
 
     def link(self, src: str, dst: str) -> Link:
         """Return the state of a link."""

@@ -531,7 +531,7 @@ class ProcessCluster(Cluster):
         assert process is not None, f"{name} was never started"
         return process.pid
 
-    def check(self) -> None:
+    def _check_servers(self) -> None:
         if self._stopped:
             raise self._stopped()
         for name, server in self._servers.items():
@@ -851,7 +851,7 @@ class ProcessCluster(Cluster):
 
     def _by_tap(self, src: str, dst: str) -> bool:
         """Whether the link leads to a tap instead of the server."""
-        return src != dst and (self._tap_all or self.link(src, dst).tap is not None)
+        return src != dst and (self._tap_all or dst in self._restricted or self.link(src, dst).tap is not None)
 
     @property
     def _sandboxed(self) -> bool:
@@ -897,6 +897,7 @@ class ProcessCluster(Cluster):
         random = Random(f"tap {self.seed} {src} {dst}")
         tap = Tap(self.net, src, dst, lambda: self._servers[dst].endpoint, random, partial(self._is_right, dst))
         tap.distrusts = self._sandboxed
+        tap.on_reply = partial(self._check_reply, src, dst)
         tap.recorder, tap.now = self.recorder, self.now
         return tap
 

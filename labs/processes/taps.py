@@ -69,12 +69,14 @@ class Tap:
         self.faults: Faults = NONE
         """The odds of each fault. They can be changed at any time, and apply to all requests that arrive afterwards."""
         self.counts = True
-        """Whether requests are counted. They are not counted if the tap is only needed to record messages."""
+        """Whether requests are counted. They are not counted if the tap only records or checks messages."""
         self.seen = 0
         """The number of counted requests, including notifications and lost requests."""
         self.recorder: Recorder | None = None
         self.now: Callable[[], float] = lambda: 0.0
         """Returns the time for a recorded event, in seconds."""
+        self.on_reply: Callable[[str | None, msgspec.Raw], None] = lambda error, result: None
+        """Called with the error and the result of each reply."""
         self.file = net / FOLDER / src / dst
         """This tap's own socket file, which contains its address."""
         self.random = random
@@ -264,6 +266,7 @@ class TappedCall:
         if self._over:
             return
         self.tell("reply", frame.result, cut_text(frame.error or "", MOST))
+        self._tap.on_reply(frame.error, frame.result)
         answer = encode((RESPONSE, self.frame.msgid, frame.error, frame.result))
         if self.fate.reply_lost or len(answer) > MAX_FRAME:  # the caller's message id can be longer than ours
             self.lost("lose reply")

@@ -17,7 +17,7 @@ from typing import Final, Literal
 
 from common.host import CallFailed, CallRefused
 from labs import linearizability
-from labs.cluster import Cluster, NotInTime, ServerStopped, Situation, stuck
+from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, Situation, stuck
 from labs.cluster.grading import GradedTest, GradingInfo, Inconclusive
 from labs.processes.busyness import Watch, wait_for_ports, wait_for_tcp_memory
 from labs.processes.interruption import run
@@ -124,7 +124,7 @@ def _always_counts(error: AssertionError) -> bool:
     """Whether a correct submission never fails like this, even on a busy machine."""
     if isinstance(error, ServerSuspected):
         return False
-    return isinstance(error, NotLinearizable | ServerStopped | PackageNotImported)
+    return isinstance(error, NotLinearizable | ForbiddenReply | ServerStopped | PackageNotImported)
 
 
 class SeedsLeft(KeyboardInterrupt):

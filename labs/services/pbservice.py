@@ -6,10 +6,10 @@ from typing import Final
 
 from common.protocol import PING_INTERVAL, GetView, View
 from labs.cluster import Clerk, Cluster, NotInTime
-from labs.cluster.cluster import CLOSED_WITHIN
 from labs.cluster.faults import UNRELIABLE
 from labs.cluster.grading import check_appends, expect_equal, random_text
 from labs.cluster.operations import Asking, append_tokens
+from labs.services.views import Views
 
 VIEW_WITHIN: Final = 5.0
 """Seconds within which the view must change after a server starts or dies. The original tests allowed 1 to 1.5."""
@@ -23,6 +23,7 @@ class Service(Asking):
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self.servers: list[str] = []
+        self._views = Views(cluster)
         self._probes = 0
         self._settled = ""
         self._loses_messages = False
@@ -35,7 +36,7 @@ class Service(Asking):
         pb-2 dies once and restarts, and meanwhile the primary must have the data.
         """
         service = cls(cluster)
-        await cluster.start("viewserver", "vs")
+        await service.start_view_server()
         try:
             ck = await service.clerk("probe-0")
             for _ in range(servers):
@@ -54,6 +55,11 @@ class Service(Asking):
         except NotInTime as error:
             raise NotInTime(f"could not reach the starting state: {error}") from None
         return service
+
+    async def start_view_server(self) -> None:
+        """Start the view server vs. It may only tell others the current view, so it cannot keep the data for them."""
+        self.cluster.restrict("vs", self._views.check_reply)
+        await self.cluster.start("viewserver", "vs")
 
     async def add_server(self) -> str:
         """Start one more server and return its name."""
@@ -81,7 +87,9 @@ class Service(Asking):
 
     async def view(self) -> View:
         """Return the current view of the view server."""
-        return await self.cluster.call("vs", GetView())
+        view = await self.cluster.call("vs", GetView())
+        self._views.check(view)
+        return view
 
     async def situation(self) -> str:
         """Return the current view as text."""
@@ -200,86 +208,77 @@ class Service(Asking):
                 f"confirmation"
             )
 
-    async def kill_primary(self, name: str | None, after_put: bool = True) -> None:
+    async def kill_primary(self, name: str, after_put: bool = True) -> None:
         """Kill the primary, and wait until its backup has become primary.
 
-        `name` is the server that must be the primary now. Use None only if the test cannot know it. The view server
-        then names the server that dies, so it could protect one that has the only copy of the data.
-
-        With `after_put`, the primary is killed as soon as it has answered a Put, and its backup must have the value.
-        The backup must also have older data.
+        `name` is the server that must be the primary now. With `after_put`, it is killed as soon as it has answered a
+        Put, and its backup must have the value. The backup must also have older data.
         """
         before = await self.until(
-            lambda view: name in (None, view.primary) and view.backup not in ("", view.primary),
-            f"{name or 'a server'} to be primary with a backup",
+            lambda view: view.primary == name and view.backup not in ("", name), f"{name} to be primary with a backup"
         )
         self._probes += 1
         ck = await self.clerk(f"probe-{self._probes}")
         if after_put:
-            await self._put_and_kill(before, ck)
+            await self._put_and_kill(name, ck)
         else:
-            await self.cluster.kill(before.primary)
+            await self.cluster.kill(name)
         await self.until(
             lambda view: view.primary == before.backup,
-            f"{before.backup}, the backup, to become primary after {before.primary} was killed",
+            f"{before.backup}, the backup, to become primary after {name} was killed",
         )
         if after_put:
             await self.cluster.restart(ck.name)
-            hint = f"{before.primary} had answered that Put, so {before.backup} should have had it by then"
+            hint = f"{name} had answered that Put, so {before.backup} should have had it by then"
             await self.check(ck, "the last", ck.name, hint)
         if not self._loses_messages:
             await self.use_without_view_service(ck)
         await self.cluster.kill(ck.name)
 
-    async def _put_and_kill(self, view: View, ck: Clerk) -> None:
+    async def _put_and_kill(self, primary: str, ck: Clerk) -> None:
         """Kill the primary as soon as it has answered a Put by this clerk. Kill the clerk, too.
 
-        During the Put, the view service is cut off from these two and from the backup. So nobody but the backup can
-        have the value afterwards. The messages that the primary has just sent are lost. All this lasts for such a short
-        time that the view service takes nobody for dead. On a busy machine the Put may take longer, so the test tries
-        several times.
+        The messages that the primary has just sent are lost.
         """
-        primary, pair = view.primary, (view.primary, view.backup)
-        self.cluster.tap(primary, sources=[ck.name])  # without faults, because a retry may need the view service
         if not self._loses_messages:
             for name in self.servers:  # now, because new taps close the old connections
                 self.cluster.tap(name, sources=self.servers)
         await self.put(ck, "the last", "")  # so that the clerk knows the primary, and the primary connects again
+        await self.cluster.until_sent(primary, "vs", 3, VIEW_WITHIN)  # it has acknowledged the view, see `settle`
+        async with self.cluster.slowly(self.put(ck, "the last", ck.name), self.servers):
+            await self.cluster.kill(primary)
+        await self.cluster.kill(ck.name)
 
-        cut_off = False
+    async def kill_any_primary(self) -> None:
+        """Like `kill_primary`, if the test cannot know which server is the primary.
 
-        async def put_and_kill() -> bool:
-            async with self.cluster.slowly(ck.put("the last", ck.name), self.servers):
-                in_time = cut_off or self._loses_messages  # with retries, a Put can take longer
-                if in_time:
-                    await self.cluster.kill(primary)
-            return in_time
+        The view server then chooses which server dies, so it could protect the only one that has the data. That would
+        be pb-1, the first primary. So pb-1 crashes first, unless it has died before or is about to be killed.
+        """
+        view = await self.until(lambda view: bool(view.backup), "a primary with a backup")
+        if view.primary != "pb-1" and self.cluster.running("pb-1") and "pb-1" not in self.cluster.restarted:
+            await self.crash("pb-1", view, at_once=True)
+            view = await self.view()
+        await self.kill_primary(view.primary)
 
-        for name in pair:
-            self.cluster.cut("vs", name)
-        await self.cluster.sleep(3 * PING_INTERVAL)  # earlier calls are answered now
-        for _ in range(10):
-            await self.cluster.until_sent(view.backup, "vs", 1, VIEW_WITHIN)  # so that it is missed as late as possible
-            # Both waits share a deadline. On a busy machine, their delays would add up until the backup seems dead.
-            deadline = self.cluster.now() + CLOSED_WITHIN + 2 * PING_INTERVAL
-            for name in (*pair, ck.name):
-                self.cluster.cut(name, "vs")
-            await self.cluster.sleep(CLOSED_WITHIN)
-            cut_off = True
-            killing = self.cluster.spawn(put_and_kill())
-            await self.cluster.finishes(killing, deadline - self.cluster.now())
-            cut_off = False
-            for name in (*pair, ck.name):
-                self.cluster.join(name, "vs")
-            if await self.finish(killing, f'Put("the last", …) by {ck.name}'):
-                for name in pair:
-                    self.cluster.join("vs", name)
-                await self.cluster.kill(ck.name)
-                return
-            await self.cluster.sleep(2 * PING_INTERVAL)
-        raise AssertionError(
-            f"{primary}, the primary, answered no Put while the view service could not be reached for a moment"
-        )
+    async def crash(self, name: str, before: View, at_once: bool) -> None:
+        """Kill a server in the view `before`, wait until the next view has settled, and restart the server.
+
+        If `at_once` is true, the server restarts before the view server can notice its death.
+        """
+        if name == before.primary and not at_once:
+            await self.kill_primary(name)
+        else:
+            await self.cluster.kill(name)
+        if at_once:
+            await self.cluster.restart(name)
+        if name in (before.primary, before.backup):
+            part = "primary" if name == before.primary else "backup"
+            await self.until_replaced(before, f"after {name}, the {part}, was killed{' and restarted' * at_once}")
+        await self.settle()
+        if not at_once:
+            await self.cluster.restart(name)
+            await self.cluster.sleep(3 * PING_INTERVAL)
 
     # --- faults ------------------------------------------------------------------------------------------------------
 
@@ -321,19 +320,9 @@ async def crash_and_restart(service: Service, over: asyncio.Event, at_once: bool
         before = await service.view()
         players = {"primary": before.primary, "backup": before.backup}
         players["idle"] = next(name for name in service.servers if name not in players.values())
-        victim = players[part]
-        if part == "primary" and not at_once:
-            await service.kill_primary(victim)
-        else:
-            await cluster.kill(victim)
-        if at_once:
-            await cluster.restart(victim)
-        if part != "idle":
-            await service.until_replaced(before, f"after {victim}, the {part}, was killed{' and restarted' * at_once}")
-        await service.settle()
-        if not at_once:
-            await cluster.restart(victim)
-            await cluster.sleep(3 * PING_INTERVAL)
+        await service.crash(players[part], before, at_once)
+    if "pb-1" not in cluster.restarted:  # the view server has protected it, see `kill_any_primary`
+        await service.crash("pb-1", await service.view(), at_once)
     over.set()
 
 

@@ -212,6 +212,8 @@ class Network:
         self.recorder: Recorder | None = None
         self.on_crash: Callable[[SimProcess, str], None] = lambda process, traceback: None
         """Called when a process ends because of an exception in its own code, with its traceback."""
+        self.on_reply: Callable[[str, str, str | None, bytes], None] = lambda src, dst, error, result: None
+        """Called for each reply that does not go to the harness."""
         self._randoms: dict[tuple[str, str], Random] = {}
         self.slowdowns: dict[tuple[str, str], Slowdown] = {}
         self._held: dict[tuple[str, str], dict[int, SimCall[Any]]] = {}
@@ -452,6 +454,8 @@ class Network:
         self.messages += 1
         if self.recorder is not None:
             self.tell_of(call, "reply", result, error or "")
+        if not call.control:
+            self.on_reply(call.src.name, process.name, error, result)
         if call.reply_lost:
             self._note_reply("lose reply", call, result, error)
             self.tell_of(call, "lose reply")

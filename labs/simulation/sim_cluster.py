@@ -56,6 +56,7 @@ class SimCluster(Cluster):
         self._loop = loop
         self.network = Network(loop, seed, digest)
         self.network.on_crash = self._on_crash
+        self.network.on_reply = self._check_reply
         self.network.seen = self.seen
         self.network.recorder = recorder
         self._roles = importlib.import_module(f"{package}.roles").ROLES
@@ -184,7 +185,7 @@ class SimCluster(Cluster):
         process = self.network.processes.get(name)
         return process is not None and process.alive
 
-    def check(self) -> None:
+    def _check_servers(self) -> None:
         if self._mistake is not None:
             raise ServerStopped(self._mistake)
 

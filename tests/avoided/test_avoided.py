@@ -35,9 +35,7 @@ class Avoided(NamedTuple):
 
 DESIGNS: Final = [
     Avoided("view_service_keeps_data", "pbservice", "test_clerk_keeps_trying", 20),
-    Avoided("view_service_is_the_backup", "pbservice", "test_single_primary", 23),
-    Avoided("view_service_protects_the_primary", "pbservice", "test_single_primary", 23),
-    Avoided("backup_is_a_relay", "pbservice", "test_single_primary", 24),
+    Avoided("view_service_protects_the_primary", "pbservice", "test_single_primary", 8),
     Avoided("clerks_write_back", "pbservice", "test_single_primary", 23),
     Avoided("backup_has_the_only_copy", "pbservice", "test_single_primary", 27),
     Avoided("answers_first", "pbservice", "test_single_primary", 23),

@@ -6,7 +6,7 @@ import pytest
 
 from labs.scoring.results import ATTEMPTS, read_attempts
 from tests.commands import lab
-from tests.hostile.conftest import make_submission
+from tests.hostile.conftest import Grade, make_submission
 
 
 def passed_in_simulation(submission: Path, tests: str) -> list[str]:
@@ -67,7 +67,7 @@ def test_a_solution_without_replication_fails_the_tests_of_random_failures_and_o
 @pytest.mark.parametrize(
     ("name", "package", "test", "message"),
     [
-        ("clerks_use_vs", "lab1_pbservice", "pbservice::test_add_backup", "while the view service was paused gave"),
+        ("clerks_use_vs", "lab1_pbservice", "pbservice::test_add_backup", "a reply that is not a view"),
         ("no_promises", "lab2_kvpaxos", "paxos::test_late_promise", "has reported that value as decided"),
         ("no_consensus", "lab2_kvpaxos", "kvpaxos::test_no_partition", "order broken"),
         ("one_write_on_disk", "lab2_kvpaxos", "durability::test_basic_persistence", 'Get("synced older")'),
@@ -81,3 +81,9 @@ def test_the_checks_that_many_tests_share_notice_an_imitation(
     (attempt,) = read_attempts(tmp_path / "out" / ATTEMPTS)
     assert attempt.failure is not None
     assert message in attempt.failure.message
+
+
+def test_the_view_server_cannot_keep_the_data_in_the_sandbox(workshop: Path, grade: Grade) -> None:
+    graded = grade(make_submission(workshop, "clerks_use_vs"), "pbservice", "test_single_primary")
+    assert graded.statuses() == ["failed"]
+    assert "a reply that is not a view" in graded.message()

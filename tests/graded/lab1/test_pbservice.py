@@ -64,27 +64,21 @@ async def test_add_backup(cluster: Cluster) -> None:
 async def test_calls_to_view_server(cluster: Cluster) -> None:
     """Count RPCs to viewserver.
 
-    The test counts the calls to and from the view server during a hundred Puts. Two servers ping it ten times a second.
+    The test counts the calls to the view server during a hundred Puts. Two servers ping it ten times a second.
     No other calls are necessary. Catches: a server or a clerk that asks the view server before each operation.
     """
     service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
     cluster.tap("vs")
-    for name in service.servers:
-        cluster.tap(name, sources=["vs"])
-
-    def counted() -> int:
-        return cluster.calls("vs") + sum(cluster.calls(name, "vs") for name in service.servers)
-
     await service.put(ck, "k", "first")
-    began, before = cluster.now(), counted()
+    began, before = cluster.now(), cluster.calls("vs")
     for number in range(100):
         await ck.put(f"xk{number}", str(number))
-    calls, seconds = counted() - before, cluster.now() - began
+    calls, seconds = cluster.calls("vs") - before, cluster.now() - began
     allowed = 2 * int(seconds / PING_INTERVAL) + 20
     if calls > allowed:
         raise AssertionError(
-            f"there were {calls} calls to and from the view server during 100 Puts, expected {allowed} at most: the "
+            f"there were {calls} calls to the view server during 100 Puts, expected {allowed} at most: the "
             f"Pings of two servers for {seconds:.1f} s, and 20 other calls"
         )
 

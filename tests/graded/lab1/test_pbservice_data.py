@@ -523,7 +523,7 @@ async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     for key, value in (("a", "new"), ("b", "first"), ("c", "later")):
         await service.check(await service.clerk(f"reader-{key}"), key, value, "pb-1 has that value, and never died")
     await service.settle()
-    await service.kill_primary(None)
+    await service.kill_any_primary()
 
 
 @graded(part="B+", points=1, within=90.0)
@@ -670,7 +670,7 @@ async def test_long_keys(cluster: Cluster) -> None:
     await cluster.kill(view.backup)
     await service.until(lambda view: "pb-3" in (view.primary, view.backup), "pb-3 to replace the backup")
     await service.settle()
-    await service.kill_primary(None)
+    await service.kill_any_primary()
     for number in (0, -1):
         await service.check(clerks[0], keys[number], clerks[number].name, "the backup had the data by then")
 

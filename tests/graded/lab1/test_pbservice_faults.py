@@ -96,7 +96,7 @@ async def test_reads_never_go_back(cluster: Cluster) -> None:
         crash_and_restart(service, over, at_once=True),
         *(append_and_read(ck, client) for client, ck in enumerate(clerks)),
     )
-    await service.kill_primary(None)
+    await service.kill_any_primary()
     check_appends('Get("0") by ck-0', await service.get(clerks[0], "0"), counts)
 
 
@@ -326,8 +326,8 @@ async def test_clerk_keeps_trying(cluster: Cluster) -> None:
     The clerk sends a request before there is any server. Later it is cut off from all servers for five seconds.
     Catches: a clerk that gives up.
     """
-    await cluster.start("viewserver", "vs")
     service = Service(cluster)
+    await service.start_view_server()
     ck = await service.clerk("ck-1")
     put = cluster.spawn(ck.put("a", "1"))
     await cluster.sleep(0.5)
@@ -380,7 +380,7 @@ async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     its data.
     """
     service = Service(cluster)
-    await cluster.start("viewserver", "vs")
+    await service.start_view_server()
     ck = await service.clerk("ck-1")
     cluster.tap("vs", Faults(request_lost=1.0))
     await service.add_server()
@@ -619,7 +619,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
             task, "the last request of a clerk, when all servers had recovered,", within=3 * ANSWER_WITHIN
         )
     values = {key: await service.get(readers[0], key) for key in "abc"}
-    await service.kill_primary(None)
+    await service.kill_any_primary()
     for key, value in values.items():
         await service.check(
             readers[1], key, value, "the primary gave that value before it was killed, and it was not changed since"
@@ -688,8 +688,8 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     mistakes that need two failures at the same time; a late or duplicated message that is mistaken for a new one.
     """
     random = cluster.random
-    await cluster.start("viewserver", "vs")
     service = Service(cluster)
+    await service.start_view_server()
     names = [f"pb-{number + 1}" for number in range(random.choice([2, 2, 3]))]
     attack = Attack(cluster, names)
     cluster.tap("vs", attack.draw_odds())
@@ -712,14 +712,14 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
         return
     for task in busy:
         await service.finish(task, "the last request of a clerk, after all failures had ended,")
-    await quiet_view(service)
-    await service.kill_primary(None, after_put=False)
+    view = await quiet_view(service)
+    await service.kill_primary(view.primary, after_put=False)
     for key in "abc":
         await service.get(reader, key)
 
 
-async def quiet_view(service: Service) -> None:
-    """Wait until a view with a backup stays the same for two seconds, without sending any requests.
+async def quiet_view(service: Service) -> View:
+    """Wait until a view with a backup stays the same for two seconds, and return it. Send no requests meanwhile.
 
     This checks that a new backup gets the data even if no clerk sends a request.
     """
@@ -729,7 +729,7 @@ async def quiet_view(service: Service) -> None:
         )
         await service.cluster.sleep(20 * PING_INTERVAL)
         if await service.view() == view:
-            return
+            return view
     raise NotInTime(
         f"the view kept changing (now {await service.view()}), although all servers were alive and all links were up"
     )
