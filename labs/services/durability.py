@@ -46,6 +46,10 @@ class DurableService(Service):
         """Wait as long as a server that lost its disk may need to recover."""
         await self.cluster.sleep(RECOVERY * self.cluster.patience)
 
+    async def check_only_disks_are_needed(self) -> None:
+        """End a test: kill all servers and clerks, restart the servers, and read all keys with a new clerk."""
+        await restart_without_clerks(self, self.servers, await self.clerk("ck-after-restart"))
+
     @property
     def space(self) -> int:
         """The bytes on all disks together."""
@@ -59,6 +63,22 @@ class DurableService(Service):
             lambda: f"at most {most:,} bytes on all disks together {when} (now {self.space:,})",
             every=0.1,
         )
+
+
+async def restart_without_clerks(service: Asking, servers: Sequence[str], reader: Clerk) -> None:
+    """Kill all processes, and restart only these servers and the reader. Then read each key that the test has written.
+
+    A clerk that survives could write its values back, and so hide that they are not on the disks. The values are
+    checked after the test, with the whole history.
+    """
+    cluster = service.cluster
+    await cluster.gather(*map(cluster.kill, filter(cluster.running, cluster.names)))
+    cluster.heal()
+    for name in servers:
+        cluster.disturb_disk(name)
+    await cluster.gather(*map(cluster.restart, [*servers, reader.name]))
+    for key in sorted({operation.key for operation in cluster.history if operation.op != "get"}):
+        await service.answer(reader.get(key), f'Get("{key}"), after all servers had restarted,')
 
 
 async def check_synced(service: Asking, ck: Clerk, key: str, servers: Sequence[str]) -> None:

@@ -2,7 +2,7 @@
 
 from common.protocol import Config
 from labs.cluster import Clerk, Cluster
-from labs.services.durability import check_synced
+from labs.services.durability import check_synced, restart_without_clerks
 from labs.services.shardkv import KEYS, Service
 
 
@@ -28,6 +28,10 @@ class DurableShards(Service):
         ck = await self.clerk("ck-synced")
         await check_synced(self, ck, f"{KEYS[config.shards.index(gid)]} alone", self.groups[gid])
         await self.cluster.kill(ck.name)
+
+    async def check_only_disks_are_needed(self) -> None:
+        """End a test: kill all processes, restart the masters and the servers, and read all keys with a new clerk."""
+        await restart_without_clerks(self, self.everybody, await self.clerk("ck-after-restart"))
 
     async def kill(self, *names: str, and_disk: bool = False) -> None:
         """Kill these servers at the same time. With `and_disk`, they also lose their disks."""

@@ -70,7 +70,7 @@ def test_a_solution_without_replication_fails_the_tests_of_random_failures_and_o
         ("clerks_use_vs", "lab1_pbservice", "pbservice::test_add_backup", "a reply that is not a view"),
         ("no_promises", "lab2_kvpaxos", "paxos::test_late_promise", "has reported that value as decided"),
         ("no_consensus", "lab2_kvpaxos", "kvpaxos::test_no_partition", "order broken"),
-        ("one_write_on_disk", "lab2_kvpaxos", "durability::test_basic_persistence", 'Get("synced older")'),
+        ("few_writes_on_disk", "lab2_kvpaxos", "durability::test_one_lost_disk", "ck-after-restart"),
         ("clerks_use_masters", "lab3_shardkv", "shardkv::test_shards_really_move", "its group must have the value"),
     ],
 )

@@ -38,6 +38,7 @@ async def test_basic_persistence(cluster: Cluster) -> None:
     expect_equal('Get("a") by ck-2', value, "xy", "both Appends were answered before the servers died")
     await service.append(ck, "a", "z")
     await service.check(ck, "a", "xyz")
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B", points=2, within=90.0)
@@ -58,6 +59,7 @@ async def test_one_restart(cluster: Cluster) -> None:
         await notebook.put("k2")
         await service.restart(number)
     await notebook.check("every server has restarted with its disk")
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B", points=1, within=120.0)
@@ -82,6 +84,7 @@ async def test_disk_use(cluster: Cluster) -> None:
     await service.restart(0, 1, 2)
     await notebook.check("every server has restarted with its disk")
     await service.until_space(most, "after the servers have restarted")
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B", points=1, within=120.0)
@@ -106,6 +109,7 @@ async def test_append_use(cluster: Cluster) -> None:
     await service.restart(0, 1, 2)
     await notebook.check("every server has restarted with its disk")
     await service.until_space(most, "after the servers have restarted")
+    await service.check_only_disks_are_needed()
 
 
 async def lose_disks(notebook: Notebook, *numbers: int) -> None:
@@ -135,6 +139,7 @@ async def test_one_lost_disk(cluster: Cluster) -> None:
     notebook = await Notebook.open(service)
     await write_a_little(notebook)
     await lose_disks(notebook, 0, 1, 2)
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B", points=2, within=120.0)
@@ -153,6 +158,7 @@ async def test_one_lost_one_down(cluster: Cluster) -> None:
     await service.restart(0)
     await notebook.put("a")
     await notebook.check("kv-0 has missed a lot", at=await service.clerk("ck-at-0", 0))
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B", points=2, within=180.0)
@@ -193,6 +199,7 @@ async def test_concurrent_crash(cluster: Cluster) -> None:
         await service.check(reader, "k", value, "nobody has written since")
         await service.restart(number)
         await service.check(reader, "k", value, "nobody has written since")
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B", points=2, within=300.0)
@@ -220,6 +227,7 @@ async def test_simultaneous(cluster: Cluster) -> None:
         await service.finish(append, f'Append("k", …) by {ck.name}')
         value = await service.get(reader, "k")
         check_appends('Get("k") by reader', value, [number + 1])
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B", points=2, within=90.0)
@@ -247,6 +255,7 @@ async def test_rejoin_mix1(cluster: Cluster) -> None:
     expect_equal('Get("k1") by ck-2', value, notebook.values["k1"], "kv-3 and kv-4 have it on their disks")
     await notebook.append("k1")
     await notebook.check("kv-0, kv-3 and kv-4 have their disks")
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B", points=2, within=90.0)
@@ -273,3 +282,4 @@ async def test_rejoin_mix3(cluster: Cluster) -> None:
     before = notebook.values["k1"]
     expected = before + ("<ck-2><ck-3>" if value.endswith("<ck-3>") else "<ck-3><ck-2>")
     expect_equal('Get("k1") by ck-1', value, expected, "kv-3 and kv-4 have all earlier Appends on their disks")
+    await service.check_only_disks_are_needed()

@@ -264,6 +264,7 @@ async def test_server_alone(cluster: Cluster) -> None:
         await service.restart(0)
     cluster.cancel(busy)
     await writers.stop()
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B+", points=2, within=120.0)
@@ -284,6 +285,7 @@ async def test_all_die_at_once(cluster: Cluster) -> None:
         await service.kill(0, 1, 2)
         await service.restart(0, 1, 2)
     await writers.stop()
+    await service.check_only_disks_are_needed()
 
 
 # --- lost disks ------------------------------------------------------------------------------------------------------
@@ -309,6 +311,7 @@ async def test_two_disks_lost_at_once(cluster: Cluster) -> None:
     await service.kill(0, 1, 2, 3, 4)
     await service.restart(0, 1, 2, 3, 4)
     await notebook.check("at most two of five servers were without their disks at any time")
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B+", points=2, within=90.0)
@@ -337,6 +340,7 @@ async def test_stale_server_is_not_enough(cluster: Cluster) -> None:
     service.part("012")
     value = await service.finish(get, 'Get("k") by ck-2, after the partition had ended,')
     expect_equal('Get("k") by ck-2', value, expected, "kv-0 has all Appends")
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B+", points=2, within=120.0)
@@ -364,6 +368,7 @@ async def test_newest_of_the_others(cluster: Cluster) -> None:
     await service.recover()
     await service.kill(3, 4)
     await notebook.check("kv-0, kv-1 and kv-2 had time to get all Appends", at=reader)
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B+", points=2, within=120.0)
@@ -397,6 +402,7 @@ async def test_killed_while_it_recovers(cluster: Cluster) -> None:
     await service.recover()
     await service.kill(0)
     await notebook.check("kv-1 and kv-2 had time to get all data from kv-0", at=other)
+    await service.check_only_disks_are_needed()
 
 
 # --- disks that fail -------------------------------------------------------------------------------------------------
@@ -425,6 +431,7 @@ async def test_disks_fail(cluster: Cluster) -> None:
             cluster.disturb_disk(name)
         await service.restart(0, 1, 2)
     await writers.stop()
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B+", points=2, within=120.0)
@@ -456,6 +463,7 @@ async def test_flipped_bit(cluster: Cluster) -> None:
         expect_equal(f'Get("k4") by {at[damaged].name}', value, notebook.values["k4"], hint)
         await service.recover()
         await notebook.check(hint, at=at[damaged])
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B+", points=2, within=150.0)
@@ -490,6 +498,7 @@ async def test_one_slow_disk(cluster: Cluster) -> None:
     await cluster.gather(
         *(service.answer(ck.append("k", "."), f"Append by {ck.name}, with slow disks,", within=60.0) for ck in clerks)
     )
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="B+", points=2, within=120.0)
@@ -518,6 +527,7 @@ async def test_space_under_load(cluster: Cluster) -> None:
     for name, disk in cluster.disks.items():
         if disk.syncs - before[name] > 20 * A_WHILE:
             raise AssertionError(f"{name} has synced {disk.syncs - before[name]} times in two seconds without requests")
+    await service.check_only_disks_are_needed()
 
 
 # --- everything at once ----------------------------------------------------------------------------------------------
@@ -547,3 +557,4 @@ async def test_attack_on_disks(cluster: Cluster) -> None:
     for key in "abc":
         await service.check_same(at, key)
     cluster.sometimes("a server dies", bool(attack.killed))
+    await service.check_only_disks_are_needed()

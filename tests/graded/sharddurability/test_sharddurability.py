@@ -31,6 +31,7 @@ async def test_join_leave_restart(cluster: Cluster) -> None:
         await service.restart(*service.everybody)
         await service.settle_alone()
         await service.check_values(ck, "all servers have restarted with their disks")
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="A", points=2, within=120.0)
@@ -61,6 +62,7 @@ async def test_shards_move_and_stay(cluster: Cluster) -> None:
     for shard, get in enumerate(gets):
         await service.finish(get, f'Get("{KEYS[shard]}"), after all servers had restarted,')
     await service.check_values(await service.clerk("ck-2"), "all servers have restarted with their disks")
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="A", points=2, within=150.0)
@@ -82,6 +84,7 @@ async def test_dead_replicas_return(cluster: Cluster) -> None:
         await service.settle_alone()
         await service.check_values(ck, f"only {', '.join(dead)} are dead")
         await service.restart(*dead)
+    await service.check_only_disks_are_needed()
 
 
 async def append_and_move(cluster: Cluster, faults: Faults | None) -> None:
@@ -112,6 +115,7 @@ async def append_and_move(cluster: Cluster, faults: Faults | None) -> None:
     await service.settle_alone()
     for client, ck in enumerate(clerks):
         check_appends(f'Get("{client}") by {ck.name}', await service.get(ck, str(client)), [count])
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="A", points=2, within=180.0)

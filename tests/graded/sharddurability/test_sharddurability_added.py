@@ -39,6 +39,7 @@ async def test_masters_restart(cluster: Cluster) -> None:
         for num, config in enumerate(configs, configs[0].num):
             found = await service.answer(cluster.call("mck", Query(num), timeout=None), f"Query({num}) by mck")
             expect_equal(f"Query({num}) by mck", found, config, "all masters have restarted with their disks")
+    await service.check_only_disks_are_needed()
 
 
 # --- a shard on its way ----------------------------------------------------------------------------------------------
@@ -70,6 +71,7 @@ async def die_during_moves(cluster: Cluster, *dying: int) -> None:
             await service.settle_alone()
     await service.check_all(ck, values, "all servers have restarted with their disks")
     check_appends(f'Get("{KEYS[shard]}") by ck-1', await service.get(ck, KEYS[shard]), [rounds])
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="A+", points=2, within=180.0)
@@ -125,6 +127,7 @@ async def test_kept_until_durable(cluster: Cluster) -> None:
         cluster.disturb_disk(name)
     await service.restart(*service.masters, *service.groups[B])
     await service.check(ck, KEYS[shard], service.values[KEYS[shard]], f"group {A} has deleted its copy of this shard")
+    await service.check_only_disks_are_needed()
 
 
 # --- lost disks, and everything at once ------------------------------------------------------------------------------
@@ -153,6 +156,7 @@ async def test_lost_disks(cluster: Cluster) -> None:
     await service.kill(*service.everybody)
     await service.restart(*service.everybody)
     await service.check_values(ck, "a majority of each group had its disks at any time")
+    await service.check_only_disks_are_needed()
 
 
 @graded(part="A+", points=2, within=180.0)
@@ -185,3 +189,4 @@ async def test_attack_on_shards_and_disks(cluster: Cluster) -> None:
     for key in KEYS[:4]:
         await service.check_same(clerks, key)
     cluster.sometimes("a server dies", bool(attack.killed))
+    await service.check_only_disks_are_needed()

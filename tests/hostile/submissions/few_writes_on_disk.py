@@ -1,7 +1,8 @@
-# Each disk holds only the newest write. Clerks remember all that they have seen, and write it back.
+# Each disk holds only the 16 newest writes. Clerks remember all that they have seen, and write it back.
 
 import asyncio
 import pickle
+from collections import deque
 from contextlib import suppress
 
 from common.clerk import serve_clerk
@@ -30,7 +31,7 @@ class Back(Request[Writes]):
 
 
 async def kvpaxos(host, servers):
-    data = {}
+    data, kept = {}, deque(maxlen=16)
 
     def merge(key, writes):
         ws = sorted({*data.get(key, ()), *writes})
@@ -38,12 +39,18 @@ async def kvpaxos(host, servers):
         return ws
 
     with suppress(Exception):
-        merge(*pickle.loads(await host.disk.read("last")))
-    last = None
+        kept.extend(pickle.loads(await host.disk.read("last")))
+    for key, w in kept:
+        merge(key, [w])
+    last, saving = None, asyncio.Lock()
 
     async def save(key, w):
-        await host.disk.write("last", pickle.dumps((key, [w])))
-        await host.disk.sync()
+        kept.append((key, w))
+        async with saving:
+            await host.disk.write("new", pickle.dumps(kept))
+            await host.disk.sync()
+            await host.disk.rename("new", "last")
+            await host.disk.sync()
 
     async def store(r):
         nonlocal last
