@@ -66,6 +66,8 @@ MOST_READ: Final = 128 * 2**10
 
 A server that reads small pieces waits for each of them. So it needs only few bytes to make the disk seem busy.
 """
+MOST_BUFFERED: Final = 128 * 2**20
+"""If more bytes than this wait in the test's own connections, a lack of memory for TCP excuses no failure."""
 PORTS: Final = 20
 """Before a test, the harness tries this many ports. Other tests cannot use them meanwhile."""
 MOST_OCCUPIED: Final = 0.75
@@ -114,6 +116,7 @@ class Watch:
         used: Callable[[], float] = lambda: 0.0,
         traffic: Callable[[], Traffic] = lambda: NO_TRAFFIC,
         ignores_disk: bool = False,
+        has_own_network: bool = False,
     ) -> None:
         """`used` returns the processor time of the test's own servers so far. Another thread calls it.
 
@@ -121,6 +124,8 @@ class Watch:
 
         Set `ignores_disk` if the servers are not trusted and have their folders on the disk. They could then keep it
         busy without any traffic, for example by making and deleting folders.
+
+        Set `has_own_network` if all connections in the network of this process belong to the tested submission.
         """
         self.lag = self.own_lag = self.steal = self.pressure = self.stall = 0.0
         """The highest values so far.
@@ -133,7 +138,10 @@ class Watch:
         self.traffic = traffic
         self._ignores_disk = ignores_disk
         self._kills_before = self._kills = 0
+        self._has_own_network = has_own_network
         self._had_tcp_memory = True
+        self._buffered = 0
+        """The bytes that waited in the test's own connections while Linux had too little memory for TCP."""
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._watch, daemon=True)
 
@@ -159,8 +167,14 @@ class Watch:
                 if now.clock - counters[0].clock >= (WINDOW / 2 if self._stopped.is_set() else WINDOW):
                     self._counted(counters[0], now)
                 counters.append(now)
-                self._had_tcp_memory &= has_tcp_memory()
+                self._check_tcp_memory()
         self._kills = memory_kills()
+
+    def _check_tcp_memory(self) -> None:
+        if not has_tcp_memory():
+            self._had_tcp_memory = False
+            if self._has_own_network and self._buffered <= MOST_BUFFERED:
+                self._buffered = sum(each.waiting for each in tcp_table.read())
 
     def _ticked(self, took: float, ours: float, own: float) -> None:
         """Add one measurement.
@@ -184,11 +198,11 @@ class Watch:
     def complaint(self) -> str:
         """Return a message that says why the machine was too busy for a verdict, or an empty string if it was not.
 
-        If the test's own servers kept the disk busy, the verdict counts anyway.
+        If the test's own servers kept the disk busy or used up the memory for TCP, the verdict counts anyway.
         """
         if self._kills > self._kills_before:
             return "it ran out of memory, and Linux killed a process"
-        if not self._had_tcp_memory:
+        if not self._had_tcp_memory and self._buffered <= MOST_BUFFERED:
             return "Linux had too little memory for TCP connections"
         return "" if sum(self.traffic()) > MOST_TRAFFIC else self._delays()
 
@@ -211,6 +225,8 @@ class Watch:
                 f"These servers themselves kept the machine busy: because of them, the harness had to wait "
                 f"{self.own_lag:.2f} s until it could run."
             )
+        if self._buffered > MOST_BUFFERED:
+            return f"These servers themselves kept {self._buffered / 2**20:.0f} MiB in their connections."
         traffic = sum(self.traffic())
         if (traffic > MOST_TRAFFIC and self._delays()) or (self.traffic().read > MOST_READ and self.stall > MOST_STALL):
             return (

@@ -306,7 +306,8 @@ class Runner:
     async def _play(self, item: GradedItem, cluster: ProcessCluster, folder: Path, failure: Failure) -> Status:
         """Start the cluster, run the test, judge the result, and stop the cluster."""
         ignores_disk = self.options.sandbox and self._shares_disk
-        watch = Watch(cluster.processors.seconds, lambda: cluster.traffic, ignores_disk)
+        has_own_network = self.options.sandbox and not self._shares_ports
+        watch = Watch(cluster.processors.seconds, lambda: cluster.traffic, ignores_disk, has_own_network)
         complaint = ""
         lacked_memory = asyncio.Event()
         if self.options.sandbox:  # pytest would keep all these errors in a file, and a server could cause very many

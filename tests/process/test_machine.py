@@ -83,6 +83,23 @@ def test_a_lack_of_memory_for_tcp_is_reported(monkeypatch: pytest.MonkeyPatch, p
     assert ("memory for TCP" in seen.complaint()) == (pressure == b"yes")
 
 
+@pytest.mark.parametrize(
+    ("has_own_network", "mebibytes", "is_excused"), [(True, 1000, False), (True, 10, True), (False, 1000, True)]
+)
+def test_a_lack_of_memory_for_tcp_is_no_excuse_if_the_own_connections_hold_it(
+    monkeypatch: pytest.MonkeyPatch, has_own_network: bool, mebibytes: int, is_excused: bool
+) -> None:
+    full = tcp_table.Socket(b"", 1, "01", 0, 0, waiting=mebibytes * 2**20)
+    tables = [[full]]  # a server frees the memory again before the test is over
+    monkeypatch.setattr(busyness, "has_tcp_memory", lambda: False)
+    monkeypatch.setattr(tcp_table, "read", lambda: tables.pop() if tables else [])
+    seen = Watch(has_own_network=has_own_network)
+    for _ in range(2):
+        seen._check_tcp_memory()
+    assert ("memory for TCP" in seen.complaint()) == is_excused
+    assert ("in their connections" in seen.blame()) != is_excused
+
+
 def test_a_long_delay_is_reported() -> None:
     seen = Watch()
     seen._ticked(took=3 * MOST_LAG, ours=0.0, own=0.0)
