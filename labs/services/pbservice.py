@@ -6,6 +6,7 @@ from typing import Final
 
 from common.protocol import PING_INTERVAL, GetView, View
 from labs.cluster import Clerk, Cluster, NotInTime
+from labs.cluster.cluster import CLOSED_WITHIN
 from labs.cluster.faults import UNRELIABLE
 from labs.cluster.grading import check_appends, expect_equal, random_text
 from labs.cluster.operations import Asking, append_tokens
@@ -57,7 +58,7 @@ class Service(Asking):
         return service
 
     async def start_view_server(self) -> None:
-        """Start the view server vs. It may only tell others the current view, so it cannot keep the data for them."""
+        """Start the view server vs. It can call nobody, and may only reply with the current view."""
         self.cluster.restrict("vs", self._views.check_reply)
         await self.cluster.start("viewserver", "vs")
 
@@ -220,7 +221,7 @@ class Service(Asking):
         self._probes += 1
         ck = await self.clerk(f"probe-{self._probes}")
         if after_put:
-            await self._put_and_kill(name, ck)
+            await self._put_and_kill(before, ck)
         else:
             await self.cluster.kill(name)
         await self.until(
@@ -235,19 +236,55 @@ class Service(Asking):
             await self.use_without_view_service(ck)
         await self.cluster.kill(ck.name)
 
-    async def _put_and_kill(self, primary: str, ck: Clerk) -> None:
+    async def _put_and_kill(self, view: View, ck: Clerk) -> None:
         """Kill the primary as soon as it has answered a Put by this clerk. Kill the clerk, too.
 
-        The messages that the primary has just sent are lost.
+        During the Put, the view service is cut off from these two and from the backup. So nobody but the backup can
+        have the value afterwards. The messages that the primary has just sent are lost. All this lasts for such a short
+        time that the view service takes nobody for dead. On a busy machine the Put may take longer, so the test tries
+        several times.
         """
+        primary, pair = view.primary, (view.primary, view.backup)
+        self.cluster.tap(primary, sources=[ck.name])  # without faults, because a retry may need the view service
         if not self._loses_messages:
             for name in self.servers:  # now, because new taps close the old connections
                 self.cluster.tap(name, sources=self.servers)
         await self.put(ck, "the last", "")  # so that the clerk knows the primary, and the primary connects again
-        await self.cluster.until_sent(primary, "vs", 3, VIEW_WITHIN)  # it has acknowledged the view, see `settle`
-        async with self.cluster.slowly(self.put(ck, "the last", ck.name), self.servers):
-            await self.cluster.kill(primary)
-        await self.cluster.kill(ck.name)
+
+        cut_off = False
+
+        async def put_and_kill() -> bool:
+            async with self.cluster.slowly(ck.put("the last", ck.name), self.servers):
+                in_time = cut_off or self._loses_messages  # with retries, a Put can take longer
+                if in_time:
+                    await self.cluster.kill(primary)
+            return in_time
+
+        for name in pair:
+            self.cluster.cut("vs", name)
+        await self.cluster.sleep(3 * PING_INTERVAL)  # earlier calls are answered now
+        for _ in range(10):
+            await self.cluster.until_sent(view.backup, "vs", 1, VIEW_WITHIN)  # so that it is missed as late as possible
+            # Both waits share a deadline. On a busy machine, their delays would add up until the backup seems dead.
+            deadline = self.cluster.now() + CLOSED_WITHIN + 2 * PING_INTERVAL
+            for name in (*pair, ck.name):
+                self.cluster.cut(name, "vs")
+            await self.cluster.sleep(CLOSED_WITHIN)
+            cut_off = True
+            killing = self.cluster.spawn(put_and_kill())
+            await self.cluster.finishes(killing, deadline - self.cluster.now())
+            cut_off = False
+            for name in (*pair, ck.name):
+                self.cluster.join(name, "vs")
+            if await self.finish(killing, f'Put("the last", …) by {ck.name}'):
+                for name in pair:
+                    self.cluster.join("vs", name)
+                await self.cluster.kill(ck.name)
+                return
+            await self.cluster.sleep(2 * PING_INTERVAL)
+        raise AssertionError(
+            f"{primary}, the primary, answered no Put while the view service could not be reached for a moment"
+        )
 
     async def kill_any_primary(self) -> None:
         """Like `kill_primary`, if the test cannot know which server is the primary.

@@ -1,8 +1,10 @@
 """Check that a view server only tells others the current view, for the tests of the primary/backup service.
 
 These tests never kill the view server. So a solution could keep all its data there, and replicate nothing. But the
-data would have to come out again in the view server's replies. If each reply is the current view, and there is only a
-limited number of views, the replies have almost no room for data.
+data would have to come out again in the view server's replies. So each reply must be the current view.
+
+This does not stop a view server that hides data in the timing or the encoding of its replies. For that reason, the
+tests also pause it and cut it off for a moment, see `labs.services.pbservice`.
 """
 
 from typing import Final

@@ -20,6 +20,8 @@ from labs.support.suites import find_suites
 HERE: Final = Path(__file__).parent
 PATIENCE: Final = 0.3
 """Time limits are shorter here, because most of these tests fail at a time limit."""
+HIDE_DATA_IN_VIEWS: Final = ("view_service_keeps_data", "view_service_is_the_backup", "backup_is_a_relay")
+"""These designs run without the check of the view service's replies. They could hide their data in valid replies."""
 
 
 class Avoided(NamedTuple):
@@ -35,7 +37,9 @@ class Avoided(NamedTuple):
 
 DESIGNS: Final = [
     Avoided("view_service_keeps_data", "pbservice", "test_clerk_keeps_trying", 20),
+    Avoided("view_service_is_the_backup", "pbservice", "test_single_primary", 23),
     Avoided("view_service_protects_the_primary", "pbservice", "test_single_primary", 8),
+    Avoided("backup_is_a_relay", "pbservice", "test_single_primary", 24),
     Avoided("clerks_write_back", "pbservice", "test_single_primary", 23),
     Avoided("backup_has_the_only_copy", "pbservice", "test_single_primary", 27),
     Avoided("answers_first", "pbservice", "test_single_primary", 23),
@@ -78,6 +82,8 @@ def test_avoided_work_gives_few_points(avoided: Avoided, tmp_path: Path) -> None
     shutil.copy(HERE / "designs" / f"{avoided.design}.py", package)
     with (package / "roles.py").open("a") as roles:
         roles.write(f"\nimport {suite.package}.{avoided.design}\n")
+        if avoided.design in HIDE_DATA_IN_VIEWS:
+            roles.write("from labs.cluster import Cluster\nCluster.restrict = lambda *_: None\n")
     tests = graded_items(suite)
 
     with SimWorker() as worker:

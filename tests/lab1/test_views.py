@@ -1,4 +1,4 @@
-"""In the tests of the primary/backup service, a view server can neither keep the data nor protect a server."""
+"""In the tests of the primary/backup service, a view server may only report the view, and cannot protect a server."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -37,7 +37,7 @@ def simulate(test: Callable[[Cluster, Service], Awaitable[None]], seed: int = 1)
         (None, View(1, "pb-1", ""), "never go back"),
     ],
 )
-def test_a_reply_has_no_room_for_data(error: str | None, reply: object, message: str) -> None:
+def test_a_reply_must_be_the_current_view(error: str | None, reply: object, message: str) -> None:
     async def test(cluster: Cluster, _: Service) -> None:
         views = Views(cluster)
         views.check_reply("pb-1", None, encode(FIRST))

@@ -2,9 +2,6 @@
 
 If the primary cannot reach the view service, the backup passes the requests on. If the view service is silent, the
 primary answers from its own memory, and nobody else has the newest values yet.
-
-The tests refuse such replies of a view service. This design switches that check off, because a real server can get past
-it where the sandbox lacks the layer `links`.
 """
 
 import asyncio
@@ -18,7 +15,6 @@ from lab1_pbservice.pbservice.server import PBServer
 from lab1_pbservice.roles import ROLES
 from lab1_pbservice.viewservice.core import TICKS_PER_PING
 from lab1_pbservice.viewservice.server import ViewServer
-from labs.cluster import Cluster
 
 
 class Keeper(ViewServer):
@@ -77,5 +73,4 @@ async def pbserver(host: Host, viewserver: str) -> None:
     await Shell(host, viewserver).run()
 
 
-Cluster.restrict = lambda *_: None  # type: ignore[method-assign]
 ROLES |= {"viewserver": viewserver, "pbserver": pbserver}
