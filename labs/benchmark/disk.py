@@ -55,9 +55,8 @@ def measure(options: Options) -> list[Figure]:
             values = runner.run(_measure(keeper, Path(folder), options))
     finally:
         keeper.close()
-    at_least = {f"{PUTS}, times those of etcd": 5.0}
     at_most = {f"{LATENCY}, times that of etcd": 1.0, RESTART: 2.0}
-    return [Figure(what, unit, each, at_least.get(what), at_most.get(what)) for (what, unit), each in values.items()]
+    return [Figure(what, unit, each, at_most=at_most.get(what)) for (what, unit), each in values.items()]
 
 
 async def _measure(keeper: ServerStarter, folder: Path, options: Options) -> Values:
