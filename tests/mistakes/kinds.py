@@ -1,9 +1,11 @@
-"""The kinds of mistakes that were found in students' solutions, and how often the course's suite of 2015 noticed them.
+"""The kinds of mistakes, and how often the tests of MIT 6.824 (2015) notice them.
 
 VS: the view service; PB: primary/backup; PX: Paxos; KV: the replicated state machine and the service on it; SM: the
-shard master; SK: the sharded service; DK: servers with disks. To measure how often a mistake is noticed, it was put
-into a solution, and the suite of 2015 was run several times. The numbers for DK are estimates from solutions and their
-logs.
+shard master; SK: the sharded service; DK: servers with disks.
+
+A language model wrote and labelled this list. It found a minority of the kinds in public solutions. For some kinds, it
+put the mistake into a solution and ran the tests of 2015 several times. The other labels, including all for DK, are its
+estimates.
 """
 
 from labs.course.mistakes import MistakeKind

@@ -5,8 +5,8 @@
 * `odds`: Computes how certain a measured rate is.
 * `matrix`: The results, as JSON. `matrix_table`, `heatmap` and `document` show them.
 
-Each lab has tables of mistakes (`tests/mistakes/lab*.py`). Most are based on real mistakes in students' solutions. Each
-one is a small change of the code, with a list of the tests that must notice it.
+Each lab has tables of mistakes (`tests/mistakes/lab*.py`). Language models wrote them (`docs/mistakes.md`). Each
+mistake is a small change of the code, with a list of the tests that must notice it.
 
 * Some mistakes appear only with some seeds. Students are asked to run a certain number of seeds, so what counts is the
   probability that these seeds show the mistake.
@@ -26,11 +26,11 @@ from textwrap import dedent, indent
 from typing import Literal, NamedTuple
 
 Caught = Literal["always", "sometimes", "never", ""]
-"""How often the course's own test suite from 2015 notices a kind of mistake, or "" if this was not tested."""
+"""How often the tests of MIT 6.824 (2015) notice a kind of mistake, measured or estimated. "" means unknown."""
 
 
 class MistakeKind(NamedTuple):
-    """A kind of mistake in students' solutions."""
+    """A kind of mistake that a solution can have."""
 
     what: str
     in_2015: Caught

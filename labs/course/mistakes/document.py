@@ -14,11 +14,11 @@ HEAD: Final = """\
 
 *This page was made by `{command} --markdown`. Do not edit it by hand.*
 
-Each row is a mistake that was put into a copy of the reference solution, with the tests that fail because of it. Most
-mistakes are of a kind that was found in students' solutions (VS, PB, PX, KV, SM, SK and a number).
+Each row is a mistake that was put into a copy of the reference solution, with the tests that fail because of it.
+Language models wrote the mistakes that come with this project, and sorted them into kinds (such as PX5).
 
-* **2015** shows how often the course's own tests of 2015 noticed mistakes of this kind: always, sometimes or never. An
-  empty cell means that this was not measured.
+* **2015** shows how often the tests of MIT 6.824 (2015) notice mistakes of this kind: always, sometimes or never. These
+  labels are partly measured, and partly a model's estimates. An empty cell means unknown.
 * **Noticed by** lists the tests, each with the number of runs that failed, and of all runs{seeds}.
 * **Seconds** is the time until the first of these tests failed, on one core.
 * **Rate** is the share of failed runs of the test that noticed the mistake most often.{sure}
