@@ -2,8 +2,12 @@
 
 In Perfetto, each server, each client and the network is a process. The first thread of a process shows its lifetime,
 its log and its operations. The other threads show the calls that the process made or answered, with one slice for each
-call. Slices on one thread must not overlap, so there are as many threads as needed. Arrows connect a request with its
-arrival, and a reply with its return. A fault is shown as an instant event of the network. Times are in microseconds.
+call. Slices on one thread must not overlap, so there are as many threads as needed. A fault is shown as an
+instant event of the network. Times are in microseconds.
+
+Perfetto's arrows connect whole slices, and leave the slice that starts first. A call starts before its answer, so a
+reply to the call's own slice would point backwards. Instead, the caller gets a tiny slice for sending the request, and
+another for receiving the reply. The arrows lead from the first to the answer, and from there to the second.
 """
 
 from collections.abc import Iterator, Sequence
@@ -22,6 +26,8 @@ CALLS: Final = 10
 """The number of the first thread for the calls made by the process."""
 ANSWERS: Final = 1000
 """The number of the first thread for the calls answered by the process."""
+ARROWS: Final = 100_000
+"""The number of the first thread for the tiny slices at which requests leave and replies return."""
 NETWORK: Final = "the network"
 
 Item = dict[str, Any]
@@ -86,7 +92,7 @@ class _Picture:
             yield {"ph": "M", "name": "process_name", "pid": pid, "tid": 0, "args": {"name": name}}
             yield {"ph": "M", "name": "process_sort_index", "pid": pid, "tid": 0, "args": {"sort_index": pid}}
         for pid, tid in sorted({(each["pid"], each["tid"]) for each in self.items}):
-            name = "life" if tid == LIFE else "calls" if tid < ANSWERS else "answers"
+            name = "life" if tid == LIFE else "calls" if tid < ANSWERS else "answers" if tid < ARROWS else "messages"
             yield {"ph": "M", "name": "thread_name", "pid": pid, "tid": tid, "args": {"name": name}}
 
     # --- calls -------------------------------------------------------------------------------------------------------
@@ -112,12 +118,11 @@ class _Picture:
                 case "arrive":
                     done = (_us(each.t) for each in call if each.kind == "reply" and each.t >= event.t)
                     answers.append(self._slice(event.dst, ANSWERS, event, next(done, self._end), {}))
-                    self._arrow("request", asked, request.t, answers[-1], event.t)
+                    self._arrow("request", self._moment(request), answers[-1])
                 case "reply":
                     asked["args"]["reply"] = what(event)
                 case "return" if answers:
-                    replied = next(each.t for each in call if each.kind == "reply")
-                    self._arrow("reply", answers[0], replied, asked, event.t)
+                    self._arrow("reply", answers[0], self._moment(event))
                 case "fail" | "lose request" | "lose reply":
                     where = answers[0] if event.kind == "lose reply" and answers else asked
                     self._instant(f"{event.kind} {event.method}", event.t, where["pid"], where["tid"], event.text)
@@ -139,13 +144,20 @@ class _Picture:
         self.items.append(item)
         return item
 
-    def _arrow(self, kind: str, begin: Item, sent: float, end: Item, came: float) -> None:
-        """Add an arrow between two slices. Perfetto requires that each end of the arrow lies within its slice."""
+    def _moment(self, event: Event) -> Item:
+        """Add a slice of one microsecond to the caller, as one end of an arrow."""
+        ts, pid = _us(event.t), self._pid(event.src)
+        tid = self._slots.setdefault((pid, ARROWS), _Slots(ARROWS)).take(ts, ts + 1)
+        item = {"ph": "X", "name": f"{event.kind} {event.method}", "cat": "message", "ts": ts, "dur": 1}
+        self.items.append(item | {"pid": pid, "tid": tid, "args": {"id": event.id}})
+        return self.items[-1]
+
+    def _arrow(self, kind: str, begin: Item, end: Item) -> None:
+        """Add an arrow from the last microsecond of one slice to the first of another."""
         both = {"name": kind, "cat": "message", "id": next(self._flows)}
-        for ph, item, t in (("s", begin, sent), ("f", end, came)):
-            ts = min(max(_us(t), item["ts"]), item["ts"] + item["dur"])
-            more = {"bp": "e"} if ph == "f" else {}
-            self.items.append({"ph": ph, "ts": ts, "pid": item["pid"], "tid": item["tid"], **both, **more})
+        sent = min(begin["ts"] + begin["dur"] - 1, end["ts"])
+        self.items.append({"ph": "s", "ts": sent, "pid": begin["pid"], "tid": begin["tid"], **both})
+        self.items.append({"ph": "f", "ts": end["ts"], "pid": end["pid"], "tid": end["tid"], "bp": "e", **both})
 
     # --- everything else ---------------------------------------------------------------------------------------------
 

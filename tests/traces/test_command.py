@@ -233,13 +233,17 @@ def check_perfetto(document: dict[str, Any]) -> list[dict[str, Any]]:
                 begin = begun[item[key]]
                 assert (begin["name"], begin["cat"]) == (item["name"], item["cat"])
                 assert begin["ts"] <= item["ts"]
+    starts = {}
     for item in items:
         if item["ph"] in ("s", "f"):
-            assert any(
-                (each["pid"], each["tid"]) == (item["pid"], item["tid"])
-                and each["ts"] <= item["ts"] <= each["ts"] + each["dur"]
+            (starts[item["id"], item["ph"]],) = (
+                each["ts"]
                 for each in slices
-            ), "an arrow ends outside of all slices"
+                if (each["pid"], each["tid"]) == (item["pid"], item["tid"])
+                and each["ts"] <= item["ts"] < each["ts"] + each["dur"]
+            )
+    for arrow, _ in starts:
+        assert starts[arrow, "s"] <= starts[arrow, "f"], "Perfetto draws an arrow from the slice that starts first"
     return items
 
 
@@ -263,6 +267,7 @@ def test_perfetto(folder: Path, tmp_path: Path) -> None:
         "request": 'Write(17, 1, "k", "v", false)',
         "reply": "Write: Done()",
     }
+    assert [(processes[item["pid"]], item["ts"]) for item in named("return Write", "X")] == [("ck-1", 730_000)]
     assert len(named("request", "s")) == len(named("request", "f")) == 4
     assert len(named("reply", "s")) == len(named("reply", "f")) == 4
     assert [processes[item["pid"]] for item in named("tap pb-1 > vs", "i")] == ["the network"]
@@ -286,4 +291,4 @@ def test_perfetto_of_overlapping_and_broken_calls() -> None:
     events += [Event(9.5, "request", "a", "b", 78, "M"), doubled[0], Event(9.7, "reply", "a", "b", 78, "M")]
     events += [Event(9.8, "return", "a", "b", 78, "M"), doubled[1]]
     items = check_perfetto(perfetto.document(HEADER, events))
-    assert sum(item["ph"] == "X" for item in items) == 2 * 19 + 3
+    assert sum(item.get("cat") in ("call", "answer") for item in items) == 2 * 19 + 3
