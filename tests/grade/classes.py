@@ -127,7 +127,7 @@ def check_gradescope(found: dict[str, Any]) -> None:
         assert set(test) <= {
             *("score", "max_score", "status", "name", "number", "output", "output_format", "tags", "visibility")
         }
-        assert 0 <= test["score"] <= test["max_score"]
+        assert 0 <= test["score"] <= test["max_score"] if "status" in test else "score" not in test
         assert test.get("status", "failed") in ("passed", "failed")
         assert test["output_format"] in formats
         assert all(isinstance(tag, str) for tag in test["tags"])

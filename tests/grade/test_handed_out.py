@@ -1,4 +1,4 @@
-"""Test the autograder for Gradescope and the workflow for GitHub Classroom, in folders like those on their machines."""
+"""Test the autograder for Gradescope and the workflow for GitHub Actions, in folders like those on their machines."""
 
 import base64
 import json
@@ -133,8 +133,12 @@ def test_the_workflow_is_in_the_students_repository(tmp_path: Path) -> None:
     assert "@" not in text.replace("@v", "")
     yaml = pytest.importorskip("yaml")
     steps = yaml.safe_load(text)["jobs"]["grade"]["steps"]
-    (reporter,) = [step for step in steps if "reporter" in step.get("uses", "")]
-    assert reporter["env"] == {"LAB_RESULTS": "${{ steps.lab.outputs.result }}"}
+    assert all(step["uses"].startswith("actions/") for step in steps if "uses" in step)
+    for points, status in (("2", 1), ("4", 0)):
+        given = {"POINTS": points, "MAX_POINTS": "4"}
+        assert steps[-1]["env"] == {name: "${{ steps.lab.outputs." + name.lower() + " }}" for name in given}
+        shown = subprocess.run(["sh", "-ec", steps[-1]["run"]], env=given, capture_output=True, text=True, check=False)
+        assert (shown.returncode, shown.stdout) == (status, f"::notice title=Points::{points} of 4 points\n")
     assert [step["id"] for step in steps if "id" in step] == ["lab"]
 
 
@@ -149,9 +153,10 @@ def test_a_step_of_the_workflow_reports_the_points(tmp_path: Path) -> None:
     output, summary = tmp_path / "output", tmp_path / "summary"
     done = lab(*words, GITHUB_OUTPUT=str(output), GITHUB_STEP_SUMMARY=str(summary))
     assert done.returncode == 0, done.stdout + done.stderr
-    name, _, encoded = output.read_text().strip().partition("=")
-    found = json.loads(base64.b64decode(encoded))
-    assert (name, found["version"], found["status"], found["max_score"]) == ("result", 1, "fail", 4)
+    outputs = dict(line.split("=", 1) for line in output.read_text().splitlines())
+    assert (outputs["points"], outputs["max_points"]) == ("2", "4")
+    found = json.loads(base64.b64decode(outputs["result"]))
+    assert (found["version"], found["status"], found["max_score"]) == (1, "fail", 4)
     assert [(test["status"], test["score"]) for test in found["tests"]] == [("pass", 2), ("fail", 0)]
     assert "## 2 of 4 points" in summary.read_text()
     assert "| ✗ | viewservice: Viewserver waits for primary to ack view | 0/2 |" in summary.read_text()
@@ -162,4 +167,4 @@ def test_a_correct_submission_passes(tmp_path: Path) -> None:
     output = tmp_path / "output"
     words = ["grade", tmp_path / "repository", "--out", tmp_path / "out", "--github", "-k", "first_primary"]
     assert lab(*words, GITHUB_OUTPUT=str(output)).returncode == 0
-    assert json.loads(base64.b64decode(output.read_text().partition("=")[2]))["status"] == "pass"
+    assert json.loads(base64.b64decode(output.read_text().splitlines()[0].partition("=")[2]))["status"] == "pass"

@@ -1,9 +1,10 @@
-"""Write a grade for GitHub Classroom: an output for its autograding reporter, and a readable summary."""
+"""Write a grade in GitHub Actions: the step's outputs and summary, and the `result.json` of Classroom 50."""
 
 import base64
 import json
 import os
 from collections.abc import Mapping
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,6 +16,14 @@ from labs.support.usage import BadUsage
 STATUSES: Final[dict[Status, str]] = {"passed": "pass", "inconclusive": "error", "error": "error"}
 SHOWN: Final = 500
 """Longer messages are cut after this many characters, because all results must fit into one environment variable."""
+IDENTITY: Final = {
+    "classroom": "CLASSROOM",
+    "assignment": "ASSIGNMENT",
+    "submission": "SUBMISSION_TAG",
+    "commit": "COMMIT_URL",
+    "release": "RELEASE_URL",
+}
+"""Fields of Classroom 50's result, and the environment variables in which its runner passes them."""
 
 
 def check(environment: Mapping[str, str] = os.environ) -> None:
@@ -24,17 +33,40 @@ def check(environment: Mapping[str, str] = os.environ) -> None:
 
 
 def write(grade: Grade, environment: Mapping[str, str] = os.environ) -> None:
-    """Write the output `result` of this step, and its summary."""
+    """Write the outputs and the summary of this step. Under Classroom 50, also write `./result.json`."""
     encoded = base64.b64encode(json.dumps(results(grade)).encode()).decode()
     with Path(environment["GITHUB_OUTPUT"]).open("a") as output:
-        output.write(f"result={encoded}\n")
+        output.write(f"result={encoded}\npoints={grade.points:g}\nmax_points={grade.max_points}\n")
     if "GITHUB_STEP_SUMMARY" in environment:
         with Path(environment["GITHUB_STEP_SUMMARY"]).open("a") as output:
             output.write(summary(grade))
+    if grade.outcome != "broken" and all(name in environment for name in IDENTITY.values()):
+        Path("result.json").write_text(json.dumps(classroom50(grade, environment), indent=2))
+
+
+def classroom50(grade: Grade, environment: Mapping[str, str]) -> dict[str, Any]:
+    """Return the result for Classroom 50, which takes only whole points. Its runner adds the repository's owner."""
+    return {
+        "schema": "classroom50/result/v1",
+        **{field: environment[name] for field, name in IDENTITY.items()},
+        "review": environment.get("REVIEW_URL") or environment["COMMIT_URL"],
+        "datetime": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",
+        "score": sum(round(test.points) for test in grade.tests),
+        "max-score": grade.max_points,
+        "tests": [
+            {
+                "test-name": f"{test.suite}: {test.title}" + " (inconclusive)" * (test.status == "inconclusive"),
+                "passed": test.status == "passed",
+                "score": round(test.points),
+                "max-score": test.max_points,
+            }
+            for test in grade.tests
+        ],
+    }
 
 
 def results(grade: Grade) -> dict[str, Any]:
-    """Return the results in the format of the action autograding-grading-reporter."""
+    """Return the results for the action autograding-grading-reporter, which workflows of earlier handouts use."""
     return {
         "version": 1,
         "status": "pass" if grade.points == grade.max_points else "fail",

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Any, Final
 
+from labs.course.grade import look
 from labs.course.grade.grades import Grade, TestGrade
 from labs.scoring.results import Status
 
@@ -32,7 +33,8 @@ def results(grade: Grade) -> dict[str, Any]:
 def _headline(grade: Grade) -> str:
     passed = f"{grade.count('passed')} of {len(grade.tests)} tests passed"
     before = f"before: {grade.before:g} points" if grade.before is not None else ""
-    return "\n".join(filter(None, (grade.remarks, passed, before)))
+    unclear = f"{len(grade.unclear)} inconclusive: submit again, or ask staff to grade again" if grade.unclear else ""
+    return "\n".join(filter(None, (grade.remarks, passed, unclear, before)))
 
 
 def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
@@ -41,8 +43,6 @@ def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
     for test in grade.tests:
         numbers[test.suite] += 1
         told: dict[str, Any] = {
-            "score": test.points,
-            "max_score": test.max_points,
             "name": f"{test.suite}: {test.title}",
             "number": f"{suites.index(test.suite) + 1}.{numbers[test.suite]}",
             "output": _output(test),
@@ -51,7 +51,9 @@ def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
             "visibility": "visible",
         }
         if test.status in STATUSES:
-            told["status"] = STATUSES[test.status]
+            told |= {"status": STATUSES[test.status], "score": test.points, "max_score": test.max_points}
+        else:  # Gradescope shows every score below the maximum as a failure, so the name carries the points
+            told["name"] += f" ({look.MARKS[test.status][1]}: {test.points:g} of {test.max_points} points)"
         yield told
 
 

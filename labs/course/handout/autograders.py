@@ -1,12 +1,16 @@
-"""Make an autograder for Gradescope, and a workflow for GitHub Classroom. Both run `lab grade`."""
+"""Make an autograder for Gradescope, and a workflow for GitHub Actions. Both run `lab grade`."""
 
+import math
 import os
 import stat
+import sys
 import zipfile
 from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
+
+import click
 
 from labs import starter
 from labs.course.handout import build
@@ -16,6 +20,10 @@ from labs.support.usage import BadUsage
 HERE: Final = Path(__file__).parent
 GRADESCOPE_SECONDS: Final = 540.0
 """By default Gradescope stops an autograder after 600 seconds. The remaining seconds are for starting and stopping."""
+GRADESCOPE_MOST_SECONDS: Final = 2340.0
+"""The same for Gradescope's longest timeout, 40 minutes."""
+OVERTIME: Final = 40.0
+"""`run_autograder` stops a `lab grade` that exceeds its time limit by this many seconds."""
 GITHUB_SECONDS: Final = 3000.0
 ZIP: Final = "autograder.zip"
 
@@ -33,7 +41,12 @@ def gradescope(folder: Path, labs: Sequence[str], seconds: float | None, referen
     with TemporaryDirectory() as scratch:
         project = Path(scratch, "project")
         build(project, references, grading=True)
-        told = {"@OPTIONS@": _options(labs, references), "@SECONDS@": f"{seconds or GRADESCOPE_SECONDS:g}"}
+        seconds = _fit_gradescope(seconds or GRADESCOPE_SECONDS)
+        told = {
+            "@OPTIONS@": _options(labs, references),
+            "@SECONDS@": f"{seconds:g}",
+            "@DEADLINE@": str(math.ceil(seconds + OVERTIME)),
+        }
         folder.mkdir(parents=True, exist_ok=True)
         with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:
             for script in sorted((HERE / "gradescope").iterdir()):
@@ -47,8 +60,25 @@ def gradescope(folder: Path, labs: Sequence[str], seconds: float | None, referen
 def github(labs: Sequence[str], seconds: float | None, references: Sequence[str] = ()) -> str:
     """Return the workflow for a repository for students. Raises `BadUsage`."""
     _check(labs)
-    told = {"@OPTIONS@": _options(labs, references), "@SECONDS@": f"{seconds or GITHUB_SECONDS:g}"}
+    seconds = seconds or GITHUB_SECONDS
+    told = {
+        "@OPTIONS@": _options(labs, references),
+        "@SECONDS@": f"{seconds:g}",
+        "@MINUTES@": f"{min(seconds / 60 + 10, 360):.0f}",  # GitHub allows six hours
+        "@PYTHON@": f"{sys.version_info.major}.{sys.version_info.minor}",  # a compiled reference needs this version
+    }
     return _filled(HERE / "github" / "classroom.yml", told)
+
+
+def _fit_gradescope(seconds: float) -> float:
+    """Return a time limit that Gradescope allows, and warn if its default timeout is too short for it."""
+    if seconds > GRADESCOPE_MOST_SECONDS:
+        seconds = GRADESCOPE_MOST_SECONDS
+        click.echo(f"Gradescope allows at most 40 minutes, so the tests get only {seconds:g} seconds.", err=True)
+    if seconds > GRADESCOPE_SECONDS:
+        minutes = math.ceil(seconds / 60) + 1
+        click.echo(f"Set Gradescope's timeout to at least {minutes} minutes, or slow submissions score 0.", err=True)
+    return seconds
 
 
 def _options(labs: Sequence[str], references: Sequence[str]) -> str:

@@ -1,26 +1,22 @@
-# Grades each push, and reports the points to GitHub Classroom. In Classroom, protect everything except mine,
-# so that students cannot change how they are graded.
+# Grades each push. The run's page shows the points and a table of the tests.
 name: Grade
 on:
   push:
   workflow_dispatch:
 permissions:
-  actions: read
-  checks: write
   contents: read
 concurrency:
   group: grade-${{ github.ref }}
   cancel-in-progress: true
 jobs:
   grade:
-    if: github.actor != 'github-classroom[bot]'
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: @MINUTES@
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with:
-          python-version: "3.12"
+          python-version: "@PYTHON@"
       - id: lab
         # The output contains names that the student has chosen. GitHub must not take them for commands.
         run: |
@@ -29,7 +25,7 @@ jobs:
           trap 'echo "::$token::"' EXIT
           ./lab grade mine --out "$RUNNER_TEMP/graded" @OPTIONS@ --seconds @SECONDS@ --github
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: graded
           path: |
@@ -37,8 +33,11 @@ jobs:
             ${{ runner.temp }}/graded/students
             ${{ runner.temp }}/graded/results.json
             ${{ runner.temp }}/graded/runs
-      - uses: classroom-resources/autograding-grading-reporter@v1
+      - name: Points
+        if: always() && steps.lab.outputs.points != ''
         env:
-          LAB_RESULTS: ${{ steps.lab.outputs.result }}
-        with:
-          runners: lab
+          POINTS: ${{ steps.lab.outputs.points }}
+          MAX_POINTS: ${{ steps.lab.outputs.max_points }}
+        run: |
+          echo "::notice title=Points::$POINTS of $MAX_POINTS points"
+          test "$POINTS" = "$MAX_POINTS"

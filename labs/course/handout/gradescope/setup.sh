@@ -1,13 +1,25 @@
 #!/bin/sh
-# Gradescope runs this once, as root, when it builds the image. The labs need Python 3.11 or newer.
+# Gradescope runs this once, as root, when it builds the image.
 set -eu
 umask 022 # submissions run as other users, and need to read Python and the labs' common part
 export DEBIAN_FRONTEND=noninteractive
+root=${AUTOGRADER_ROOT:-/autograder}
 
 apt-get update
-apt-get install -y python3 python3-venv
+apt-get install -y python3 python3-venv ca-certificates curl
+# Ubuntu 22.04 has Python 3.10, and its package python3.11 is only a release candidate.
 if ! python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
-    apt-get install -y python3.11 python3.11-venv
+    apt-get install -y software-properties-common gnupg
+    add-apt-repository -y ppa:deadsnakes/ppa
+    apt-get install -y python3.12 python3.12-venv
 fi
-chmod -R a+rX /autograder/source
-/autograder/source/project/lab doctor # makes .venv, so that no submission waits for it
+# Submissions in JavaScript need Node 20 or newer. Ubuntu's package is older.
+if ! node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)' 2>/dev/null; then
+    version=v22.20.0
+    name=node-$version-linux-$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')
+    curl -fsSL --retry 3 -o "$root/node.tar.gz" "https://nodejs.org/dist/$version/$name.tar.gz"
+    tar -xzf "$root/node.tar.gz" -C /usr/local --strip-components=1 --no-same-owner "$name/bin/node"
+    rm -f "$root/node.tar.gz"
+fi
+chmod -R a+rX "$root/source"
+"$root/source/project/lab" doctor # makes .venv, so that no submission waits for it

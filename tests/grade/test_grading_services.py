@@ -1,0 +1,117 @@
+"""Test the rules of Gradescope and Classroom 50, with stand-ins for the programs that our scripts start."""
+
+import json
+import os
+import subprocess
+import sys
+import zipfile
+from datetime import datetime
+
+import msgspec
+import pytest
+
+from labs.course.grade import classroom, gradescope
+from labs.course.handout import autograders
+from tests.commands import LIMIT, ROOT
+from tests.grade.test_regrade import entry, grade
+
+UNCLEAR = msgspec.structs.replace(entry("c", 0), status="inconclusive")
+RUNNER = {"CLASSROOM": "ds", "ASSIGNMENT": "lab1", "SUBMISSION_TAG": "submit/1", "COMMIT_URL": "c", "RELEASE_URL": "r"}
+
+
+def program(file, text):
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text(f"#!/bin/sh\n{text}\n")
+    file.chmod(0o755)
+
+
+def run_script(text, root):
+    environment = {"AUTOGRADER_ROOT": str(root), "PATH": f"{root}/bin:{os.environ['PATH']}"}
+    return subprocess.run(
+        ["sh", "-c", text], env=environment, capture_output=True, text=True, timeout=LIMIT, check=False
+    )
+
+
+def run_autograder(folder, seconds):
+    with zipfile.ZipFile(autograders.gradescope(folder, ["lab1"], seconds)) as archive:
+        return archive.read("run_autograder").decode()
+
+
+@pytest.mark.parametrize("old", [(), ("python3",), ("node",)])
+def test_setup_installs_python_and_node_only_if_needed(tmp_path, old):
+    for name in ("apt-get", "add-apt-repository", "curl", "tar"):
+        program(tmp_path / "bin" / name, f'echo {name} "$@"')
+    for name in ("python3", "node"):
+        program(tmp_path / "bin" / name, f"exit {int(name in old)}")
+    program(tmp_path / "source/project/lab", 'echo lab "$@"')
+    done = run_script((autograders.HERE / "gradescope/setup.sh").read_text(), tmp_path)
+    assert done.stdout.endswith("lab doctor\n"), done.stderr
+    assert "python3.11" not in done.stdout
+    assert ("python3.12-venv" in done.stdout) == ("python3" in old)
+    assert ("/bin/node" in done.stdout) == ("node" in old)
+
+
+def test_the_time_limit_fits_into_the_longest_timeout(tmp_path, capsys):
+    script = run_autograder(tmp_path, 3000)
+    assert "seconds=2340 " in script
+    assert "deadline=2380 " in script
+    assert "at least 40 minutes" in capsys.readouterr().err
+
+
+def test_a_grader_that_hangs_is_stopped_and_its_results_count(tmp_path, monkeypatch):
+    monkeypatch.setattr(autograders, "OVERTIME", 0)
+    script = run_autograder(tmp_path, 1)
+    program(tmp_path / "source/project/lab", "exec sleep 1000")
+    assert run_script(script, tmp_path).returncode == 124
+    (tmp_path / "results/results.json").write_text('{"score": 2}')
+    assert run_script(script, tmp_path).returncode == 0
+
+
+def test_gradescope_does_not_show_a_test_without_a_verdict_as_failed():
+    found = gradescope.results(grade(entry("a", 2), entry("b", 0), UNCLEAR, entry("d", 0, ran=False)))
+    assert found["score"] == 2
+    assert "1 inconclusive: submit again" in found["output"]
+    assert [(test["name"], test.get("status"), test.get("score")) for test in found["tests"]] == [
+        ("s: a", "passed", 2),
+        ("s: b", "failed", 0),
+        ("s: c (inconclusive: 0 of 2 points)", None, None),
+        ("s: d (did not run: 0 of 2 points)", None, None),
+    ]
+
+
+def test_classroom_50_gets_its_result_in_whole_points(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    partly = msgspec.structs.replace(entry("b", 0), points=1.2)
+    classroom.write(grade(entry("a", 2), partly, UNCLEAR), {"GITHUB_OUTPUT": "output", **RUNNER})
+    found = json.loads((tmp_path / "result.json").read_text(), parse_float=str)
+    assert datetime.fromisoformat(found.pop("datetime")).tzname() == "UTC"
+    assert found == {
+        "schema": "classroom50/result/v1",
+        "classroom": "ds",
+        "assignment": "lab1",
+        "submission": "submit/1",
+        "commit": "c",
+        "release": "r",
+        "review": "c",
+        "score": 3,
+        "max-score": 6,
+        "tests": [
+            {"test-name": "s: a", "passed": True, "score": 2, "max-score": 2},
+            {"test-name": "s: b", "passed": False, "score": 1, "max-score": 2},
+            {"test-name": "s: c (inconclusive)", "passed": False, "score": 0, "max-score": 2},
+        ],
+    }
+
+
+@pytest.mark.parametrize(("outcome", "runner"), [("graded", {}), ("broken", RUNNER)])
+def test_there_is_no_result_elsewhere_or_if_the_harness_failed(tmp_path, monkeypatch, outcome, runner):
+    monkeypatch.chdir(tmp_path)
+    classroom.write(grade(entry("a", 0), outcome=outcome), {"GITHUB_OUTPUT": "output", **runner})
+    assert not (tmp_path / "result.json").exists()
+
+
+@pytest.mark.parametrize(("status", "expected"), [(0, 0), (3, 0), (2, 2)])
+def test_the_guides_autograder_fails_only_without_a_grade(tmp_path, status, expected):
+    script = (ROOT / "docs/autograders.md").read_text().split("```python")[1].split("```")[0]
+    program(tmp_path / "lab", f"exit {status}")
+    assert subprocess.call([sys.executable, "-c", script], cwd=tmp_path, env={"TMPDIR": str(tmp_path)}) == expected
