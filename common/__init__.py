@@ -9,7 +9,7 @@
 * `links`: Socket files: one file for each link between two servers.
 * `main`: Starts one server as a process.
 * `clerk`: Lets the harness use the clerk of a submission.
-* `workload`: Many clerks in one process, for measurements.
+* `workload`: Many clerks in one process, for measurements. `load` is its old name.
 * `checks`: Checks the messages of a service, and the replies of its handlers.
 * `mistakes`: Stops a server at mistakes that Python lets pass, such as a forgotten `await`.
 * `snapshot`: Shows what a server is waiting for when something is stuck.

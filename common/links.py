@@ -92,3 +92,16 @@ def parse(text: str, path: str | Path) -> Endpoint:
     if not host or not port.isdigit() or not 0 < int(port) < 65536:
         raise ValueError(f"expected the socket file {path} to hold 'host port', got {text[:100]!r}")
     return Endpoint(host, int(port))
+
+
+class Watch:
+    """Kept for programs of earlier releases. `works` is always false, so they use `look` before each call."""
+
+    changes = 0
+    works = False
+
+    def __init__(self, folder: Path) -> None:
+        """The folder is not watched."""
+
+    def close(self) -> None:
+        """There is nothing to release."""

@@ -21,3 +21,7 @@ Its packages. Each one imports only those above it:
 
 The `lab` command itself is `cli.py`. Each server starts in `common/main.py`, which imports the code of a submission.
 """
+
+from labs import old_names
+
+old_names.install()
