@@ -6,9 +6,9 @@ On a busy machine, a process has to wait for a processor. The harness is such a 
 sleeps again and again, and measures how late it wakes up. The event loop cannot do this itself, because a server can
 make the loop wait on an idle machine, for example by keeping its own folder locked.
 
-In these labs, a server that is silent for half a second is considered dead. With 16 busy processes on two cores, the
-harness waited for less than 0.1 s, and correct solutions passed. With 64 busy processes, it waited for half a second.
-The limit, `MOST_LAG`, lies between these two delays. So on a machine that is only a little busy, failures still count.
+In these labs, a server that is silent for half a second is considered dead. The limit for the delay,
+`MOST_LAG`, is well below that. Correct solutions tolerate shorter delays, so on a machine that is only a little busy,
+failures still count.
 
 Linux also reports "steal": processor time that the hypervisor gave to other virtual machines. If too much time is
 stolen, the machine counts as busy, too. The same holds if tasks wait for the disk most of the time: then servers can be
