@@ -11,6 +11,8 @@ import re
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from common import platforms
+
 NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,99}")
 ADDRESS: Final = "LAB_ADDRESS"
 """The environment variable with the address at which servers listen. Without it, they listen at 127.0.0.1."""
@@ -60,7 +62,7 @@ def live(net: Path, name: str) -> int:
         file.write(f"{lives + 1}\n")
         if (path.parent / DISK).is_dir():  # With real files, the count must survive a power failure, too.
             file.flush()
-            os.fsync(file.fileno())
+            platforms.sync(file.fileno())
     return lives
 
 

@@ -23,13 +23,12 @@ import importlib
 import inspect
 import json
 import os
-import resource
 import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, NoReturn
 
-from common import links, mistakes, snapshot
+from common import links, mistakes, platforms, snapshot
 from common.tcp import TcpHost, stop_process
 
 Role = Callable[..., Awaitable[None]]
@@ -87,9 +86,7 @@ def find_role(package: str, role: str, arguments: dict[str, Any]) -> Role:
 def run(package: str, role: str, name: str, net: Path, arguments: dict[str, Any]) -> NoReturn:
     """Turn this process into the server `name`. It runs until it is killed or stopped by an error."""
     start = find_role(package, role, arguments)
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if soft < hard:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    platforms.raise_file_limit()
     loop = new_event_loop()
     asyncio.set_event_loop(loop)
     loop.run_until_complete(_live(start, name, net, arguments))

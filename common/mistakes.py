@@ -21,6 +21,7 @@ from types import CodeType, FrameType, TracebackType
 from typing import Any, Final
 
 from common.host import CallFailed
+from common.platforms import THIS_THREAD
 
 STDERR: Final = 2
 """The file descriptor of standard error."""
@@ -41,8 +42,6 @@ NOTE_ORIGINS: Final = 2.0
 Doing this all the time would make requests slower. After this time, the report of a forgotten `await` names the line
 where the coroutine is thrown away. This is nearly always the line where it was created.
 """
-
-THIS_THREAD: Final = getattr(resource, "RUSAGE_THREAD", resource.RUSAGE_SELF)
 
 BLOCKED: Final = (
     "this blocks the whole server, which answers nobody meanwhile: wait with `await` (host.sleep, asyncio.Lock,"

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, TypeVar
 
+from common import platforms
 from common.disk import Disk, DiskFailed
 from common.host import CallFailed, CallRefused, Host
 from common.links import DISK, check_name
@@ -165,7 +166,7 @@ class FileDisk:
     async def sync(self) -> None:
         with self._stops_at_errors():
             for name, descriptor in [*self._changed.items()]:
-                os.fsync(descriptor)
+                platforms.sync(descriptor)
                 self._forget(name)
 
     def _path(self, name: str) -> Path:

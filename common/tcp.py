@@ -8,7 +8,6 @@ is made. In each iteration of the event loop, a socket file is checked only once
 """
 
 import asyncio
-import contextlib
 import math
 import os
 import socket
@@ -23,7 +22,7 @@ from time import monotonic
 from types import CoroutineType
 from typing import Any, Final, TypeVar, cast
 
-from common import links
+from common import links, platforms
 from common.disk import Disk
 from common.host import CALL_TIMEOUT, BadRequest, CallFailed, CallRefused, Handlers
 from common.snapshot import Snapshot, Waiting
@@ -81,9 +80,7 @@ class Channel(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)  # uvloop's class is not declared as a subclass
         self.transport.set_write_buffer_limits(high=WRITE_AT_ONCE)
-        if hasattr(socket, "TCP_CONGESTION"):
-            with contextlib.suppress(OSError):  # if the system forbids it, we only lose some speed
-                transport.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, UNPACED)
+        platforms.set_congestion_control(transport.get_extra_info("socket"), UNPACED)
         if self._unsent:
             self._flush()
 

@@ -16,6 +16,7 @@ from typing import Final
 
 import psutil
 
+from common import platforms
 from labs.processes import busyness, quota
 from labs.processes.sandbox import layers
 
@@ -71,7 +72,7 @@ def _python() -> Finding:
 
 
 def _system() -> Finding:
-    linux = sys.platform == "linux"
+    linux = platforms.LINUX
     missing = "if the harness is killed with SIGKILL, its servers keep running: look for them and kill them"
     return Finding(
         "System", f"{platform.system()} {platform.release()}, {platform.machine()}", linux, "" if linux else missing
@@ -127,7 +128,10 @@ def _version(program: str, question: str) -> str:
 
 def _sandbox() -> list[Finding]:
     """Test the layers of the sandbox."""
-    found = layers.probe(Path())
+    try:
+        found = layers.probe(Path())
+    except layers.NoSandbox as error:
+        return [Finding("Sandbox", error.why, False, "lab grade needs --no-sandbox: grade only code that you trust")]
     missing = {layer.name for layer in found.layers if not layer.works}
 
     def consequence(name: layers.Name) -> str:

@@ -25,6 +25,7 @@ from rich import box
 from rich.console import Console
 from rich.table import Table
 
+from common import platforms
 from common.main import event_loop_maker, new_event_loop
 from common.workload import Kind, LoadDone, RunLoad
 from labs.benchmark import loadpage
@@ -158,7 +159,7 @@ class Memory:
     operations: int
     resident: list[float]
     own: list[float]
-    """Only the memory that a server does not share with other processes."""
+    """Only the memory that a server does not share with other processes. Empty if the system does not show it."""
 
 
 # --- measuring -------------------------------------------------------------------------------------------------------
@@ -221,8 +222,9 @@ async def measure_memory(system: System, say: Callable[[str], None]) -> list[Mem
 
 
 def _memory(system: System, operations: int) -> Memory:
-    infos = [psutil.Process(pid).memory_full_info() for pid in system.servers()]
-    return Memory(operations, [info.rss / 1e6 for info in infos], [info.uss / 1e6 for info in infos])
+    resident = [psutil.Process(pid).memory_info().rss / 1e6 for pid in system.servers()]
+    own = [size / 1e6 for size in map(platforms.unshared_memory, system.servers()) if size is not None]
+    return Memory(operations, resident, own)
 
 
 # --- results ---------------------------------------------------------------------------------------------------------
@@ -387,7 +389,9 @@ def command(service: Service) -> click.Command:
             keeper.close()
         rows = summarise(samples)
         console.print(tabulate(rows))
-        if curve:
+        if curve and not curve[0].own:
+            console.print(f"unshared {platforms.MEMORY_UNKNOWN}")
+        elif curve:
             for point in (curve[0], curve[1], curve[-1]):
                 own = ", ".join(f"{megabytes:.1f}" for megabytes in point.own)
                 console.print(f"unshared memory of each server after {point.operations:,} operations, in MB: {own}")

@@ -133,9 +133,12 @@ def _plots(report: dict[str, Any]) -> list[Plot]:
             plots.append(Plot(f"{operation}: median latency, ms", "clerks", _lines(these, "median_ms")))
     if report.get("memory"):
         curve = report["memory"]
-        own = PlotLine("not shared", [(point["operations"], statistics.mean(point["own"])) for point in curve])
-        resident = PlotLine("resident", [(point["operations"], statistics.mean(point["resident"])) for point in curve])
-        plots.append(Plot("memory of a server, MB", "operations on the same keys", [resident, own], logarithmic=False))
+        lines = [
+            PlotLine(name, [(point["operations"], statistics.mean(point[kind])) for point in curve])
+            for name, kind in (("resident", "resident"), ("not shared", "own"))
+            if all(point[kind] for point in curve)
+        ]
+        plots.append(Plot("memory of a server, MB", "operations on the same keys", lines, logarithmic=False))
     return plots
 
 

@@ -396,7 +396,8 @@ class Cluster(ABC):
     def memory(self, name: str) -> int:
         """Return the bytes of memory that the server uses and does not share with other processes.
 
-        The server's files count as memory, too, except those on its disk.
+        The server's files count as memory, too, except those on its disk. If the system cannot measure memory, the
+        result is always 0, and the result of the test gets a remark.
         """
 
     @abstractmethod

@@ -330,7 +330,8 @@ async def memory(words: TypedCommand) -> str:
     session = words.session
     names = [name for name in session.starts if session.cluster.running(name)]
     width = max(map(len, names), default=0)
-    return "\n".join(f"{name:{width}}  {session.cluster.memory(name) / 1024**2:6.1f} MiB" for name in names)
+    lines = [f"{name:{width}}  {session.cluster.memory(name) / 1024**2:6.1f} MiB" for name in names]
+    return session.cluster.remark or "\n".join(lines)
 
 
 @command("stuck", SERVERS, "stuck", recorded=False)

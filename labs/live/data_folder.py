@@ -20,7 +20,7 @@ from typing import Any, Final
 
 import msgspec
 
-from common import links
+from common import links, platforms
 from labs.live.layouts import FAMILIES, ClusterLayout, Start
 from labs.processes import leftovers
 from labs.support.paths import short
@@ -155,6 +155,6 @@ def _sync(*paths: Path) -> None:
     for path in paths:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
         try:
-            os.fsync(descriptor)
+            platforms.sync(descriptor)
         finally:
             os.close(descriptor)

@@ -55,6 +55,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 import msgspec
 
 from common import main as common_main
+from common import platforms
 from labs.processes import system
 from labs.processes.sandbox.confine import Unconfined
 from labs.processes.sandbox.files import remove_tree
@@ -193,8 +194,7 @@ class ForkServer:
             return
         doomed = [pid for pid, net in self._servers.items() if pid == command.get("pid") or net == command.get("net")]
         for pid in doomed:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(pid, signal.SIGKILL)
+            platforms.signal_group(pid, signal.SIGKILL)
             system.kill(pid)  # the server may not have its own process group yet
         self._awaited[command["id"]] = doomed
 

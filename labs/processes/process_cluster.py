@@ -7,7 +7,6 @@ import math
 import re
 import shutil
 import signal
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Coroutine, Iterable
@@ -23,7 +22,7 @@ from weakref import WeakSet
 import msgspec
 import psutil
 
-from common import links, snapshot
+from common import links, platforms, snapshot
 from common.host import CallFailed
 from common.mistakes import BLOCKED
 from common.protocol import Query
@@ -188,6 +187,8 @@ class ProcessCluster(Cluster):
     ) -> None:
         """If `tap_all` is true, every link between servers has a tap, so that all messages are recorded."""
         super().__init__(package, seed, folder, patience, recorder)
+        self.remark = ""
+        """Names a measurement that was left out, because this system cannot make it."""
         self._tap_all = tap_all
         self._is_temporary = folder is None
         self._root = root = Path(tempfile.mkdtemp(prefix="lab-")) if folder is None else folder.absolute()
@@ -568,7 +569,11 @@ class ProcessCluster(Cluster):
         except OSError as error:
             raise AssertionError(f"the files of {name} cannot be measured: {error.strerror}") from None
         in_buffers = consumption.size_of_buffers(process.pid, self._sockets()) if self._sandboxed else 0
-        return sum(map(_memory, family)) + in_files + in_buffers
+        sizes = [_memory(each) for each in family]
+        if None in sizes:
+            self.remark = platforms.MEMORY_UNKNOWN
+            return 0
+        return sum(filter(None, sizes)) + in_files + in_buffers
 
     def _sockets(self) -> list[tcp_table.Socket]:
         """Return the kernel's table of sockets. It is slow to read, so we keep it until the test waits again."""
@@ -942,10 +947,8 @@ def _hard_link(source: Path, target: Path) -> None:
     draft.rename(target)
 
 
-def _memory(process: int) -> int:
+def _memory(process: int) -> int | None:
     try:
-        if sys.platform == "linux":
-            return consumption.memory_of(process)
-        return int(psutil.Process(process).memory_full_info().uss)
-    except (OSError, psutil.NoSuchProcess):
+        return consumption.memory_of(process) if platforms.LINUX else platforms.unshared_memory(process)
+    except OSError:
         return 0

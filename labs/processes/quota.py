@@ -1,12 +1,13 @@
 """The processors and the memory that the harness may use. In a container, this is less than the machine has."""
 
 import math
-import os
 from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
 import psutil
+
+from common import platforms
 
 CONTROL_GROUPS: Final = Path("/sys/fs/cgroup")
 
@@ -28,8 +29,7 @@ class Quota(NamedTuple):
 
 def cores() -> float:
     """Return how many processors this process may use. 0.5 means half of one."""
-    usable = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    return min(usable, _own_quota().cores)
+    return min(platforms.usable_cores(), _own_quota().cores)
 
 
 def memory() -> float:

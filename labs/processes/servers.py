@@ -1,7 +1,6 @@
 """The harness's side of the connection to the keeper: start and kill servers, and notice when one has ended."""
 
 import asyncio
-import contextlib
 import itertools
 import json
 import os
@@ -18,7 +17,7 @@ from typing import Any, ClassVar, Final
 
 import msgspec
 
-from common import links
+from common import links, platforms
 from labs.processes import leftovers, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
 from labs.processes.sandbox.limits import UNCHECKED
@@ -85,8 +84,7 @@ class ServerProcess:
     def signal(self, number: Signals) -> None:
         """Send a signal to the process and to those that it has started."""
         if self.has_its_pid():
-            with contextlib.suppress(ProcessLookupError):  # it may have ended just now
-                os.killpg(self.pid, number)
+            platforms.signal_group(self.pid, number)
 
     def pause(self) -> None:
         """Stop the process and those that it has started, until they get SIGCONT."""
@@ -142,6 +140,8 @@ class ServerStarter:
         self._numbers = itertools.count(1)
         self._processes: dict[int, ServerProcess] = {}
         self._received = b""
+        self._unsent = bytearray()
+        """Commands that did not fit into the socket's buffer yet. On macOS, it holds only 8 KiB."""
         self._descriptors: list[int] = []
         """The open files from messages that were received, but not processed yet."""
         self._is_ready = False
@@ -208,8 +208,7 @@ class ServerStarter:
             self._has_paused = False
             self._resume()
         if self._processes:
-            with contextlib.suppress(OSError):  # other calls notice if the keeper has ended or does not answer
-                self._socket.send(b'{"do": "checked"}\n')
+            self._send(do="checked")
 
     async def end(self, net: Path) -> None:
         """Kill all servers of a network. Servers whose start was cancelled are killed, too."""
@@ -228,7 +227,7 @@ class ServerStarter:
 
     def _spawn(self) -> None:
         system.become_subreaper()  # if the keeper is killed, we inherit its servers and can kill them
-        system.raise_file_limit()
+        platforms.raise_file_limit()  # each tap needs three open files
         self._socket, theirs = socket.socketpair()
         self._socket.setblocking(False)
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 (it lives as long as the keeper)
@@ -253,6 +252,7 @@ class ServerStarter:
             )
         self._pids.add(self._process.pid)
         self._received = b""
+        self._unsent.clear()
         self._descriptors.clear()
         self._loop = None
         self._is_ready = False
@@ -294,7 +294,27 @@ class ServerStarter:
     def _detach(self) -> None:
         if self._loop is not None and not self._loop.is_closed():
             self._loop.remove_reader(self._socket.fileno())
+            self._loop.remove_writer(self._socket.fileno())
         self._loop = None
+
+    def _send(self, **command: Any) -> None:
+        """Send a command without waiting. If we waited, the keeper could at the same time wait for us to read."""
+        self._unsent += json.dumps(command).encode() + b"\n"
+        self._flush()
+
+    def _flush(self) -> None:
+        try:
+            del self._unsent[: self._socket.send(self._unsent)]
+        except BlockingIOError:
+            pass
+        except OSError:  # the keeper has ended, which `_receive` reports
+            self._unsent.clear()
+        if self._loop is None or self._loop.is_closed():
+            return
+        if self._unsent:
+            self._loop.add_writer(self._socket.fileno(), self._flush)
+        else:
+            self._loop.remove_writer(self._socket.fileno())
 
     def _readable(self) -> None:
         try:
@@ -341,18 +361,20 @@ class ServerStarter:
             self._failure = PackageNotImported(message["failed"])
 
     async def _ask(self, **command: Any) -> dict[str, Any]:
+        if self._process is None:
+            raise KeeperFailed(f"the keeper of {self.package} has ended:\n{self._output}")
         number = next(self._numbers)
         future: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
         self._answers[number] = future
         try:
-            self._socket.sendall(json.dumps({"id": number, **command}).encode() + b"\n")
+            self._send(id=number, **command)
             async with asyncio.timeout(ANSWER_LIMIT):
                 await future
         except asyncio.CancelledError:
             if future.done() and not future.cancelled() and not future.exception():
                 _abandon(future.result())
             raise
-        except (TimeoutError, OSError) as error:
+        except TimeoutError as error:
             self._lost(f"its keeper does not answer: {error!r}")
             raise KeeperFailed(f"the keeper of {self.package} did not answer in {ANSWER_LIMIT:g} s") from None
         return future.result()

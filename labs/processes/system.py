@@ -14,6 +14,7 @@ from typing import Final
 
 import psutil
 
+from common import platforms
 from labs.processes.sandbox import kernel, system_calls
 
 PR_SET_PDEATHSIG: Final = 1
@@ -21,7 +22,7 @@ PR_SET_CHILD_SUBREAPER: Final = 36
 CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
 """A process ends with one of these signals if it crashes. With any other signal, somebody has killed it."""
 
-_prctl = ctypes.CDLL(None, use_errno=True).prctl if sys.platform == "linux" else None
+_prctl = ctypes.CDLL(None, use_errno=True).prctl if platforms.LINUX else None
 
 
 def _set(option: int, value: int) -> None:
@@ -72,20 +73,12 @@ def tree(pid: int, enough: int = sys.maxsize) -> list[int]:
 def parent_of(pid: int) -> int | None:
     """Return the parent of a process, or None if we cannot find the process."""
     try:
-        if sys.platform != "linux":
+        if not platforms.LINUX:
             return psutil.Process(pid).ppid()
         with open(f"/proc/{pid}/status", "rb", buffering=0) as file:  # psutil reads a file that the process can lock
             return int(file.read().partition(b"\nPPid:")[2].split(maxsplit=1)[0])
     except (OSError, psutil.Error):
         return None
-
-
-def raise_file_limit() -> None:
-    """Let this process open as many files as the system permits. Each tap needs three open files."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if soft != hard:
-        with contextlib.suppress(ValueError, OSError):  # macOS reports "unlimited", but refuses it
-            resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
 
 
 def redirect(log: Path) -> None:
@@ -120,7 +113,7 @@ def pause(pid: int) -> None:
     on meanwhile. So each thread gets the signal, too. The first thread that takes it stops all others.
     """
     with contextlib.suppress(OSError):
-        os.killpg(pid, signal.SIGSTOP)
+        platforms.signal_group(pid, signal.SIGSTOP)
         for thread in os.listdir(f"/proc/{pid}/task"):
             with contextlib.suppress(ProcessLookupError):
                 kernel.syscall(system_calls.number_of("tgkill"), pid, int(thread), signal.SIGSTOP)

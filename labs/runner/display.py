@@ -27,6 +27,7 @@ from labs.runner.pytest_plugin import RUN
 from labs.scoring.results import (
     ATTEMPTS,
     CATCHES,
+    REMARK,
     STORY,
     Attempt,
     Failure,
@@ -34,6 +35,7 @@ from labs.scoring.results import (
     TestResult,
     by_test,
     folder_name,
+    remarks,
     summarise,
 )
 from labs.support import jsonlines
@@ -152,7 +154,9 @@ class Reporter:
         """Save the result of a test. Pytest reports each phase of a test; one of these reports has the result."""
         told = getattr(report, "lab", None)
         if told is not None:
-            self._attempts[report.nodeid] = msgspec.convert(told, Attempt)
+            self._attempts[report.nodeid] = attempt = msgspec.convert(told, Attempt)
+            if file := next((self.folder / folder_name(report.nodeid)).rglob(REMARK), None):
+                attempt.remark = file.read_text()
         elif report.failed and report.nodeid not in self._attempts:
             self._attempts[report.nodeid] = attempt = self._expected[report.nodeid]
             attempt.failure = Failure(report.longreprtext, seed=0, replay="", folder=str(self.folder))
@@ -239,6 +243,8 @@ class Reporter:
         tests = self._tests()
         for lab in dict.fromkeys(attempts[0].lab for attempts in tests):
             self.console.print(self._table(lab, [attempts for attempts in tests if attempts[0].lab == lab]))
+        for remark in remarks(self.attempts()):
+            self.console.print(Text(f"* {remark}", "yellow"), soft_wrap=True)
         failed = [attempt for attempts in tests if (attempt := _failed(attempts)) is not None]
         if failed:
             self._failures(failed)
@@ -378,7 +384,7 @@ def _counts(statuses: list[Status]) -> list[tuple[str, str]]:
 
 
 def _verdict(attempts: list[Attempt], result: TestResult) -> Text:
-    said: str = result.status
+    said = result.status + ("*" if remarks(attempts) else "")
     if result.runs > 1 and attempts[0].world == "sim":
         failed = len(result.failed_seeds)
         said += f" ({f'{failed} of {result.runs} seeds failed' if failed else f'{result.runs} seeds'})"

@@ -23,10 +23,10 @@ from labs.processes.busyness import Watch, wait_for_ports, wait_for_tcp_memory
 from labs.processes.interruption import run
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.processes.sandbox.plan import Sandbox, original_paths
-from labs.processes.servers import KeeperFailed, Keepers, NotConfined, PackageNotImported
+from labs.processes.servers import Keepers, NotConfined, PackageNotImported
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import MOST_RUNS, Decision, RunCounts, decide
-from labs.scoring.results import Failure, Status, worst
+from labs.scoring.results import REMARK, Failure, Status, worst
 from labs.simulation.one_run import NOT_IMPORTED, NOT_REPEATABLE, Outcome
 from labs.simulation.workers import MANY_SEEDS, SimWorker
 from labs.support.paths import command, short, tests_of
@@ -72,6 +72,7 @@ Each of these files has a limit, but all together could fill the disk. The refer
 """
 RECORDED_AGAIN: Final = 5
 """How many failed tests a process runs again to record all messages. If more fail, the first few traces are enough."""
+HARNESS_FAILED: Final = "The harness or the test itself failed, so this is no verdict on the solution."
 PROGRESS_EVERY: Final = 0.2
 """Seconds between two updates of a progress file."""
 
@@ -286,6 +287,8 @@ class Runner:
             recorder.close()
             if cluster.history:  # write it when `Watch` has ended: a slow disk does not mean that the machine was busy
                 cluster.history.write(folder / "history.jsonl")
+        if cluster.remark:
+            (folder / REMARK).write_text(cluster.remark)
         if status == "passed" and not tap_all and (folder / events.FILE).stat().st_size > LARGE_TRACE:
             (folder / events.FILE).unlink()
         return status
@@ -346,11 +349,11 @@ class Runner:
         except AssertionError as error:
             failure.message = str(error) or "an assertion of the test does not hold"
             complaint = "" if _always_counts(error) else watch.complaint()
-        except (CallFailed, CallRefused, KeeperFailed) as error:
+        except (CallFailed, CallRefused) as error:
             failure.message = f"{type(error).__name__}: {error}"
             complaint = watch.complaint()
         except Exception as error:
-            failure.message = "".join(traceback.format_exception(error))
+            failure.message = "".join([f"{HARNESS_FAILED}\n", *traceback.format_exception(error)])
             is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
             is_excused = (is_full and self._shares_disk) or (watch.complaint() and not isinstance(error, MemoryError))
             return "inconclusive" if is_excused else "error"

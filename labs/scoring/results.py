@@ -1,5 +1,6 @@
 """The results of tests, as they are written to `attempts.jsonl` and `result.json`."""
 
+from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path, PurePosixPath
 from typing import Final, Literal
@@ -16,6 +17,8 @@ RESULT: Final = "result.json"
 """The file in a run's folder with the same content as `--json` writes."""
 ATTEMPTS: Final = "attempts.jsonl"
 """The file in a run's folder with one `Attempt` per line. The line is added as soon as a pytest item finishes."""
+REMARK: Final = "remark.txt"
+"""The file in a test's folder with `Attempt.remark`, if there is one."""
 VERSION: Final = 1
 """The version of the format of `RunResult`. Increase it when a field changes its meaning or is removed."""
 WORST_FIRST: Final[tuple[Status, ...]] = ("error", "failed", "inconclusive", "skipped", "passed")
@@ -107,6 +110,8 @@ class Attempt(msgspec.Struct):
     """With `--until-confident`: whether the test is reliable."""
     policy: Policy = "all"
     """The policy that decides which runs must pass for the points."""
+    remark: str = ""
+    """Names a measurement that the test left out, because the system cannot make it."""
 
 
 class TestResult(msgspec.Struct):
@@ -209,6 +214,12 @@ def _verdict(attempts: list[Attempt], tally: RunCounts) -> tuple[Status, float]:
         return status, float(status == "passed")
     judged, share = judge(attempts[0].policy, tally)
     return (status if judged == "failed" else judged), share
+
+
+def remarks(attempts: Iterable[Attempt]) -> list[str]:
+    """Return each remark of these attempts once, with the number of tests that it concerns."""
+    counted = Counter({attempt.test: attempt.remark for attempt in attempts if attempt.remark}.values())
+    return [f"in {count} test{'s' * (count > 1)}, {remark}" for remark, count in counted.items()]
 
 
 def read_attempts(file: Path) -> list[Attempt]:

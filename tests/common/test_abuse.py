@@ -13,9 +13,9 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from common import wire
+from common.platforms import raise_file_limit
 from common.protocol import GetView
 from common.tcp import ask_once
-from labs.processes.system import raise_file_limit
 from tests.common.real_server import RealServer
 
 SLOW = settings(

@@ -427,3 +427,9 @@ def test_a_keeper_can_be_used_by_several_event_loops_in_turn(keeper: ServerStart
 
     for _ in range(3):
         asyncio.run(scenario())
+
+
+async def test_commands_may_be_longer_than_the_buffer_of_the_keepers_socket(cluster: ProcessCluster) -> None:
+    greetings = {name: name * 600_000 for name in "abc"}
+    await asyncio.gather(*(cluster.start("adder", name, greeting=text) for name, text in greetings.items()))
+    assert {name: await cluster.call(name, Echo("")) for name in greetings} == greetings

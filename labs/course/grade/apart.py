@@ -1,5 +1,6 @@
 """Run a function in a separate process with limits, so that a harmful file that it reads cannot harm the grader."""
 
+import errno
 import os
 import resource
 import signal
@@ -8,10 +9,10 @@ from multiprocessing import get_context
 from multiprocessing.connection import Connection
 from typing import Any, Final, TypeVar
 
-import psutil
-
+from common import platforms
 from labs.processes import system
 from labs.support.text import shortened, visible
+from labs.support.usage import BadUsage
 
 T = TypeVar("T")
 
@@ -19,16 +20,27 @@ SECONDS, MEMORY = 30, 2**30
 """The limits of the process: its processor time, and the bytes that it may add to the memory that it inherits."""
 PATIENCE: Final = 600
 """The time limit in seconds. It is high, because the machine may be busy."""
+MACHINE_ERRORS: Final = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO, errno.ENFILE)
 
 
 class SubmissionRefused(ValueError):
     """The submission cannot be graded. The message says why. Students see it too."""
 
 
+class MachineFailed(BadUsage):
+    """This machine cannot read submissions. Grading stops, so that nobody loses points for it."""
+
+
+def is_fault_of_machine(error: Exception) -> bool:
+    """Whether an error has nothing to do with the submission, such as a full disk."""
+    return isinstance(error, OSError) and error.errno in MACHINE_ERRORS
+
+
 def apart(work: Callable[..., T], *arguments: object) -> T:
     """Return the result of `work(*arguments)`.
 
-    If it fails or exceeds a limit, raise `SubmissionRefused` with the reason.
+    If it fails or exceeds a limit, raise `SubmissionRefused` with the reason. If the submission is not to blame, raise
+    `MachineFailed`.
     """
     context = get_context("fork")
     receiver, sender = context.Pipe(duplex=False)
@@ -36,30 +48,46 @@ def apart(work: Callable[..., T], *arguments: object) -> T:
     process.start()
     sender.close()
     try:
-        result, reason = receiver.recv()
+        result, error = receiver.recv()
     except EOFError:
-        result, reason = None, "reading it takes too much memory or time: hand in only the lab's folder"
+        result = None
+        error = SubmissionRefused("reading it takes too much memory or time: hand in only the lab's folder")
     finally:
         process.kill()
         process.join()
         receiver.close()
-    if reason:
-        raise SubmissionRefused(reason)
+    if error:
+        raise error
     return result  # type: ignore[no-any-return]
 
 
 def _run(sender: Connection, work: Callable[..., object], arguments: tuple[Any, ...]) -> None:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C, the grader ends this process itself
-    system.die_with_parent(os.getppid())
-    signal.alarm(PATIENCE)
-    inherited = getattr(psutil.Process().memory_info(), "data", 0)  # only Linux reports it
-    system.lower_limits({resource.RLIMIT_CPU: SECONDS, resource.RLIMIT_DATA: inherited + MEMORY})
     try:
-        sender.send((work(*arguments), ""))
+        signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C, the grader ends this process itself
+        system.die_with_parent(os.getppid())
+        signal.alarm(PATIENCE)
+        system.lower_limits({resource.RLIMIT_CPU: SECONDS, **platforms.memory_limits(MEMORY)})
+    except Exception as error:
+        sender.send((None, _machine_failed(error)))
+        return
+    try:
+        sender.send((work(*arguments), None))
     except MemoryError:
         return
     except SubmissionRefused as error:
-        sender.send((None, str(error)))
+        sender.send((None, error))
     except Exception as error:  # damaged archives can cause many kinds of errors
-        why = (getattr(error, "strerror", None) or str(error) or type(error).__name__).partition("\n")[0]
-        sender.send((None, f"it cannot be read ({visible(shortened(why))}): hand in a new .zip of the lab's folder"))
+        refused = SubmissionRefused(f"it cannot be read ({_why(error)}): hand in a new .zip of the lab's folder")
+        sender.send((None, _machine_failed(error) if is_fault_of_machine(error) else refused))
+
+
+def _machine_failed(error: Exception) -> MachineFailed:
+    return MachineFailed(
+        f"This machine cannot unpack submissions: {_why(error)}. No grade has changed. Correct this, and run the same "
+        "command again."
+    )
+
+
+def _why(error: Exception) -> str:
+    why = getattr(error, "strerror", None) or str(error) or type(error).__name__
+    return visible(shortened(why.partition("\n")[0]))

@@ -198,7 +198,7 @@ class Grader:
             console.print(Text(f"interrupted: the same command goes on from here{unchanged}", "red"))
             return INTERRUPTED
         grades = {**self._journal.grades, **self.done}.values()
-        unclear = any(grade.unclear or grade.outcome == "broken" for grade in grades)
+        unclear = any(grade.unclear or grade.harness_failed for grade in grades)
         return INCONCLUSIVE if unclear else PASSED
 
     def _save(self) -> None:
@@ -508,6 +508,12 @@ def _show(console: Console, result: ClassResult, out: Path, efforts: list[Effort
             style="yellow",
             soft_wrap=True,
         )
+    if failed := [grade.id for grade in result.submissions if grade.harness_failed]:
+        told = (
+            f"The harness failed for {shortened(', '.join(failed))}, so their points may be too low. The errors are in "
+            f"their results. To grade again: {command()} regrade {short(out)}"
+        )
+        console.print(Text(printable(told), "red"), soft_wrap=True)
     files = {"grades": result_files.GRADES, "import": result_files.IMPORT, "page": result_files.CLASS_PAGE}
     for what, name in files.items():
         if (out / name).is_file():

@@ -128,6 +128,11 @@ class Grade(msgspec.Struct, kw_only=True):
         return sum(test.status in statuses for test in self.tests)
 
     @property
+    def harness_failed(self) -> bool:
+        """Whether the harness failed, as a whole or in a test. Then the points may be too low."""
+        return self.outcome == "broken" or self.count("error") > 0
+
+    @property
     def unclear(self) -> list[TestGrade]:
         """The tests without a verdict."""
         return [test for test in self.tests if test.status == "inconclusive"]

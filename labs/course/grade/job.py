@@ -25,7 +25,7 @@ from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import missing_layers
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Policy
-from labs.scoring.results import ATTEMPTS, Attempt, Failure, by_test, folder_name, read_attempts
+from labs.scoring.results import ATTEMPTS, Attempt, Failure, by_test, folder_name, read_attempts, remarks
 from labs.support import jsonlines
 from labs.support.paths import root
 from labs.support.submission import packages
@@ -304,7 +304,8 @@ class Running:
             test.logs = {name: self._tidy(log) for name, log in test.logs.items()}
             test.replay = _replay(test)
         if outcome == "graded":
-            note = "; ".join(dict.fromkeys(self._absent[test.suite] for test in tests if test.suite in self._absent))
+            absent = dict.fromkeys(self._absent[test.suite] for test in tests if test.suite in self._absent)
+            note = "; ".join([*absent, *remarks(attempts)])
         return GradingResult(outcome, note, tests, round(self.seconds, 3), missing_layers(self._out))
 
     def _ending(self, attempts: list[Attempt]) -> tuple[Outcome, str]:

@@ -9,7 +9,6 @@ import itertools
 import os
 import re
 import stat
-import sys
 import tarfile
 import zipfile
 from collections.abc import Callable, Iterable, Iterator
@@ -19,7 +18,8 @@ from pathlib import Path
 from shutil import rmtree
 from typing import IO, Final, NamedTuple, NoReturn
 
-from labs.course.grade.apart import SubmissionRefused
+from common import platforms
+from labs.course.grade.apart import SubmissionRefused, is_fault_of_machine
 from labs.starter.update import LIST
 from labs.support.submission import FILE, PACKAGES
 from labs.support.text import readable, shown_part
@@ -45,8 +45,6 @@ LEFT_OUT: Final = re.compile(
 """Paths that are not part of a student's work."""
 EVERY_PART: Final = ("",)
 """With this value for `only`, `items` returns the files of all students in the download of a class."""
-ONLY_THE_PLACE: Final = getattr(os, "O_PATH", os.O_NONBLOCK)
-"""With this flag, opening a file neither waits nor needs the right to read it."""
 _OWN_IMPORT: Final = re.compile(rf"^[ \t]*(?:from|import) ({'|'.join(PACKAGES)})\b", re.MULTILINE)
 
 
@@ -132,12 +130,12 @@ def _opened(source: Path, trusted: Path) -> Iterator[Path]:
     with ExitStack() as stack:
         descriptor = None
         for part in (str(trusted), *Path(os.path.relpath(source, trusted)).parts):
-            flags = ONLY_THE_PLACE | (0 if descriptor is None else os.O_NOFOLLOW)
+            flags = platforms.ONLY_THE_PLACE | (0 if descriptor is None else os.O_NOFOLLOW)
             descriptor = os.open(part, flags, dir_fd=descriptor)
             stack.callback(os.close, descriptor)
             if stat.S_ISLNK(os.fstat(descriptor).st_mode):
                 raise SubmissionRefused("the submission is a symbolic link: hand in the folder or the archive itself")
-        yield Path(f"/proc/self/fd/{descriptor}") if sys.platform == "linux" else source
+        yield Path(f"/proc/self/fd/{descriptor}") if platforms.LINUX else source
 
 
 def items(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
@@ -276,6 +274,8 @@ class _Tree:
             try:
                 reason = self._write(name, item)
             except OSError as error:
+                if is_fault_of_machine(error):
+                    raise
                 reason = error.strerror or str(error)
             if reason:
                 self.leave_out(name, reason)

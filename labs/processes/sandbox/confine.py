@@ -138,10 +138,9 @@ def _live(
             namespaces.keep_user()
             namespaces.enter_root(str(place.root), plan.readable, [str(place.folder), *DEVICES])
         os.chdir(place.folder)
-        if sys.platform == "linux":
-            kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)
-            with contextlib.suppress(OSError):
-                kernel.prctl(kernel.PR_SET_THP_DISABLE, 1)  # a part of a large page would keep all of it in memory
+        kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)
+        with contextlib.suppress(OSError):
+            kernel.prctl(kernel.PR_SET_THP_DISABLE, 1)  # a part of a large page would keep all of it in memory
         if "landlock" in plan.layers:
             landlock.restrict([*plan.readable, *PROC], [str(place.folder)], DEVICES, PACKAGES)
         _limit(plan.limits, place.user)

@@ -20,12 +20,13 @@ OPTIONS: Final = (
     (socket.SOL_SOCKET, socket.SO_SNDTIMEO),
 )
 """The options that programs set before they connect a socket."""
+PIDFD_OPEN: Final = 434
 PIDFD_GETFD: Final = 438
 
 
 def take(process: int, descriptor: int) -> int:
     """Return a duplicate of another process's file descriptor. Raises `OSError`."""
-    handle = os.pidfd_open(process)
+    handle = kernel.syscall(PIDFD_OPEN, process, 0)  # conda's Pythons have no `os.pidfd_open`
     try:
         return kernel.syscall(PIDFD_GETFD, handle, descriptor, 0)
     finally:

@@ -4,9 +4,9 @@ import ctypes
 import os
 import signal
 import struct
-import sys
 from typing import Any, Final
 
+from common import platforms
 from labs.processes.sandbox import system_calls
 
 CLONE_NEWNS: Final = 0x00020000
@@ -30,7 +30,7 @@ MOUNT_SETATTR, AT_FDCWD, AT_RECURSIVE = 442, -100, 0x8000
 CAPABILITY_VERSION: Final = 0x20080522
 LAST_CAPABILITY: Final = 63
 
-_libc = ctypes.CDLL(None, use_errno=True) if sys.platform == "linux" else None
+_libc = ctypes.CDLL(None, use_errno=True) if platforms.LINUX else None
 _libc_with_gil = ctypes.PyDLL(None, use_errno=True)
 
 

@@ -13,7 +13,9 @@ from typing import Final, Literal
 
 import msgspec
 
+from common import platforms
 from labs.support.paths import python_path
+from labs.support.usage import BadUsage
 
 Name = Literal["limits", "privileges", "landlock", "calls", "links", "processes", "network", "user"]
 
@@ -39,6 +41,18 @@ MEANING: Final[dict[Name, str]] = {
 """A short description of each layer of the sandbox."""
 KEEP_FILES_APART: Final[frozenset[Name]] = frozenset({"landlock", "processes"})
 """If both of these layers are missing, servers can share files, and so talk to each other when their link is cut."""
+
+
+class NoSandbox(BadUsage):
+    """The sandbox cannot be used on this machine at all."""
+
+    def __init__(self, why: str) -> None:
+        super().__init__(why)
+        self.why = why
+
+    def __str__(self) -> str:
+        advice = "If you trust the code, run it without the sandbox (for grading: --no-sandbox)."
+        return f"The sandbox does not work here: {self.why}. {advice}"
 
 
 class Layer(msgspec.Struct, frozen=True):
@@ -69,14 +83,25 @@ def consequence(missing: Collection[Name], exposed: bool = False) -> str:
 
 @cache
 def probe(results: Path) -> Findings:
-    """Test all layers, in a separate process. `results` is a folder that servers must not be able to write to."""
+    """Test all layers, in a separate process. `results` is a folder that servers must not be able to write to.
+
+    Raises `NoSandbox`.
+    """
+    if not platforms.LINUX:
+        raise NoSandbox("it needs Linux")
     if FOUND in os.environ:
         return msgspec.json.decode(os.environ[FOUND], type=Findings)
-    done = subprocess.run(
-        [sys.executable, "-P", "-m", "labs.processes.sandbox.probing", results],
-        stdout=subprocess.PIPE,
-        timeout=PROBE_LIMIT,
-        check=True,
-        env=dict(os.environ, PYTHONPATH=python_path()),
-    )
+    try:
+        done = subprocess.run(
+            [sys.executable, "-P", "-m", "labs.processes.sandbox.probing", results],
+            capture_output=True,
+            timeout=PROBE_LIMIT,
+            check=True,
+            env=dict(os.environ, PYTHONPATH=python_path()),
+        )
+    except subprocess.TimeoutExpired:
+        raise NoSandbox(f"its check took more than {PROBE_LIMIT:g} s") from None
+    except subprocess.CalledProcessError as error:
+        last = error.stderr.decode(errors="replace").strip().rpartition("\n")[2]
+        raise NoSandbox(f"its check failed ({last or error.returncode})") from None
     return msgspec.json.decode(done.stdout, type=Findings)
