@@ -184,7 +184,12 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
             help="Time limit for a submission in seconds. Tests that have finished by then count.  [default: 3600]",
         ),
         with_options("limits"),
-        click.option("--no-sandbox", "sandbox", flag_value=False, default=True, help="Do not use the sandbox."),
+        click.option(
+            *("--no-sandbox", "sandbox"),
+            is_flag=True,
+            callback=lambda _context, _option, given: not given,  # with flag_value=False, click 8.3.0 always sets False
+            help="Do not use the sandbox.",
+        ),
         click.option("--cluster", metavar="ADDRESS", help="Grade on the workers of this Dask scheduler."),
     )
     for option in reversed(options):

@@ -36,7 +36,7 @@ class _Factor(click.FloatRange):
         return factor if math.isfinite(factor) else self.fail(f"{value} is not a number above 0.", param, ctx)
 
 
-class _Duration(click.ParamType[float]):
+class _Duration(click.ParamType):  # type: ignore[type-arg]  # it takes no type argument before click 8.4
     """A time in seconds, minutes or hours, such as 90, 90s, 5m or 2h. Its value is in seconds."""
 
     name = "time"
