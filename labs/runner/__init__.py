@@ -3,6 +3,7 @@
 * `options`: The options of `lab test`. Each is declared only there.
 * `suites_run`: Selects the tests, starts pytest, and writes the results.
 * `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
+* `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.
 * `one_test`: Runs one test. If it fails, collects the logs, the trace and the history.
 * `display`: The output in the terminal: the running tests, a table of results, and each failure.
 * `watching`: `lab test --watch` runs the tests again after each change.

@@ -5,12 +5,15 @@
 A graded test is a coroutine that takes a `cluster`. This plugin runs it instead of pytest. Every run has a folder, and
 every test has its own folder in it. At the end, the plugin counts the processes and socket files that were left behind,
 even if the run was interrupted.
+
+`lab test` imports this module before pytest does. This word stops pytest from warning about that: PYTEST_DONT_REWRITE
 """
 
 import gc
 import os
 import signal
 import sys
+import threading
 import time
 from dataclasses import replace
 from pathlib import Path
@@ -112,7 +115,8 @@ def pytest_configure(config: pytest.Config) -> None:
     config.stash[SANDBOX] = sandbox
     config.stash[ASKED] = options
     config.stash[RUNNER] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), sandbox)
-    signal.signal(signal.SIGTERM, _interrupt)
+    if threading.current_thread() is threading.main_thread():  # no other thread may handle signals
+        signal.signal(signal.SIGTERM, _interrupt)
 
 
 def _sandbox(

@@ -285,6 +285,7 @@ def _workers(options: TestOptions, tests: int) -> _Workers:
 def _arguments(options: TestOptions, files: list[str], workers: _Workers) -> list[str]:
     """Return the command line for pytest. Settings files are ignored, so that the tests run the same everywhere."""
     arguments = ["-c", os.devnull, "--noconftest", "--rootdir", str(root()), "--import-mode=importlib"]
+    arguments += ["-p", "no:lab", "-p", "labs.runner.pytest_plugin"]  # no need for `pytest_entry` and its search
     arguments += ["-p", "no:cacheprovider", "-p", "no:anyio", "-p", "no:hypothesispytest"]  # hypothesis loads slowly
     arguments += ["-p", "no:tmpdir"]  # it would delete the files of earlier runs of pytest, which can take a minute
     arguments += ["-p", "no:logging"]  # it would keep each logged error in memory, with the messages that caused it

@@ -1,10 +1,14 @@
-"""Check that `pip install` installs all packages and data files."""
+"""Check that `pip install` installs all packages and data files, and that they work with older libraries."""
 
 import configparser
+import subprocess
+import sys
 from pathlib import Path
 from typing import Final
 
 import pytest
+
+from labs import cli
 
 ROOT: Final = Path(__file__).parents[2]
 
@@ -27,7 +31,7 @@ def test_setup_cfg_lists_every_package(config: configparser.ConfigParser) -> Non
     }
     there = {".".join(folder.relative_to(ROOT).parts) for folder in folders}
     moved = {name.replace("tests.graded", "labs.graded").replace("examples.counter", "labs.tutorial") for name in there}
-    assert listed == moved | {"labs.graded"}
+    assert listed == moved - {"labs.runner.pytest_entry"} | {"labs.graded", "distributed_systems_labs_pytest"}
 
 
 def test_everything_that_the_harness_reads_is_installed(config: configparser.ConfigParser) -> None:
@@ -41,3 +45,15 @@ def test_everything_that_the_harness_reads_is_installed(config: configparser.Con
     }
     files = (file for file in ROOT.glob("labs/**/*.*") if file.is_file() and file.suffix not in (".py", ".pyc"))
     assert set(files) <= installed
+
+
+def test_the_command_loads_if_the_types_of_click_are_not_generic():
+    """That is so before click 8.4."""
+    code = "import click; click.ParamType.__class_getitem__ = None; import labs.cli"
+    assert subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=False).returncode == 0
+
+
+@pytest.mark.parametrize(("words", "sandbox"), [([], True), (["--no-sandbox"], False)])
+def test_grading_uses_the_sandbox_unless_it_is_turned_off(words, sandbox):
+    """Versions of click disagree about the default of a flag that turns something off."""
+    assert cli.grade.make_context("grade", ["--out", "out", *words]).params["sandbox"] is sandbox
