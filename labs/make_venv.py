@@ -15,12 +15,14 @@ from typing import TextIO
 
 
 def main(root: Path, stamp: str) -> int:
-    """Install `root`/.venv, unless it already has this `stamp`. Return an exit status."""
+    """Install `root`/.venv, unless it already has this `stamp` and this Python. Return an exit status."""
     folder = root / ".venv"
     try:
         folder.mkdir(exist_ok=True)
         with open(folder / "lock", "a") as lock:
             _take(lock)
+            if not _works(folder):
+                (folder / "stamp").unlink(missing_ok=True)
             if _read(folder / "stamp") != stamp:
                 _make(root, folder)
                 (folder / "stamp").write_text(stamp + "\n")
@@ -41,6 +43,16 @@ def _take(lock: TextIO) -> None:
         fcntl.flock(lock, fcntl.LOCK_EX)
 
 
+def _works(folder: Path) -> bool:
+    """Whether .venv has its command, runs the same Python as this process, and still finds its packages."""
+    command = [str(folder / "bin" / "python"), "-Ic", "import pip, sys; print(sys.version)"]
+    try:
+        version = subprocess.check_output(command, stderr=subprocess.DEVNULL, text=True)
+    except (OSError, subprocess.CalledProcessError):
+        return False
+    return version == f"{sys.version}\n" and (folder / "bin" / "lab").exists()
+
+
 def _make(root: Path, folder: Path) -> None:
     started = time.monotonic()
     python = folder / "bin" / "python"
@@ -55,7 +67,7 @@ def _make(root: Path, folder: Path) -> None:
                 shutil.rmtree(entry)
             elif entry.name != "lock":
                 entry.unlink()
-        venv.create(folder, with_pip=True)
+        venv.create(folder, with_pip=True, symlinks=True)  # a copy of some Pythons cannot find their library
     pip = [str(python), "-I", "-m", "pip", "-qq", "--disable-pip-version-check", "install"]
     # The tools for development are large, and most of their modules are never imported. Compiling them takes long.
     for name, options in (("requirements.txt", []), ("requirements-dev.txt", ["--no-compile"])):

@@ -37,21 +37,21 @@ def tools(tmp_path: Path) -> Path:
     """A folder for PATH with the tools that the script needs, but without Python."""
     folder = tmp_path / "tools"
     folder.mkdir()
-    for tool in ("sh", "cat", "cksum", "dirname"):
+    for tool in ("sh", "cat", "cksum", "dirname", "readlink"):
         found = shutil.which(tool)
         assert found
         (folder / tool).symlink_to(found)
     return folder
 
 
-def start(checkout: Path, tools: Path, *words: str) -> "subprocess.CompletedProcess[str]":
+def start(checkout: Path, tools: Path, *words: str, **variables: str) -> "subprocess.CompletedProcess[str]":
     """Run ./lab with only these tools in its PATH."""
     command = [str(checkout / "lab"), *words]
-    return subprocess.run(command, env={"PATH": str(tools)}, capture_output=True, text=True, check=False)
+    return subprocess.run(command, env={"PATH": str(tools), **variables}, capture_output=True, text=True, check=False)
 
 
 def add_python(tools: Path, name: str, version_is_new: bool, has_venv: bool) -> None:
-    """Add a fake Python. It answers the script's two questions, and prints a line instead of doing the setup."""
+    """Add a fake Python. It answers the script's questions, and prints a line instead of doing the setup."""
     script = tools / name
     script.write_text(
         "#!/bin/sh\n"
@@ -112,6 +112,85 @@ def test_an_up_to_date_venv_is_used_without_setup(checkout: Path, tools: Path) -
     assert "needs Python" in start(checkout, tools).stderr  # the changed file makes the script repeat the setup
 
 
+@pytest.mark.parametrize("name", ["python3.14", "python3.15", "python"])
+def test_a_python_with_another_name_is_found(checkout, tools, name):
+    add_python(tools, name, version_is_new=True, has_venv=True)
+    assert start(checkout, tools).stdout == f"{name} sets up\n"
+
+
+# --- a real .venv ----------------------------------------------------------------------------------------------------
+
+WITHOUT_PIP: Final = """
+import venv
+
+def create(folder, with_pip, **options):
+    venv.EnvBuilder(**options).create(folder)
+    (packages,) = folder.glob("lib/*/site-packages")
+    (packages / "pip.py").touch()
+    (packages / "labs.pth").write_text(str(folder.parent))
+    (folder / "bin/lab").write_text(f"#!/bin/sh\\nexec '{folder}/bin/python' -Pc 'import labs; print(42)'")
+    (folder / "bin/lab").chmod(0o755)
+
+venv.create = create
+"""
+
+
+@pytest.fixture
+def installed(checkout, tools):
+    """A checkout with a real .venv, in which pip does nothing and `lab` prints 42."""
+    (checkout / "labs/make_venv.py").write_text(WITHOUT_PIP + Path(make_venv.__file__).read_text())
+    assert start(checkout, tools, LAB_PYTHON=sys.executable).stdout == "42\n"
+    return checkout
+
+
+def test_the_script_works_through_symbolic_links(installed, tools, tmp_path):
+    (tools / "lab").symlink_to("../a checkout/lab")
+    (installed / "linked tools").symlink_to(tools)
+    (tmp_path / "lab").symlink_to(installed / "linked tools/lab")
+    done = start(tmp_path, tools)
+    assert (done.stdout, done.stderr) == ("42\n", "")
+
+
+@pytest.mark.parametrize("lost", ["bin/python", "bin/lab", "lib"])
+def test_a_venv_that_no_longer_works_is_created_anew(installed, tools, lost):
+    """After an upgrade, Python looks for its packages in a folder of `lib` that does not exist."""
+    (tools / "python3").symlink_to(Path(sys.executable).resolve())
+    (installed / ".venv" / lost).rename(installed / "lost")
+    done = start(installed, tools)
+    assert done.stdout == "42\n"
+    assert "creating .venv" in done.stderr
+
+
+def test_the_checkout_is_found_if_python_ignores_the_pth_file(installed, tools):
+    next(installed.glob(".venv/lib/*/site-packages/labs.pth")).unlink()
+    done = start(installed, tools)
+    assert (done.stdout, done.stderr) == ("42\n", "")
+
+
+def test_a_chosen_python_is_kept_after_an_update(installed, tools):
+    add_python(tools, "python3", version_is_new=True, has_venv=True)
+    (installed / "setup.cfg").write_text("changed")
+    done = start(installed, tools)
+    assert done.stdout == "42\n"
+    assert "updating .venv" in done.stderr
+
+
+def test_choosing_a_missing_python_leaves_the_venv_alone(installed, tools):
+    done = start(installed, tools, LAB_PYTHON="pyton")
+    assert done.returncode == 2
+    assert "LAB_PYTHON=pyton does not start" in done.stderr
+    assert start(installed, tools, LAB_PYTHON=sys.executable).stderr == ""
+
+
+def test_the_python_of_a_compiled_solution_is_used_once_it_is_there(installed, tools):
+    (installed / "labs/python-version").write_text("3.99\n")
+    done = start(installed, tools)
+    assert done.stdout == "42\n", "the other labs and `lab update` work without it"
+    assert "needs Python 3.99" in done.stderr
+    add_python(tools, "python3.99", version_is_new=True, has_venv=True)
+    assert start(installed, tools).stdout == "python3.99 sets up\n"
+
+
 # --- the setup -------------------------------------------------------------------------------------------------------
 
 
@@ -125,11 +204,13 @@ class Setup:
         self.trouble: BaseException | None = None
         """The exception that the next call of pip raises, or None."""
 
-    def create(self, folder: Path, **_: Any) -> None:
+    def create(self, folder: Path, symlinks: bool = False, **_: Any) -> None:
         """Replace `venv.create`."""
+        assert symlinks, "some Pythons abort when they are copied"
         time.sleep(0.05)
         self.made += 1
         (folder / "bin").mkdir(exist_ok=True)
+        (folder / "bin" / "lab").touch()
 
     def run(self, command: list[str], **_: Any) -> None:
         """Replace `subprocess.run`."""
@@ -153,6 +234,7 @@ def setup(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Setup:
         (tmp_path / name).touch()
     monkeypatch.setattr(venv, "create", setup.create)
     monkeypatch.setattr(subprocess, "run", setup.run)
+    monkeypatch.setattr(subprocess, "check_output", lambda *_, **__: f"{sys.version}\n")
     return setup
 
 
@@ -189,6 +271,13 @@ def test_after_a_failed_setup_the_venv_is_created_anew(setup: Setup, trouble: Ba
 
 def test_a_moved_venv_is_created_anew(setup: Setup) -> None:
     make_venv.main(setup.root, "/elsewhere 1")
+    assert make_venv.main(setup.root, f"{setup.root} 1") == 0
+    assert setup.made == 2
+
+
+def test_a_venv_of_another_python_is_created_anew(setup, monkeypatch):
+    make_venv.main(setup.root, f"{setup.root} 1")
+    monkeypatch.setattr(subprocess, "check_output", lambda *_, **__: "3.99.0\n")
     assert make_venv.main(setup.root, f"{setup.root} 1") == 0
     assert setup.made == 2
 
