@@ -28,6 +28,8 @@ HARNESS: Final = (
 BEFORE: Final = "runs/before-update"
 """The folder with the files from before the last update. To undo the update, pass this folder to `lab update`."""
 MOST_SHOWN: Final = 12
+CLONE: Final = ("git", "clone", "--quiet", "--config", "core.autocrlf=false")
+"""Clones a handout without changing its line ends, even if it has no `.gitattributes`."""
 
 
 class Changes(NamedTuple):
@@ -153,7 +155,7 @@ def _fetched(source: str, scratch: Path) -> Path:
             shutil.unpack_archive(place, scratch)
         except (shutil.ReadError, OSError, ValueError) as error:
             raise BadUsage(f"cannot unpack {source}: {error}") from None
-    elif subprocess.run(["git", "clone", "--quiet", "--", source, scratch], check=False).returncode:
+    elif subprocess.run([*CLONE, "--", source, scratch], check=False).returncode:
         raise BadUsage(f"cannot read {source}. Name a handout: a folder, an archive or a git repository")
     found = sorted(scratch.glob(f"**/{LIST}"), key=lambda file: len(file.parts))
     if not found:

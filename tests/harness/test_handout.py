@@ -153,6 +153,7 @@ def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_
 def test_lab_3_can_use_a_lab_2_without_source_code(tmp_path: Path) -> None:
     handout(tmp_path / "course", ["lab2"], compiled=True)
     check_no_solution(tmp_path / "course")
+    assert (tmp_path / "course/labs/python-version").read_text() == "{}.{}\n".format(*sys.version_info)
     shutil.copytree(ROOT / "lab3_shardkv", tmp_path / "mine/lab3_shardkv")
     words = ("test", "shardkv", "-k", "test_basic", "--submission", str(tmp_path / "mine"))
     ran = lab(tmp_path / "course", *words, "--world", "sim", "--seeds", "1", "-n", "0")

@@ -23,7 +23,7 @@ WORKFLOW: Final = ".github/workflows/classroom.yml"
 GUIDES: Final = ("asyncio", "debugging", "failing-test", "live", "report", "testing", "traces")
 """The guides in `docs` that students need."""
 REPOSITORY: Final = (
-    *("lab", "requirements.txt", "setup.cfg", "setup.py", "pyproject.toml", "LICENSE", ".gitignore"),
+    *("lab", "requirements.txt", "setup.cfg", "setup.py", "pyproject.toml", "LICENSE", ".gitignore", ".gitattributes"),
     *("common", "labs", "tests/graded", "examples/counter", "docs/pictures"),
     *(f"docs/{guide}.md" for guide in GUIDES),
 )
@@ -36,7 +36,7 @@ _ONLY_FOR: Final = """
 import sys
 
 if sys.version_info[:2] != ({0}, {1}):
-    raise ImportError("This solution is compiled for Python {0}.{1}. Delete .venv, and start ./lab with that version.")
+    raise ImportError("This code is compiled for Python {0}.{1}. Install it, and run: LAB_PYTHON=python{0}.{1} ./lab")
 """
 
 
@@ -86,6 +86,8 @@ def build(folder: Path, references: Sequence[str] = (), compiled: bool = False, 
         else:
             starter.new(lab, folder / "mine")
             missing.append(package)
+    if compiled:
+        (folder / "labs" / "python-version").write_text("{}.{}\n".format(*sys.version_info))  # ./lab reads this
     _adapt(folder / "setup.cfg", missing)
     (folder / "README.md").write_text(readme)
 
