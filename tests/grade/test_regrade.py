@@ -33,7 +33,8 @@ from labs.runner.suites_run import catalogue
 from labs.scoring.results import Attempt
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, lab
-from tests.grade.classes import QUICK, events, finished_tests, results, right, started, until, wrong
+from tests.grade.classes import QUICK, broken, events, finished_tests, results, right, started, until, wrong
+from tests.releases.record import RELEASES, unpack
 
 
 @pytest.fixture(scope="module")
@@ -60,6 +61,61 @@ def correct_bob(out: Path) -> None:
         out / "submissions/alice/lab1_pbservice/viewservice/core.py",
         out / "submissions/bob/lab1_pbservice/viewservice/core.py",
     )
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_folder_of_a_release_can_be_regraded(release, tmp_path):
+    """The submission is the release's solution. One of the tests has moved to another file since d1997bd79."""
+    out = unpack(release, tmp_path) / "grading"
+    old = results(out)["solved"]
+    done = lab("regrade", out)
+    assert done.returncode == 0, done.stdout + done.stderr
+    new = results(out)["solved"]
+    assert [(test["status"], test["before"]) for test in new["tests"]] == [
+        ("passed", test["points"]) for test in old["tests"]
+    ]
+    assert (new["before"], new["points"]) == (old["points"], new["max_points"])
+
+
+def test_a_test_that_no_longer_exists_keeps_its_result(graded, tmp_path):
+    file = graded / "journal.jsonl"
+    file.write_text(file.read_text().replace("::test_first_primary", "::test_removed"))
+    points = results(graded)["alice"]["points"]
+    done = lab("regrade", graded, "--student", "alice")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "test_removed no longer exists" in done.stdout
+    assert results(graded)["alice"]["points"] == points
+    late = lab("grade", right(tmp_path / "late" / "carol").parent, "--out", graded)
+    assert "tests that no longer exist" in late.stderr
+    assert "carol" not in results(graded)
+
+
+@pytest.mark.parametrize(
+    ("file", "text", "options", "reason"),
+    [
+        ("lab1_pbservice/roles.py", "import common.renamed", (), "common.renamed"),
+        ("lab1_pbservice/roles.py", "import common.renamed", ("--no-sandbox",), "common.renamed"),
+        ("lab.toml", "[renamed]", (), "this is not a lab package"),
+    ],
+)
+def test_no_grade_changes_if_a_submission_no_longer_loads(graded, file, text, options, reason):
+    correct_bob(graded)
+    (graded / "submissions/alice" / file).write_text(text)
+    before = Journal(graded).grades, results(graded)
+    done = lab("regrade", graded, "-k", "waits_for_ack", *options)
+    assert done.returncode == 2, done.stdout + done.stderr
+    assert "loaded before and no longer do: alice\n" in done.stderr
+    assert reason in done.stderr
+    assert (Journal(graded).grades, results(graded)) == before
+    assert not Journal(graded).begun, "the next regrade would take over the failures"
+
+
+def test_a_submission_that_never_loaded_does_not_stop_a_regrade(tmp_path):
+    broken(tmp_path / "class" / "carol")
+    lab("grade", tmp_path / "class", "--out", tmp_path / "out", *QUICK)
+    done = lab("regrade", tmp_path / "out")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert results(tmp_path / "out")["carol"]["before"] == 0
 
 
 def test_some_tests_of_one_student_run_again(graded: Path) -> None:

@@ -69,6 +69,11 @@ def grade(request: GradeOptions) -> int:
             result_files.write_roster(request.out, request.roster)
         grader = Grader(request.out, journal, opened, request.plan, request.gradescope)
         todo = [each for each in there if grader.wants(each)]
+        if journal.removed and any(each.digest for each in todo):
+            raise BadUsage(
+                f"{request.out} was graded with tests that no longer exist, such as {min(journal.removed)}. "
+                "Grade the whole class into another --out, or use the release that made this folder"
+            )
         _report_replaced(todo, journal)
         status = grader.run(todo, len(there) - len(todo))
     if request.github and entries[0].id in journal.grades:

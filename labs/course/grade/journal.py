@@ -6,6 +6,7 @@ grader was killed, the next one continues after the last complete line, and no f
 
 import fcntl
 import os
+import re
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
@@ -14,10 +15,11 @@ from typing import Final
 
 import msgspec
 
-from labs.course.grade.grades import Effort, Grade
+from labs.course.grade.grades import Effort, Grade, is_hidden
 from labs.scoring.confidence import Policy
 from labs.scoring.results import Attempt
 from labs.support import jsonlines
+from labs.support.paths import root
 from labs.support.usage import BadUsage
 
 FILE: Final = "journal.jsonl"
@@ -98,11 +100,32 @@ class Journal:
         self.runs: dict[str, int] = {}
         """The number of runs of each submission."""
         self.efforts: list[Effort] = []
+        self._ids: dict[str, str | None] = {}
+        """The current id of each test in the file, or None if the test no longer exists."""
         try:
             for line in jsonlines.read(self._file, msgspec.Raw):
-                self._note(msgspec.json.decode(line, type=Event))
+                self._note(self._with_current_ids(msgspec.json.decode(line, type=Event)))
         except msgspec.MsgspecError as error:
             raise BadUsage(f"{self._file} is no journal that this version can read: {error}") from None
+
+    @property
+    def removed(self) -> set[str]:
+        """The ids of the tests that an earlier release has graded here, and that no longer exist."""
+        return {old for old, current in self._ids.items() if current is None}
+
+    def _with_current_ids(self, event: Event) -> Event:
+        """Update the ids of tests that have moved to another file since the event was written."""
+        match event:
+            case JournalHeader():
+                self._ids = {test.test: _current_id(test) for test in event.catalogue}
+                for test in event.catalogue:
+                    test.test = self._ids[test.test] or test.test
+                tests = tuple(self._ids.get(old) or old for old in event.settings.tests)
+                event.settings = msgspec.structs.replace(event.settings, tests=tests)
+            case Graded():
+                for result in event.grade.tests:
+                    result.id = self._ids.get(result.id) or result.id
+        return event
 
     def add(self, event: Event) -> None:
         """Add an event, and wait until it is on the disk."""
@@ -128,6 +151,18 @@ class Journal:
                 self.begun.pop(event.grade.id, None)
             case GradingTime():
                 self.efforts.append(event.effort)
+
+
+def _current_id(test: Attempt) -> str | None:
+    """Find a public test in the files of its suite, and return its id. Return None if it no longer exists."""
+    if is_hidden(test.test):
+        return test.test
+    path, _, name = test.test.partition("::")
+    old = root() / path
+    for file in (old, old.parent / f"test_{test.suite}.py", *old.parent.glob(f"test_{test.suite}_*.py")):
+        if file.is_file() and re.search(rf"def {re.escape(name)}\b", file.read_text(encoding="utf-8")):
+            return f"{Path(path).with_name(file.name)}::{name}"
+    return None
 
 
 def now() -> float:

@@ -1,10 +1,12 @@
 """`lab regrade`: grade submissions again, and show the difference to the old grades."""
 
 import math
+import re
 import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Final
 
 import msgspec
 from rich.console import Console
@@ -16,10 +18,14 @@ from labs.course.grade.grader import WIDTH, Grader, GradingResources, Submission
 from labs.course.grade.grades import Correction, Grade, TestGrade, corrected
 from labs.course.grade.intake import StudentEntry
 from labs.course.grade.journal import FILE, Graded, Journal, locked, now
-from labs.course.grade.result_files import ROSTER
+from labs.course.grade.result_files import ROSTER, SUBMISSIONS
 from labs.runner.suites_run import catalogue
 from labs.support.paths import root
+from labs.support.text import printable
 from labs.support.usage import INTERRUPTED, PASSED, BadUsage
+
+NOT_LOADED: Final = re.compile(r"\w+ cannot be imported:|importing \w+ (ended the process|starts a thread)")
+"""The messages of `labs/processes` for a package that does not load. Stored grades only have these texts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +45,38 @@ class RegradeOptions:
     reason: str | None = None
 
 
+class Regrader(Grader):
+    """A grader that replaces no grade if submissions have stopped loading, because the students did not cause that."""
+
+    def _save(self) -> None:
+        errors = {name: why for name, new in self.done.items() if (why := _load_error(self._journal.grades[name], new))}
+        self._dry_run |= bool(errors)  # so the next regrade does not take over these results
+        super()._save()
+        if errors:
+            first = min(errors)
+            raise BadUsage(
+                printable(
+                    "no grade has changed, because these submissions loaded before and no longer do: "
+                    f"{', '.join(sorted(errors))}\n\n{first}: {errors[first].strip()}\n\n"
+                    "Install what is missing, or use the release that graded them. You can also correct their files "
+                    f"in {self._out / SUBMISSIONS}, or choose the other students with --student."
+                )
+            )
+
+
+def _load_error(old: Grade, new: Grade) -> str:
+    """Return why a submission, or one of its labs, no longer loads. Return "" if it loads, or never did."""
+    loaded = {test.id for test in old.tests if test.ran and not _import_error(test)}
+    if loaded and new.outcome == "refused":
+        return new.note
+    return next(filter(None, (_import_error(test) for test in new.tests if test.id in loaded)), "")
+
+
+def _import_error(test: TestGrade) -> str:
+    """Return why the test could not import the submission, or "". In the sandbox, the error is in a server's log."""
+    return next(filter(NOT_LOADED.search, (test.message, *test.logs.values())), "")
+
+
 def regrade(again: RegradeOptions) -> int:
     """Grade the selected tests again, and show the old and new points. Return the exit status. Raises `BadUsage`."""
     if not (again.out / FILE).is_file():
@@ -54,12 +92,14 @@ def regrade(again: RegradeOptions) -> int:
             status = Grader(again.out, journal, journal.opened, again.plan).run([], len(old))
             _show_difference(old, journal.grades, again.students, "These have changed")
             return status
+        for test in sorted(journal.removed):
+            print(f"{test} no longer exists, so its old results stay")
         wanted = _chosen(journal, again)
         todo = [name for name, tests in wanted.items() if tests and _is_there(old[name], again.out)]
         if not todo:
             print("nothing to grade again")
             return PASSED
-        grader = Grader(
+        grader = Regrader(
             again.out, journal, journal.opened, again.plan, wanted=wanted, best=again.best, dry_run=again.dry_run
         )
         there = [_as_it_is(old[name], again.out) for name in todo]
@@ -129,9 +169,9 @@ def _as_it_is(old: Grade, out: Path) -> Submission:
 def _chosen(journal: Journal, again: RegradeOptions) -> dict[str, set[str]]:
     """Return the tests to run again, for each submission."""
     assert journal.opened
-    meant = {test.test for test in journal.opened.catalogue}
+    meant = {test.test for test in journal.opened.catalogue} - journal.removed
     if again.keyword is not None:
-        files = dict.fromkeys(str(root() / test.test.partition("::")[0]) for test in journal.opened.catalogue)
+        files = dict.fromkeys(str(root() / test.partition("::")[0]) for test in sorted(meant))
         meant &= {test.test for test in catalogue(tuple(files), again.keyword)}
         if not meant:
             raise BadUsage(f"no test that was graded matches -k {again.keyword!r}")
