@@ -32,8 +32,8 @@ class GradingInfo:
 
     title: str
     part: str
-    """The part of the lab. A plus ("A+") means that the course's original tests of 2015 did not check this."""
-    points: int
+    """The part of the lab. A plus ("A+") means that the tests of MIT 6.824 (2015) did not check this."""
+    points: float
     within: float
     """The time limit for the whole test in seconds, in both worlds.
 
@@ -41,6 +41,19 @@ class GradingInfo:
     """
     catches: str = ""
     """The mistakes that the test should notice: the text after "Catches:" in its docstring."""
+    rules: tuple[str, ...] = ()
+    """The rules of the assignment that the test checks, such as "B4"."""
+    essential: bool = False
+    """Whether a solution that fails this test gets at most half of the suite's points."""
+
+    @property
+    def hint(self) -> str:
+        """What a failure of the test shows: the mistakes that it catches, and the rules to read again."""
+        if not self.rules:
+            return self.catches
+        *others, last = self.rules
+        rules = f"rules {', '.join(others)} and {last}" if others else f"rule {last}"
+        return f"{self.catches} See {rules} of the assignment." if self.catches else f"a breach of {rules}."
 
 
 class HasGrade(Protocol):
@@ -49,10 +62,10 @@ class HasGrade(Protocol):
     grade: GradingInfo
 
 
-def graded(*, part: str, points: int, within: float) -> Callable[[T], T]:
+def graded(*, part: str, points: float, within: float, rules: str = "", essential: bool = False) -> Callable[[T], T]:
     """Mark a coroutine as a graded test.
 
-    This sets `test.grade` to the `GradingInfo` of the test.
+    This sets `test.grade` to the `GradingInfo` of the test. `rules` is separated by spaces, as in "A2 A3".
     """
 
     def mark(test: T) -> T:
@@ -60,7 +73,7 @@ def graded(*, part: str, points: int, within: float) -> Callable[[T], T]:
         if not title:
             raise ValueError(f"{test.__name__} needs a docstring. Its first line is the title that students see.")
         catches = " ".join((test.__doc__ or "").partition("Catches:")[2].split())
-        cast(HasGrade, test).grade = GradingInfo(title, part, points, within, catches)
+        cast(HasGrade, test).grade = GradingInfo(title, part, points, within, catches, tuple(rules.split()), essential)
         return test
 
     return mark

@@ -24,6 +24,7 @@ from xdist.dsession import Interrupted as StoppedAfterFailure
 from labs.processes.system import CRASHES
 from labs.runner.one_test import SeedsLeft
 from labs.runner.pytest_plugin import RUN
+from labs.scoring.points import ESSENTIAL_RULE, limits, max_points, total
 from labs.scoring.results import (
     ATTEMPTS,
     CATCHES,
@@ -33,6 +34,7 @@ from labs.scoring.results import (
     Failure,
     Status,
     TestResult,
+    assume,
     by_test,
     folder_name,
     remarks,
@@ -225,10 +227,11 @@ class Reporter:
         """Return one result for each test."""
         return [summarise(attempts) for attempts in self._tests()]
 
-    def max_points(self, lab: str | None = None) -> int:
-        """Return how many points the selected tests give, in all labs or in one lab."""
-        tests = by_test(each for each in self._expected.values() if lab in (None, each.lab))
-        return sum(attempts[0].points for attempts in tests)
+    def selected(self, lab: str | None = None) -> list[TestResult]:
+        """Return a result for each selected test of all labs or of one lab, even if the test has not run."""
+        blanks = {each.test: each for each in self._expected.values() if lab in (None, each.lab)}
+        finished = {result.id: result for result in self.results()}
+        return [finished.get(test) or assume(blank, "skipped") for test, blank in blanks.items()]
 
     def attempts(self) -> list[Attempt]:
         """Return the result of each finished pytest item, ordered as in the files."""
@@ -267,7 +270,11 @@ class Reporter:
     def _table(self, lab: str, tests: list[list[Attempt]]) -> Table:
         table = Table(title=lab, title_justify="left", title_style="bold", show_footer=True)
         results = [summarise(attempts) for attempts in tests]
-        points = f"{sum(r.points for r in results):g}/{self.max_points(lab):g}"
+        selected = self.selected(lab)
+        points = f"{total(selected):g}/{max_points(selected):g}"
+        if any(result.essential for result in results):
+            table.caption = Text("\n".join([ESSENTIAL_RULE, *(f"{limit}." for limit in limits(selected))]))
+            table.caption_justify = "left"
         table.add_column("Test", self._total, ratio=1)
         table.add_column("Part")
         table.add_column("World")
@@ -282,7 +289,8 @@ class Reporter:
                 table.add_row(Text(suite, "bold"))
             worth = f"{result.points:g}/{result.max_points:g}" if result.max_points else ""
             part, world = attempts[0].part, attempts[0].world
-            table.add_row(result.title, part, world, worth, f"{result.seconds:.1f}", _verdict(attempts, result))
+            title = Text.assemble(result.title, (" (essential)" if result.essential else "", "bold"))
+            table.add_row(title, part, world, worth, f"{result.seconds:.1f}", _verdict(attempts, result))
         return table
 
     def _failures(self, failed: list[Attempt]) -> None:

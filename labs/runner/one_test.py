@@ -186,7 +186,7 @@ class Runner:
             with self._turn():
                 report = self._in_sim(item, seeds, folder)
         if report.failure is not None and report.status == "failed":
-            report.failure.catches = item.grade.catches
+            report.failure.catches = item.grade.hint
         return report
 
     def _turn(self, alone: bool = False) -> AbstractContextManager[None]:
@@ -505,7 +505,7 @@ def header_of(item: GradedItem, world: World, seed: int, replay: str = "", compl
         suite=item.suite.name,
         seed=seed,
         replay=replay,
-        catches=item.grade.catches,
+        catches=item.grade.hint,
         complete=complete,
     )
 

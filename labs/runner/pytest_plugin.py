@@ -259,6 +259,7 @@ def blank_attempt(item: pytest.Function) -> Attempt:
     (suite,) = find_suites(item.module.SUITE)
     options = item.config.stash[ASKED]
     both = len(options.worlds) > 1
+    counts = not both or variant.world == "process"  # of two worlds, only real processes give points
     outside = str(item.path) if item.nodeid.startswith("::") else ""  # pytest leaves out files outside of the project
     return Attempt(
         test=outside + item.nodeid.partition("[")[0] + (f"[{variant.world}]" if both else ""),
@@ -267,7 +268,8 @@ def blank_attempt(item: pytest.Function) -> Attempt:
         suite=suite.name,
         lab=suite.lab,
         world=variant.world,
-        points=0 if both and variant.world == "sim" else grade.points,  # only real processes give points
+        points=grade.points if counts else 0,
+        essential=grade.essential and counts,
         policy=options.policy if variant.world == "process" else "all",  # one failed seed proves a mistake
     )
 

@@ -19,6 +19,7 @@ from labs.runner.discovery import items_called
 from labs.runner.display import Reporter, Simplify, Terminal
 from labs.runner.options import OWN_CODE, TestOptions
 from labs.runner.pytest_plugin import blank_attempt
+from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, Attempt, RunResult, TestResult
 from labs.support.paths import command, root, runs_folder, tests_of
 from labs.support.submission import check_offered, packages
@@ -60,15 +61,16 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
 
 
 def _summary(options: TestOptions, lab: str, reporter: Reporter) -> RunResult:
-    results = reporter.results()
+    tests = reporter.selected()
     return RunResult(
         version=VERSION,
         lab=lab,
         submission=str(options.submission) if options.submission else None,
         world=options.world,
-        points=round(sum(result.points for result in results), 2),
-        max_points=reporter.max_points(),
-        tests=results,
+        points=points.total(tests),
+        max_points=points.max_points(tests),
+        limits=points.limits(tests),
+        tests=reporter.results(),
         interrupted=reporter.interrupted,
         missing_layers=[*missing_layers(reporter.folder)],
     )
@@ -127,14 +129,15 @@ def _status(results: list[TestResult], code: int) -> int:
 # --- which tests, and how --------------------------------------------------------------------------------------------
 
 
-def selected(options: TestOptions) -> tuple[list[Suite], dict[str, int]]:
-    """Return the selected suites, and the points of each test by its id (without the world). Raises `BadUsage`."""
+def selected(options: TestOptions) -> tuple[list[Suite], dict[str, Attempt]]:
+    """Return the selected suites, and an empty result of each test by its id (without the world). Raises `BadUsage`."""
     suites, files = _find(options)
-    points: dict[str, int] = {}
+    tests: dict[str, Attempt] = {}
     for test in _list(options, files).values():
         name = test.test.partition("[")[0]
-        points[name] = max(points.get(name, 0), test.points)
-    return suites, points
+        if name not in tests or test.world == "process":
+            tests[name] = test
+    return suites, tests
 
 
 def _find(options: TestOptions) -> tuple[list[Suite], list[str]]:

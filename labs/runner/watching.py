@@ -24,7 +24,8 @@ from rich.text import Text
 from labs.processes import system
 from labs.runner import suites_run
 from labs.runner.options import TestOptions
-from labs.scoring.results import RunResult
+from labs.scoring import points
+from labs.scoring.results import Attempt, RunResult, assume
 from labs.support.paths import packages_folder, root, runs_folder, short
 from labs.support.submission import FILE, commands, module_path
 from labs.support.suites import BORROWS
@@ -40,10 +41,10 @@ SUFFIX: Final = ".py"
 class WatchPlan:
     """Chooses the next tests. After a change, the tests that failed last time run first, and then all others."""
 
-    def __init__(self, points: Mapping[str, int]) -> None:
-        """`points` contains the points of each test."""
-        self.tests = list(points)
-        self._points = points
+    def __init__(self, blanks: Mapping[str, Attempt]) -> None:
+        """`blanks` contains an empty result of each test, with its points."""
+        self.tests = list(blanks)
+        self._blanks = blanks
         self._passed: set[str] = set()
         """The tests that passed when they last ran."""
         self.failed: set[str] = set()
@@ -73,7 +74,11 @@ class WatchPlan:
 
     def total(self) -> str:
         """Return the points of all tests, by their newest results."""
-        return f"{sum(self._points[test] for test in self._passed)} of {sum(self._points.values())} points"
+        results = [
+            assume(blank, "passed" if test in self._passed else "failed" if test in self.failed else "skipped")
+            for test, blank in self._blanks.items()
+        ]
+        return f"{points.total(results)} of {points.max_points(results)} points"
 
     def verdict(self) -> str:
         """Summarise the results in one line."""
@@ -92,14 +97,14 @@ def watch(options: TestOptions) -> int:
     for option in ("json", "junit", "out"):
         if getattr(options, option) is not None:
             raise BadUsage(f"--{option} does not work with --watch, which runs the tests many times")
-    suites, points = suites_run.selected(options)
+    suites, blanks = suites_run.selected(options)
     own = [suite.package for suite in suites]
     borrowed = [package for each in own for package in BORROWS.get(each, ())]
     folders = watched(options.submission, dict.fromkeys([*own, *borrowed]))
     console = Console(highlight=False, soft_wrap=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix="lab-watch-") as place:
-        watcher = _Watcher(options, WatchPlan(points), folders, console, Path(place) / "result.json")
+        watcher = _Watcher(options, WatchPlan(blanks), folders, console, Path(place) / "result.json")
         try:
             watcher.go_on()
             for changes in watchfiles.watch(

@@ -12,6 +12,8 @@ from labs.support import jsonlines
 from labs.support.text import LONGEST, printable, shortened
 
 Status = Literal["passed", "failed", "error", "skipped", "inconclusive"]
+Points = int | float
+"""Whole numbers stay `int` when they are written and read, so that the same grades always give the same files."""
 
 RESULT: Final = "result.json"
 """The file in a run's folder with the same content as `--json` writes."""
@@ -94,7 +96,7 @@ class Attempt(msgspec.Struct):
     suite: str
     lab: str
     world: str
-    points: int
+    points: Points
     """The points that the test gives if it passes."""
     status: Status = "error"
     runs: int = 0
@@ -112,6 +114,8 @@ class Attempt(msgspec.Struct):
     """The policy that decides which runs must pass for the points."""
     remark: str = ""
     """Names a measurement that the test left out, because the system cannot make it."""
+    essential: bool = False
+    """Whether a failure limits the points of the suite, see `labs.scoring.points`."""
 
 
 class TestResult(msgspec.Struct):
@@ -121,7 +125,7 @@ class TestResult(msgspec.Struct):
     title: str
     suite: str
     points: float
-    max_points: int
+    max_points: Points
     status: Status
     runs: int
     passes: int
@@ -137,6 +141,7 @@ class TestResult(msgspec.Struct):
     seconds: float
     message: str
     replay: str
+    essential: bool = False
 
 
 class RunResult(msgspec.Struct):
@@ -147,7 +152,7 @@ class RunResult(msgspec.Struct):
     submission: str | None
     world: str
     points: float
-    max_points: int
+    max_points: Points
     """The points of all selected tests, including those that have not run."""
     tests: list[TestResult]
     """The tests that have run."""
@@ -155,6 +160,8 @@ class RunResult(msgspec.Struct):
     """Whether the user stopped the run before all tests had run."""
     missing_layers: list[str] = []
     """If there was a sandbox: the protections that this machine does not support."""
+    limits: list[str] = []
+    """If `points` is less than the sum of the tests' points: which essential tests are the reason."""
 
 
 def worst(statuses: Iterable[Status]) -> Status:
@@ -173,7 +180,7 @@ def summarise(attempts: list[Attempt]) -> TestResult:
         id=first.test,
         title=first.title,
         suite=first.suite,
-        points=_worth(first.points, share),
+        points=rounded(first.points * share),
         max_points=first.points,
         status=status,
         runs=sum(attempt.runs for attempt in attempts),
@@ -186,7 +193,13 @@ def summarise(attempts: list[Attempt]) -> TestResult:
         seconds=round(sum(attempt.seconds for attempt in attempts), 3),
         message="\n".join(filter(None, (failure.message, failure.stuck))) if failure else "",
         replay=failure.replay if failure else "",
+        essential=first.essential,
     )
+
+
+def assume(blank: Attempt, status: Status) -> TestResult:
+    """Return the result that a test would have with this status, for example "skipped" if it has not run."""
+    return summarise([msgspec.structs.replace(blank, status=status, policy="all")])
 
 
 def tally_of(attempts: Iterable[Attempt]) -> RunCounts:
@@ -201,10 +214,10 @@ def tally_of(attempts: Iterable[Attempt]) -> RunCounts:
     return RunCounts(passed, failed, undecided, starved)
 
 
-def _worth(points: int, share: float) -> float:
-    """Return a share of the points, as an `int` if it is a whole number."""
-    worth = round(points * share, 2)
-    return int(worth) if worth == int(worth) else worth
+def rounded(points: float) -> Points:
+    """Round points to two decimal places. Return an `int` if the result is a whole number."""
+    points = round(points, 2)
+    return int(points) if points == int(points) else points
 
 
 def _verdict(attempts: list[Attempt], tally: RunCounts) -> tuple[Status, float]:

@@ -49,6 +49,7 @@ def test_one_failed_run_of_many_fails_the_test() -> None:
         "seconds": 2.0,
         "message": "third",
         "replay": "replay 3",
+        "essential": False,
     }
 
 

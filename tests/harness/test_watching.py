@@ -16,6 +16,7 @@ import psutil
 import pytest
 
 from labs.runner.watching import WatchPlan, syntax_errors, watched
+from labs.scoring.results import Attempt
 from tests.commands import LIMIT
 from tests.harness.marked import MARK, marked
 
@@ -27,7 +28,7 @@ WAITS: Final = "\n        if not self.acknowledged:\n            return\n"
 
 
 def test_failed_tests_run_first_and_then_the_others() -> None:
-    plan = WatchPlan(dict.fromkeys("abcd", 5))
+    plan = WatchPlan(dict.fromkeys("abcd", Attempt("test", "Title", "A", "paxos", "lab2", "sim", 5)))
     assert plan.next() == list("abcd")
     plan.note({"a": True, "b": False, "c": True, "d": False})
     assert plan.next() == []
@@ -42,7 +43,7 @@ def test_failed_tests_run_first_and_then_the_others() -> None:
 
 
 def test_the_others_only_run_when_the_failed_tests_pass() -> None:
-    plan = WatchPlan(dict.fromkeys("abc", 5))
+    plan = WatchPlan(dict.fromkeys("abc", Attempt("test", "Title", "A", "paxos", "lab2", "sim", 5)))
     plan.note({"a": False, "b": False, "c": True})
     plan.change()
     plan.note({"a": True, "b": False})
@@ -52,7 +53,7 @@ def test_the_others_only_run_when_the_failed_tests_pass() -> None:
 
 
 def test_the_results_of_an_interrupted_run_count() -> None:
-    plan = WatchPlan(dict.fromkeys("abc", 5))
+    plan = WatchPlan(dict.fromkeys("abc", Attempt("test", "Title", "A", "paxos", "lab2", "sim", 5)))
     plan.note({"a": False})
     plan.change()
     assert plan.next() == ["a"]
@@ -61,7 +62,7 @@ def test_the_results_of_an_interrupted_run_count() -> None:
 
 
 def test_after_a_run_without_results_nothing_runs_until_the_next_change() -> None:
-    plan = WatchPlan(dict.fromkeys("ab", 5))
+    plan = WatchPlan(dict.fromkeys("ab", Attempt("test", "Title", "A", "paxos", "lab2", "sim", 5)))
     plan.give_up()
     assert plan.next() == []
     plan.change()

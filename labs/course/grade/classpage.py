@@ -5,6 +5,7 @@ from typing import Final
 
 from labs.course.grade.grades import OUTCOMES, ClassResult, Effort, Grade, TestGrade
 from labs.course.grade.look import MARKS, clock
+from labs.scoring.points import ESSENTIAL_RULE, by_suite
 from labs.support.html import render
 
 BINS: Final = 10
@@ -22,6 +23,10 @@ def page(result: ClassResult, students: str) -> str:
         tiles=_tiles(result),
         steps=_distribution(result),
         failing=_failing(result),
+        limited=[
+            (grade, score) for grade in result.submissions for score in by_suite(grade.tests) if score.failed_essential
+        ],
+        essential_rule=ESSENTIAL_RULE,
         named=any(grade.name != grade.id for grade in result.submissions),
         regraded=any(grade.before is not None for grade in result.submissions),
         graded=[grade for grade in result.submissions if any(test.ran for test in grade.tests)],

@@ -37,7 +37,8 @@ from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
 from labs.runner.display import Terminal
 from labs.runner.one_test import PROOF
-from labs.scoring.results import Attempt
+from labs.scoring.points import max_points
+from labs.scoring.results import Attempt, rounded
 from labs.support.paths import command, short
 from labs.support.submission import PACKAGES, packages
 from labs.support.suites import find_suites
@@ -418,7 +419,7 @@ class Grader:
             note=printable(shortened("; ".join(filter(None, (came.note, submission.remark))))),
             late=entry.late,
             points=came.points,
-            max_points=sum(test.max_points for test in came.tests),
+            max_points=max_points(came.tests),
             version=version(),
             began=self._began.get(entry.id, now()),
             seconds=came.seconds,
@@ -434,7 +435,7 @@ class Grader:
             version=VERSION,
             lab=_labs(tests),
             tests=len(tests),
-            max_points=sum(test.points for test in tests),
+            max_points=rounded(sum(test.points for test in tests)),
             policy=self._opened.settings.policy,
             efforts=self._journal.efforts,
             submissions=[self._journal.grades[name] for name in sorted(self._journal.grades)],

@@ -7,7 +7,8 @@ import msgspec
 
 from labs.processes.sandbox.layers import Name
 from labs.scoring.confidence import Policy
-from labs.scoring.results import Attempt, Status, TestResult, by_test, summarise
+from labs.scoring.points import limits, max_points, total
+from labs.scoring.results import Attempt, Points, Status, TestResult, assume, by_test, rounded, summarise
 
 VERSION: Final = 1
 """The version of the format of `ClassResult`. Increase it when a field changes its meaning or is removed."""
@@ -27,10 +28,6 @@ BROKEN: Final = "the harness failed, so the submission must be graded again"
 """If the outcome is "broken", students see this text instead of the note."""
 
 
-Points = int | float
-"""Whole numbers stay `int` when they are written and read, so that the same grades always give the same files."""
-
-
 class TestGrade(TestResult, kw_only=True):
     """The result of a test of one submission, as in `lab test --json`, with details that help to understand it."""
 
@@ -38,6 +35,8 @@ class TestGrade(TestResult, kw_only=True):
     part: str
     where: str = ""
     """The line of the test that failed."""
+    catches: str = ""
+    """If the test failed: the mistakes that it catches, and the rules of the assignment that it checks."""
     logs: dict[str, str] = msgspec.field(default_factory=dict)
     """The last lines of the servers' logs, by server."""
     ran: bool = True
@@ -56,7 +55,7 @@ class TestGrade(TestResult, kw_only=True):
     def without_details(self, message: str = "") -> "TestGrade":
         """Return only the title and the result, with this message."""
         # The time is left out, too: a server could wait for as many seconds as it has received of something secret.
-        return msgspec.structs.replace(self, message=message, where="", logs={}, replay="", seconds=0.0)
+        return msgspec.structs.replace(self, message=message, where="", catches="", logs={}, replay="", seconds=0.0)
 
 
 class Correction(msgspec.Struct):
@@ -92,7 +91,7 @@ class Grade(msgspec.Struct, kw_only=True):
     """The points of all tests, plus the corrections."""
     corrections: list[Correction] = []
     """The corrections by staff. They are kept when the submission is graded again."""
-    max_points: int
+    max_points: Points
     before: Points | None = None
     """The points before the last regrading, or None if there was no regrading."""
     version: str = ""
@@ -109,8 +108,9 @@ class Grade(msgspec.Struct, kw_only=True):
 
     @property
     def remarks(self) -> str:
-        """The note, a remark if the submission was late, and the corrections, as one text."""
-        return "; ".join(filter(None, (self.note, "handed in late" * self.late, *map(str, self.corrections))))
+        """The note, a remark if the submission was late, limits on the points, and the corrections, as one text."""
+        remarks = self.note, "handed in late" * self.late, *limits(self.tests), *map(str, self.corrections)
+        return "; ".join(filter(None, remarks))
 
     def for_student(self) -> "Grade":
         """Return what the student may see.
@@ -164,7 +164,7 @@ class ClassResult(msgspec.Struct):
     lab: str
     """The names of the graded labs. If only a part of a lab was graded, the names of its graded suites."""
     tests: int
-    max_points: int
+    max_points: Points
     policy: Policy
     efforts: list[Effort]
     """The duration of each call of the command, except calls that graded nothing."""
@@ -204,21 +204,20 @@ def _ran(attempts: list[Attempt]) -> TestGrade:
         **msgspec.structs.asdict(result),
         part=attempts[0].part,
         where=failure.where if failure else "",
+        catches=failure.catches if failure else "",
         logs=failure.logs if failure else {},
     )
 
 
 def _did_not_run(blank: Attempt, why: str) -> TestGrade:
-    attempt = msgspec.structs.replace(blank, status="skipped")
-    grade = TestGrade(**msgspec.structs.asdict(summarise([attempt])), part=blank.part, ran=False)
+    grade = TestGrade(**msgspec.structs.asdict(assume(blank, "skipped")), part=blank.part, ran=False)
     grade.message = why
     return grade
 
 
 def points(tests: Iterable[TestGrade], corrections: Iterable[Correction] = ()) -> Points:
     """Add the points of these tests and corrections. Return an `int` if the sum is a whole number."""
-    total = max(0, round(sum(test.points for test in tests) + sum(each.points for each in corrections), 2))
-    return int(total) if total == int(total) else total
+    return max(0, rounded(total(tests) + sum(each.points for each in corrections)))
 
 
 def corrected(grade: Grade, corrections: list[Correction]) -> Grade:
@@ -255,7 +254,7 @@ def merged(old: Grade, new: Grade, best: bool = False, note_before: bool = True)
         tests=tests,
         points=points(tests, old.corrections),
         corrections=old.corrections,
-        max_points=sum(test.max_points for test in tests),
+        max_points=max_points(tests),
         version=" ".join(dict.fromkeys(" ".join(versions).split())),
         before=old.points if note_before else old.before,
         seconds=new.seconds if note_before else old.seconds + new.seconds,

@@ -18,14 +18,14 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from labs.course.grade.grades import Outcome, Points, TestGrade, points, test_grades
+from labs.course.grade.grades import Outcome, TestGrade, points, test_grades
 from labs.processes import leftovers, logs, system
 from labs.processes.sandbox.layers import FOUND, Findings, Layer, Name
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import missing_layers
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Policy
-from labs.scoring.results import ATTEMPTS, Attempt, Failure, by_test, folder_name, read_attempts, remarks
+from labs.scoring.results import ATTEMPTS, Attempt, Failure, Points, by_test, folder_name, read_attempts, remarks
 from labs.support import jsonlines
 from labs.support.paths import root
 from labs.support.submission import packages

@@ -111,7 +111,7 @@ def _running(name: str, row: _Row) -> Iterator[RenderableType]:
     yield Text(name)
     yield f"{ran} of {row.tests}"
     yield Text(f"{failed} failed" if failed else "", "red")
-    yield f"{sum(attempt.points for attempt in row.attempts if attempt.status == 'passed')}"
+    yield f"{sum(attempt.points for attempt in row.attempts if attempt.status == 'passed'):g}"
     yield f"{time.monotonic() - row.since:.0f}"
 
 

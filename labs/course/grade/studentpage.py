@@ -4,6 +4,7 @@ from typing import Final
 
 from labs.course.grade.grades import Grade
 from labs.course.grade.look import MARKS, clock
+from labs.scoring.points import by_suite
 from labs.support.html import render
 
 FEW: Final = 4
@@ -13,14 +14,13 @@ FEW: Final = 4
 def page(grade: Grade, above: str) -> str:
     """Return the page. `above` is the address of the class's page."""
     name = grade.name if grade.name == grade.id else f"{grade.name} ({grade.id})"
-    suites = dict.fromkeys(test.suite for test in grade.tests)
     return render(
         "course/grade/studentpage.html",
         title=f"{name}: {grade.points:g} of {grade.max_points} points",
         name=name,
         above=above,
         grade=grade,
-        suites={suite: [test for test in grade.tests if test.suite == suite] for suite in suites},
+        scores=by_suite(grade.tests),
         few=len(grade.tests) - grade.count("passed", "skipped") <= FEW,
         marks=MARKS,
         clock=clock,

@@ -1,0 +1,70 @@
+"""Add up the points of tests.
+
+Points are a sum, with one exception: a solution that fails an essential test gets at most half of that suite's points.
+Otherwise a service without replication would get most points, because most tests are about something else.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Final
+
+from labs.scoring.results import Points, TestResult, rounded
+
+ESSENTIAL_RULE: Final = "If an essential test fails, its suite gives at most half of its points."
+
+
+@dataclass(frozen=True, slots=True)
+class SuiteScore:
+    """The points of one suite."""
+
+    suite: str
+    tests: list[TestResult]
+    """All selected tests of the suite, including those that have not run."""
+
+    @property
+    def max_points(self) -> Points:
+        """The points of a solution that passes all tests."""
+        return max_points(self.tests)
+
+    @property
+    def failed_essential(self) -> list[TestResult]:
+        """The essential tests that failed. A test without a verdict has not failed."""
+        return [test for test in self.tests if test.essential and test.status in ("failed", "error")]
+
+    @property
+    def earned(self) -> Points:
+        """The plain sum of the tests' points."""
+        return rounded(sum(test.points for test in self.tests))
+
+    @property
+    def points(self) -> Points:
+        """The points that count."""
+        return min(self.earned, rounded(self.max_points / 2)) if self.failed_essential else self.earned
+
+
+def by_suite(tests: Iterable[TestResult]) -> list[SuiteScore]:
+    """Return the score of each suite, in the order of the tests."""
+    suites: dict[str, list[TestResult]] = {}
+    for test in tests:
+        suites.setdefault(test.suite, []).append(test)
+    return [SuiteScore(suite, results) for suite, results in suites.items()]
+
+
+def total(tests: Iterable[TestResult]) -> Points:
+    """Return the points that count. `tests` must include the selected tests that have not run."""
+    return rounded(sum(score.points for score in by_suite(tests)))
+
+
+def max_points(tests: Iterable[TestResult]) -> Points:
+    """Return the points of a solution that passes all these tests."""
+    return rounded(sum(test.max_points for test in tests))
+
+
+def limits(tests: Iterable[TestResult]) -> list[str]:
+    """Explain why the total is less than the sum of the tests' points, with one text for each limited suite."""
+    return [
+        f"{score.suite} gives {score.points:g} points instead of {score.earned:g}, "
+        f'because the essential test "{score.failed_essential[0].title}" fails'
+        for score in by_suite(tests)
+        if score.points < score.earned
+    ]

@@ -1,0 +1,108 @@
+"""Points are a sum, unless an essential test fails."""
+
+import json
+
+import pytest
+
+from labs.cluster.grading import GradingInfo
+from labs.course.grade import classpage, grades, studentpage
+from labs.runner.watching import WatchPlan
+from labs.scoring.points import limits, max_points, total
+from labs.scoring.results import Attempt, assume
+from tests.commands import lab
+
+LIMIT = 'paxos gives 5 points instead of 8, because the essential test "Survives" fails'
+TESTS = '''
+from labs.cluster.grading import graded
+
+SUITE = "paxos"
+
+
+@graded(part="A", points=7.5, within=5)
+async def test_first(cluster):
+    """First."""
+
+
+@graded(part="A", points=2, within=5, essential=True, rules="A2")
+async def test_survives(cluster):
+    """Survives.
+
+    Catches: a single copy.
+    """
+    raise AssertionError("the data is lost")
+
+
+@graded(part="A", points=0.5, within=5)
+async def test_last(cluster):
+    """Last."""
+'''
+
+
+def attempts(essential="failed", other="passed"):
+    return [
+        Attempt("a", "Survives", "A", "paxos", "lab2", "process", 2, essential, essential=True),
+        Attempt("b", "Large", "A", "paxos", "lab2", "process", 7.5, other),
+        Attempt("c", "Small", "A", "paxos", "lab2", "process", 0.5, "passed"),
+        Attempt("d", "Elsewhere", "B", "kvpaxos", "lab2", "process", 20, "passed"),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("essential", "other", "points", "explained"),
+    [
+        ("passed", "passed", "30", []),
+        ("passed", "failed", "22.5", []),
+        ("failed", "passed", "25", [LIMIT]),
+        ("error", "passed", "25", [LIMIT]),
+        ("failed", "failed", "20.5", []),
+        ("inconclusive", "passed", "28", []),
+        ("skipped", "passed", "28", []),
+    ],
+)
+def test_a_failed_essential_test_limits_its_own_suite_to_half(essential, other, points, explained):
+    tests = [assume(each, each.status) for each in attempts(essential, other)]
+    assert (str(total(tests)), str(max_points(tests)), limits(tests)) == (points, "30", explained)
+
+
+def test_watching_counts_in_the_same_way():
+    plan = WatchPlan({each.test: each for each in attempts()})
+    plan.note({"a": False, "b": True})
+    assert plan.total() == "5 of 30 points"
+
+
+def grade_with(name, essential):
+    tests = grades.test_grades(attempts(), attempts(essential), {}, "")
+    points = grades.points(tests)
+    return grades.Grade(
+        id=name, name=name, folder=name, source=name, outcome="graded", points=points, max_points=30, tests=tests
+    )
+
+
+def test_staff_can_give_points_back_and_a_regrade_lifts_the_limit():
+    limited = grade_with("a", "failed")
+    assert (limited.points, limited.remarks) == (25, LIMIT)
+    assert grades.corrected(limited, [grades.Correction(3, "a typing error")]).points == 28
+    assert grades.merged(limited, grade_with("a", "passed")).points == 30
+
+
+def test_the_pages_show_who_fails_an_essential_test():
+    both = [grade_with("one-copy", "failed"), grade_with("three-copies", "passed")]
+    page = classpage.page(grades.ClassResult(1, "lab2", 4, 30, "all", [], both), "students")
+    section = page.partition("Submissions that fail an essential test")[2].partition("<h2>")[0]
+    assert "one-copy" in section
+    assert "three-copies" not in section
+    assert "5 of 10 points" in studentpage.page(both[0], "index.html")
+
+
+def test_lab_test_shows_the_limit_and_the_rule(tmp_path):
+    (tmp_path / "test_own.py").write_text(TESTS)
+    done = lab("test", tmp_path / "test_own.py", "--world", "sim", "--seeds", 1, "-n", 1, "--out", tmp_path / "run")
+    result = json.loads((tmp_path / "run" / "result.json").read_text())
+    assert (result["points"], result["max_points"], result["limits"]) == (5, 10, [LIMIT])
+    for text in "Survives (essential)", "5/10", LIMIT, "a single copy. See rule A2 of the assignment.":
+        assert text in " ".join(done.stdout.split())
+
+
+def test_a_hint_names_all_rules():
+    info = GradingInfo("Title", "A", 1, 1.0, "a lost vote.", ("A1", "A2", "B3"))
+    assert info.hint == "a lost vote. See rules A1, A2 and B3 of the assignment."
