@@ -120,7 +120,7 @@ def new(name: str, folder: Path) -> int:
 
 @lab.command("handout")
 @click.argument("folder", type=FOLDER, metavar="DIR")
-@click.option("--github", is_flag=True, help="Add a workflow for GitHub Classroom that grades each push.")
+@click.option("--github", is_flag=True, help="Add a workflow for GitHub Actions that grades each push.")
 @click.option("--gradescope", is_flag=True, help="Make DIR/autograder.zip for Gradescope instead.")
 @click.option("--lab", multiple=True, metavar="LAB or SUITE", help="Let these two grade with the tests of this lab.")
 @click.option("--seconds", type=click.FloatRange(min=0, min_open=True), help="Their time limit in seconds.")
@@ -349,7 +349,7 @@ def debug(**options: Any) -> int:
     \b
     lab debug kvpaxos::test_servers_in_a_storm --seed 17 --submission mine
     lab debug --schedule small.json --submission mine
-    lab debug pbservice::test_basic --seed 3 < commands.txt     without a terminal, one command per line
+    lab debug kvpaxos::test_basic --seed 3 < commands.txt     without a terminal, one command per line
     """
     from labs.debugger import debugging
 
@@ -515,7 +515,7 @@ def trace(
 
     \b
     lab trace runs/latest                                     the only trace, or a list of them
-    lab trace runs/latest/pbservice/test_basic --brief        show one of them, shortened
+    lab trace runs/latest/kvpaxos/test_basic --brief        show one of them, shortened
     lab trace small/1 --server pb-1 --key k --after 2.5       events of pb-1 that are about k
     lab trace small/1 --causes 42                             everything that may have led to message #42
     """

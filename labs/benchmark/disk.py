@@ -5,7 +5,6 @@ the same disk, in the folder of the runs. The systems take turns, because the sp
 """
 
 import asyncio
-import os
 import statistics
 import tempfile
 import time
@@ -15,8 +14,7 @@ from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Final
 
-import psutil
-
+from common import platforms
 from common.links import DISK
 from common.main import new_event_loop
 from common.workload import RunLoad
@@ -73,7 +71,10 @@ async def _measure(keeper: ServerStarter, folder: Path, options: Options) -> Val
             options.say(f"round {number + 1} of {options.rounds}")
             values["one sync", "ms"].append(1000 * _sync_time(folder))
             await _compare(systems[:: 1 if number % 2 else -1], 0.1 if options.small else SECONDS, values)
-            values["kvpaxos: memory of a server", "MB"].append(_memory(kvpaxos) / 1e6)
+            if sizes := [size for pid in kvpaxos.servers() if (size := platforms.unshared_memory(pid))]:
+                values["kvpaxos: memory of a server", "MB"].append(statistics.mean(sizes) / 1e6)
+            else:
+                options.say(platforms.MEMORY_UNKNOWN)
             values["kvpaxos: files of a server", "MB"].append(_size(_disk(cluster, KVPAXOS.servers[0])) / 1e6)
         options.say("restarts")
         await kvpaxos.run(RunLoad(CLERKS, 0.1, "put", VALUE_SIZE, KEYS if options.small else MANY_KEYS))
@@ -121,7 +122,7 @@ def _sync_time(folder: Path) -> float:
         for _ in range(SYNCS):
             file.write(b"x" * 100)
             began = time.perf_counter()
-            os.fsync(file.fileno())
+            platforms.sync(file.fileno())
             times.append(time.perf_counter() - began)
     return statistics.median(times)
 
@@ -132,10 +133,6 @@ def _disk(cluster: ProcessCluster, name: str) -> Path:
 
 def _size(folder: Path) -> int:
     return sum(file.stat().st_size for file in folder.iterdir())
-
-
-def _memory(system: System) -> float:
-    return statistics.mean(psutil.Process(pid).memory_full_info().uss for pid in system.servers())
 
 
 main = command("disk", __doc__ or "", measure, rounds=5)

@@ -449,7 +449,7 @@ async def tap(words: TypedCommand) -> str:
     """Lose, delay, duplicate or reorder requests to DST from now on.
 
     If you name SRC, only requests from SRC are affected. ODDS are loss=N%, reply-loss=N%, duplicate=N%, reorder=N%,
-    delay=SECONDS and silent; or `unreliable`, as in the course, or `evil`. The caller cannot tell a lost request from a
+    delay=SECONDS and silent; or `unreliable`, as in MIT 6.824, or `evil`. The caller cannot tell a lost request from a
     lost reply. But if only the reply was lost, the request was executed.
     """
     faults = read_odds(words.arguments["ODDS"])

@@ -1,12 +1,12 @@
 """`lab show`: make the report of a run if there is none yet, print where it is, and open it."""
 
 import os
-import sys
 import webbrowser
 from pathlib import Path
 from tempfile import mkdtemp
 from typing import Final
 
+from common import platforms
 from labs.report.gathering import ReportedRun, gather
 from labs.report.page import page
 from labs.scoring.results import ATTEMPTS, RESULT
@@ -53,7 +53,7 @@ def _is_new(file: Path, place: Path) -> bool:
 
 def _open(file: Path) -> bool:
     """Open the report in a browser. If there is no screen, return False: a text browser cannot draw the pictures."""
-    if sys.platform == "linux" and not (os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY")):
+    if platforms.LINUX and not (os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY")):
         return False
     try:
         return webbrowser.open(file.absolute().as_uri())

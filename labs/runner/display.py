@@ -377,7 +377,7 @@ def _difficulty(attempt: Attempt) -> tuple[bool, int, int]:
 
 
 def _name(attempt: Attempt) -> str:
-    """Return the short name of a test, as in `pbservice::test_basic`."""
+    """Return the short name of a test, as in `kvpaxos::test_basic`."""
     return f"{attempt.suite}::{folder_name(attempt.test).name.removesuffix(f'.{attempt.world}')}"
 
 

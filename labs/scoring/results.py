@@ -249,7 +249,7 @@ def by_test(attempts: Iterable[Attempt]) -> list[list[Attempt]]:
 
 
 def folder_name(nodeid: str) -> PurePosixPath:
-    """Return a test's folder within the run's folder: `paxos/test_basic.sim` for `…/test_paxos.py::test_basic[sim]`.
+    """Return a test's folder within the run's folder: `paxos/test_x.sim` for `…/test_paxos.py::test_x[sim]`.
 
     The file of a test outside of the project is left out, because pytest's id of such a test does not have it.
     """

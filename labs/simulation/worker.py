@@ -16,6 +16,7 @@ from typing import Any, BinaryIO, Final, NoReturn
 
 import msgspec
 
+from common import platforms
 from labs.cluster import Cluster
 from labs.cluster.grading import Inconclusive
 from labs.simulation import guard
@@ -165,7 +166,7 @@ def checks() -> list[Callable[[Cluster], None]]:
 
 def _die_with_parent() -> None:
     """Let Linux kill this process when its parent dies. On other systems, it ends after the current job."""
-    if sys.platform == "linux":
+    if platforms.LINUX:
         ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 

@@ -11,6 +11,8 @@ from typing import TypeVar
 
 import msgspec
 
+from common import platforms
+
 T = TypeVar("T")
 
 
@@ -21,7 +23,7 @@ def append(file: Path, value: object, lasting: bool = False) -> None:
         stream.write(msgspec.json.encode(value) + b"\n")
         stream.flush()
         if lasting:
-            os.fsync(stream.fileno())
+            platforms.sync(stream.fileno())
 
 
 def write(file: Path, values: Iterable[object]) -> None:

@@ -1,6 +1,6 @@
 """Test that correct solutions with other designs pass all graded tests.
 
-These solutions were written from the assignments alone, without knowledge of the reference solutions.
+Language models wrote these solutions from the assignments alone, without knowledge of the reference solutions.
 """
 
 from pathlib import Path

@@ -358,7 +358,7 @@ class Grader:
         self._board.begin(entry, len(self._meant(entry.id)))
 
     def progress(self, entry: StudentEntry, attempts: list[Attempt]) -> None:
-        """Receive the results so far. Gradescope's file is updated too, in case it stops the autograder."""
+        """Receive the results so far. Gradescope's file is updated too, in case run_autograder stops us."""
         self._board.progress(entry, attempts)
         if self._wanted is None and attempts:
             tests = test_grades(self._opened.catalogue, attempts, {}, "not run yet")

@@ -43,7 +43,7 @@ class GradeOptions:
     gradescope: Path | None = None
     """The file in which Gradescope expects the results of a single submission."""
     github: bool = False
-    """Whether to grade a single submission for GitHub Classroom, as a step of a workflow."""
+    """Whether to grade a single submission for GitHub Actions, as a step of a workflow."""
 
 
 def grade(request: GradeOptions) -> int:

@@ -1,7 +1,7 @@
 """Make a repository for students: each lab's starting point, the harness, the graded tests, guides and the tutorial.
 
 It has neither the solution nor anything that only staff need. The students' code is in the folder `mine`.
-`autograders.py` makes the files with which Gradescope and GitHub Classroom run `lab grade`.
+`autograders.py` makes the files with which Gradescope and GitHub Actions run `lab grade`.
 """
 
 import py_compile
