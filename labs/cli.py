@@ -216,7 +216,7 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
 @with_options("keyword", "repeat", "until_confident", "policy", "patience", "reference")
 @by_these_means
 @click.option("--gradescope", type=NEW_FILE, metavar="FILE", help="Save the results of one submission for Gradescope.")
-@click.option("--github", is_flag=True, help="Report the points of one submission to GitHub Classroom.")
+@click.option("--github", is_flag=True, help="Report one submission's points to GitHub Actions or Classroom 50.")
 def grade(**options: Any) -> int:
     """Grade a class: folders, archives, or a folder that contains them.
 

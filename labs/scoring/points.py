@@ -28,8 +28,8 @@ class SuiteScore:
 
     @property
     def failed_essential(self) -> list[TestResult]:
-        """The essential tests that failed. A test without a verdict has not failed."""
-        return [test for test in self.tests if test.essential and test.status in ("failed", "error")]
+        """The essential tests that failed. A busy machine or an error of the harness limits nothing."""
+        return [test for test in self.tests if test.essential and test.status == "failed"]
 
     @property
     def earned(self) -> Points:

@@ -93,13 +93,9 @@ def test_classroom_50_gets_its_result_in_whole_points(tmp_path, monkeypatch):
         "commit": "c",
         "release": "r",
         "review": "c",
-        "score": 3,
+        "score": 4,
         "max-score": 6,
-        "tests": [
-            {"test-name": "s: a", "passed": True, "score": 2, "max-score": 2},
-            {"test-name": "s: b", "passed": False, "score": 1, "max-score": 2},
-            {"test-name": "s: c (inconclusive)", "passed": False, "score": 0, "max-score": 2},
-        ],
+        "tests": [{"test-name": "s (inconclusive)", "passed": False, "score": 4, "max-score": 6}],
     }
 
 

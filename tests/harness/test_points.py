@@ -5,7 +5,7 @@ import json
 import pytest
 
 from labs.cluster.grading import GradingInfo
-from labs.course.grade import classpage, grades, studentpage
+from labs.course.grade import classpage, classroom, grades, studentpage
 from labs.runner.watching import WatchPlan
 from labs.scoring.points import limits, max_points, total
 from labs.scoring.results import Attempt, assume
@@ -53,7 +53,7 @@ def attempts(essential="failed", other="passed"):
         ("passed", "passed", "30", []),
         ("passed", "failed", "22.5", []),
         ("failed", "passed", "25", [LIMIT]),
-        ("error", "passed", "25", [LIMIT]),
+        ("error", "passed", "28", []),
         ("failed", "failed", "20.5", []),
         ("inconclusive", "passed", "28", []),
         ("skipped", "passed", "28", []),
@@ -92,6 +92,14 @@ def test_the_pages_show_who_fails_an_essential_test():
     assert "one-copy" in section
     assert "three-copies" not in section
     assert "5 of 10 points" in studentpage.page(both[0], "index.html")
+
+
+def test_services_that_add_up_the_tests_themselves_get_the_limited_points():
+    grade = grade_with("a", "failed")
+    assert sum(test["score"] for test in classroom.results(grade)["tests"]) == 25
+    result = classroom.classroom50(grade, dict.fromkeys(classroom.IDENTITY.values(), ""))
+    assert [(row["score"], row["max-score"]) for row in result["tests"]] == [(5, 10), (20, 20)]
+    assert (result["score"], result["max-score"]) == (25, 30)
 
 
 def test_lab_test_shows_the_limit_and_the_rule(tmp_path):

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import math
 import os
 from collections.abc import Mapping
 from datetime import UTC, datetime
@@ -10,6 +11,7 @@ from typing import Any, Final
 
 from labs.course.grade import look
 from labs.course.grade.grades import Grade
+from labs.scoring.points import by_suite
 from labs.scoring.results import Status
 from labs.support.usage import BadUsage
 
@@ -45,28 +47,37 @@ def write(grade: Grade, environment: Mapping[str, str] = os.environ) -> None:
 
 
 def classroom50(grade: Grade, environment: Mapping[str, str]) -> dict[str, Any]:
-    """Return the result for Classroom 50, which takes only whole points. Its runner adds the repository's owner."""
+    """Return the result for Classroom 50. Its runner adds the repository's owner.
+
+    It takes only whole points, and the score must be the sum of the rows. So each suite is one row, and is rounded up.
+    """
+    rows: list[dict[str, Any]] = [
+        {
+            "test-name": score.suite + " (inconclusive)" * any(test.status == "inconclusive" for test in score.tests),
+            "passed": score.points == score.max_points,
+            "score": math.ceil(score.points),
+            "max-score": math.ceil(score.max_points),
+        }
+        for score in by_suite(grade.tests)
+    ]
     return {
         "schema": "classroom50/result/v1",
         **{field: environment[name] for field, name in IDENTITY.items()},
         "review": environment.get("REVIEW_URL") or environment["COMMIT_URL"],
         "datetime": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",
-        "score": sum(round(test.points) for test in grade.tests),
-        "max-score": grade.max_points,
-        "tests": [
-            {
-                "test-name": f"{test.suite}: {test.title}" + " (inconclusive)" * (test.status == "inconclusive"),
-                "passed": test.status == "passed",
-                "score": round(test.points),
-                "max-score": test.max_points,
-            }
-            for test in grade.tests
-        ],
+        "score": sum(row["score"] for row in rows),
+        "max-score": sum(row["max-score"] for row in rows),
+        "tests": rows,
     }
 
 
 def results(grade: Grade) -> dict[str, Any]:
-    """Return the results for the action autograding-grading-reporter, which workflows of earlier handouts use."""
+    """Return the results for the action autograding-grading-reporter, which workflows of earlier handouts use.
+
+    The action adds up the tests itself. So the points that a failed essential test costs are its negative score.
+    """
+    limited = [score for score in by_suite(grade.tests) if score.failed_essential]
+    lost = {score.failed_essential[0].id: score.earned - score.points for score in limited}
     return {
         "version": 1,
         "status": "pass" if grade.points == grade.max_points else "fail",
@@ -75,7 +86,7 @@ def results(grade: Grade) -> dict[str, Any]:
             {
                 "name": f"{test.suite}: {test.title}",
                 "status": STATUSES.get(test.status, "fail"),
-                "score": test.points,
+                "score": test.points - lost.get(test.id, 0),
                 "message": test.message[:SHOWN],
                 "test_code": test.replay,
                 "filename": "",
