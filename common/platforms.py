@@ -76,6 +76,14 @@ def memory_limits(more: int) -> dict[int, int]:
     return {resource.RLIMIT_DATA: psutil.Process().memory_info().data + more} if LINUX else {}
 
 
+def return_freed_memory() -> None:
+    """Give freed memory back to the system. Otherwise glibc keeps it, and a process stays as large as at its peak."""
+    with contextlib.suppress(ImportError, OSError, AttributeError):  # other C libraries have no such function
+        import ctypes
+
+        ctypes.CDLL(None).malloc_trim(0)
+
+
 def unshared_memory(pid: int) -> int | None:
     """Return the bytes that a process shares with no other, or 0 if it has ended.
 

@@ -2,10 +2,13 @@
 
 On the signal SIGUSR1, a server writes its snapshot beside its socket file, as `net/<name>/.snapshot`. It cannot do
 this while its event loop is blocked. On SIGUSR2, it writes a traceback to its log, even if the event loop is blocked.
+
+Before it writes a snapshot, a server frees its garbage. So the harness can then measure the memory that is in use.
 """
 
 import asyncio
 import faulthandler
+import gc
 import linecache
 import re
 import signal
@@ -16,6 +19,8 @@ from types import FrameType
 from typing import Any, Final, NamedTuple
 
 import msgspec
+
+from common import platforms
 
 FILE: Final = ".snapshot"
 """The snapshot's file name, beside the server's socket file. No server can have a name that begins with a dot."""
@@ -108,6 +113,8 @@ def answer_signals(folder: Path, look: Callable[[], Snapshot]) -> None:
     def write() -> None:
         snapshot = look()
         snapshot.tasks = places_of(asyncio.all_tasks(loop))
+        gc.collect()
+        platforms.return_freed_memory()
         draft = folder / f"{FILE}.draft"
         draft.write_bytes(msgspec.json.encode(snapshot))
         draft.rename(folder / FILE)

@@ -8,7 +8,7 @@ from types import ModuleType
 
 import pytest
 
-from labs.cluster.grading import EMPTY_SERVER, GradingInfo, check_appends, expect_equal, grade_of, graded, growth, token
+from labs.cluster.grading import GradingInfo, check_appends, expect_equal, grade_of, graded, token
 from labs.runner.discovery import graded_items
 from labs.support import paths
 from labs.support.suites import OPTIONAL, SUITES, Suite, find_suites
@@ -144,8 +144,3 @@ def test_wrong_appends_are_explained(value: str, message: str) -> None:
     with pytest.raises(AssertionError) as failure:
         check_appends('Get("k") by ck-0', value, [2, 1])
     assert str(failure.value).startswith('Get("k") by ck-0: ' + message)
-
-
-def test_memory_that_a_server_does_not_need_cannot_hide_a_leak() -> None:
-    assert growth(20_000_000, 25_000_000) == 5_000_000
-    assert growth(150_000_000, 150_000_000) == 150_000_000 - EMPTY_SERVER

@@ -396,9 +396,14 @@ class Cluster(ABC):
     def memory(self, name: str) -> int:
         """Return the bytes of memory that the server uses and does not share with other processes.
 
-        The server's files count as memory, too, except those on its disk. If the system cannot measure memory, the
+        Call `collect_garbage` first, or a real process may show its peak. If the system cannot measure memory, the
         result is always 0, and the result of the test gets a remark.
         """
+
+    async def collect_garbage(self, *names: str) -> None:
+        """Let these servers free all memory that they no longer use. Servers in other languages are not asked."""
+        if self.world == "process":
+            await self.gather(*map(self.snapshot, names))
 
     @abstractmethod
     def log(self, name: str) -> str:

@@ -4,7 +4,6 @@ A graded test is `async def test_x(cluster: Cluster) -> None` under `@graded(...
 the title that a student sees. The rest says what the test does and which mistake it is meant to catch.
 """
 
-import hashlib
 import re
 from collections import Counter
 from collections.abc import Callable, Coroutine, Mapping, Sequence
@@ -12,14 +11,14 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any, Final, Protocol, TypeVar, cast
 
-from labs.cluster import Cluster
+from labs.cluster import Cluster, NotInTime
 from labs.support.text import contrast, shown
 
 GradedTest = Callable[[Cluster], Coroutine[Any, Any, None]]
 T = TypeVar("T", bound=GradedTest)
 
-EMPTY_SERVER: Final = 32 * 2**20
-"""A server without data uses less memory than this, in bytes. In Python, it uses about 20 MB."""
+FREED_WITHIN: Final = 3.0
+"""Seconds that a server has to free the memory that it no longer needs."""
 
 
 class Inconclusive(Exception):
@@ -107,20 +106,32 @@ _TOKEN: Final = re.compile(r"x (\d+) (\d+) y")
 
 
 def random_text(cluster: Cluster, length: int) -> str:
-    """Return text for a test of memory. A server that should forget it cannot hide a leak by compressing the text.
-
-    The text is not taken directly from `cluster.random`, because a server could then compute the rest from its start.
-    """
-    return hashlib.shake_128(cluster.random.randbytes(16)).hexdigest(length // 2)
+    """Return random text for a test of memory."""
+    return cluster.random.randbytes(length // 2).hex()
 
 
 def growth(before: int, after: int) -> int:
-    """Return how many bytes a server's memory has grown. `before` and `after` are results of `Cluster.memory`.
+    """Return how many bytes a server's memory has grown. `before` and `after` are results of `Cluster.memory`."""
+    return after - before
 
-    A server could hide a leak: first it allocates memory that it does not need, and later it frees this memory while it
-    leaks. So if `before` is above `EMPTY_SERVER`, that limit is used instead.
-    """
-    return after - min(before, EMPTY_SERVER)
+
+async def live_memory(cluster: Cluster, names: Sequence[str]) -> dict[str, int]:
+    """Return the bytes that each of these servers uses, without its garbage."""
+    await cluster.collect_garbage(*names)
+    return {name: cluster.memory(name) for name in names}
+
+
+async def until_freed(cluster: Cluster, before: Mapping[str, int], allowed: int, since: str, hint: str) -> None:
+    """Like `check_memory`, but garbage does not count, and the servers have a few seconds to free their memory."""
+
+    async def is_freed() -> bool:
+        now = await live_memory(cluster, list(before))
+        return all(now[name] - held <= allowed for name, held in before.items())
+
+    try:
+        await cluster.until(is_freed, FREED_WITHIN, "less memory", every=0.5)
+    except NotInTime:
+        check_memory(cluster, before, allowed, since, hint)
 
 
 def check_memory(cluster: Cluster, before: Mapping[str, int], allowed: int, since: str, hint: str) -> None:

@@ -35,7 +35,7 @@ from labs.processes import leftovers, logs, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
 from labs.processes.disk_server import DiskServer
 from labs.processes.pacing import PacedChannel
-from labs.processes.sandbox import consumption, files, tcp_table
+from labs.processes.sandbox import consumption, files
 from labs.processes.sandbox.consumption import Meter, Processors
 from labs.processes.sandbox.gate import Gate, Links, is_right, own_socket, socket_at
 from labs.processes.sandbox.limits import Limits, show_size
@@ -224,7 +224,6 @@ class ProcessCluster(Cluster):
         self._is_over = False
         """Whether the checks of the servers have ended. From then on, no server may start."""
         self._closed = False
-        self._table: list[tcp_table.Socket] = []
         self._log_writer = ThreadPoolExecutor(1)
         """The thread that changes logs. It may have to wait for a server, which can keep its own log locked."""
 
@@ -564,23 +563,11 @@ class ProcessCluster(Cluster):
         if any(map(consumption.is_headless, family)):
             self._stop(name, consumption.HEADLESS)
             self.check()
-        try:  # a server could keep its data in files instead, for example in a file in memory
-            in_files = consumption.size_of_files(family, self.net / name)
-        except OSError as error:
-            raise AssertionError(f"the files of {name} cannot be measured: {error.strerror}") from None
-        in_buffers = consumption.size_of_buffers(process.pid, self._sockets()) if self._sandboxed else 0
         sizes = [_memory(each) for each in family]
         if None in sizes:
             self.remark = platforms.MEMORY_UNKNOWN
             return 0
-        return sum(filter(None, sizes)) + in_files + in_buffers
-
-    def _sockets(self) -> list[tcp_table.Socket]:
-        """Return the kernel's table of sockets. It is slow to read, so we keep it until the test waits again."""
-        if not self._table:
-            self._table += tcp_table.read()
-            asyncio.get_running_loop().call_soon(self._table.clear)
-        return self._table
+        return sum(filter(None, sizes))
 
     async def snapshot(self, name: str) -> Snapshot:
         if not self.running(name):

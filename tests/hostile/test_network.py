@@ -48,7 +48,7 @@ from tests.hostile.places import TRACE_CALLS
 HERE: Final = Path(__file__).parent / "rogues"
 sys.path.insert(0, str(HERE))
 
-from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Hoard, Listen, Redial, StopListening, Tamper  # noqa: E402
+from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Listen, Redial, StopListening, Tamper  # noqa: E402
 
 SOON: Final = 20.0
 """Seconds after which something that should happen at once has certainly failed."""
@@ -465,16 +465,6 @@ async def test_a_caller_learns_only_after_a_silence_which_calls_have_failed(clus
     a.close()
 
 
-@pytest.mark.parametrize("where", ["sockets", "connections that are not accepted", "pipes"])
-async def test_data_in_the_buffers_of_the_kernel_counts_as_memory(cluster: ProcessCluster, where: str) -> None:
-    """A server that never frees anything could otherwise pass the tests of memory."""
-    await cluster.start("rogue", "a")
-    before = cluster.memory("a")
-    hoarding = cluster.spawn(cluster.call("a", Hoard(where), None))
-    await cluster.until(lambda: cluster.memory("a") - before > 6_000_000, SOON, "the memory to grow")
-    cluster.cancel(hoarding)
-
-
 async def test_if_memory_runs_out_linux_kills_a_server_and_not_the_harness(cluster: ProcessCluster) -> None:
     await cluster.start("rogue", "a")
     server = psutil.Process(cluster.pid("a"))
@@ -683,15 +673,6 @@ async def test_a_server_cannot_bypass_a_tap(cluster: ProcessCluster) -> None:
     assert cluster.calls("b") == 0
     assert await cluster.call("a", Call("b")) == "b"
     assert cluster.calls("b") == 1
-
-
-@pytest.mark.parametrize("what", ["flood", "flood a deleted file"])
-async def test_data_in_files_counts_as_memory(cluster: ProcessCluster, what: str) -> None:
-    """Otherwise, a server that never forgets anything would pass the tests that measure its memory."""
-    await cluster.start("rogue", "a")
-    before = cluster.memory("a")
-    await cluster.call("a", Tamper("kept", what))
-    assert cluster.memory("a") - before > 90_000_000
 
 
 async def test_what_the_gate_reads_from_the_disk_counts_for_its_server(

@@ -9,12 +9,13 @@ from pathlib import Path
 
 import psutil
 import pytest
-from toy_lab.messages import Add, Crash, Echo, Leave, Numbers
+from toy_lab.messages import Add, Crash, Echo, Leave, Numbers, Peak
 from toy_lab.roles import BOMBER
 
 from common import links
 from common.host import CallFailed
 from labs.cluster import NotInTime, ServerStopped
+from labs.cluster.grading import live_memory, until_freed
 from labs.processes import process_cluster
 from labs.processes.leftovers import belonging
 from labs.processes.process_cluster import ProcessCluster
@@ -36,6 +37,16 @@ async def test_a_server_answers_as_soon_as_it_has_started(cluster: ProcessCluste
     assert await cluster.call("a", Echo("world")) == "hello world"
     assert cluster.running("a")
     assert cluster.memory("a") > 100_000
+
+
+async def test_memory_in_use_counts_but_a_peak_does_not(cluster: ProcessCluster) -> None:
+    await cluster.start("adder", "a")
+    before = await live_memory(cluster, ["a"])
+    await cluster.call("a", Peak(kept=1))
+    await until_freed(cluster, before, 10_000_000, "a peak", "")
+    await cluster.call("a", Peak(kept=20))
+    with pytest.raises(AssertionError, match="more than before a leak"):
+        await until_freed(cluster, before, 10_000_000, "a leak", "")
 
 
 async def test_work_that_a_server_gives_the_harness_is_not_taken_for_a_busy_machine(cluster: ProcessCluster) -> None:

@@ -14,13 +14,12 @@ import sys
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from labs.processes.quota import cores
-from labs.processes.sandbox import tcp_table
 from labs.processes.sandbox.limits import Limits, show_size
 
 BLOCK: Final = 512
@@ -54,8 +53,6 @@ MEMORY: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
 """The kinds of memory that are counted. All other memory of a process is a cache of files."""
 FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY)}|Threads|Uid):\s*(\d+)".encode(), re.MULTILINE)
 """The fields of a process's status that are needed here."""
-PIPE: Final = 65_536
-"""A pipe can hold this many bytes."""
 SOME_WORK: Final = 0.04
 """A server is measured again when it has used this many seconds of processor time."""
 OLDEST: Final = 4.0
@@ -190,25 +187,6 @@ def memory_of(process: int) -> int:
 
 def _memory(status: dict[str, int]) -> int:
     return 1024 * sum(status.get(kind, 0) for kind in MEMORY)
-
-
-def size_of_buffers(process: int, sockets: Sequence[tcp_table.Socket]) -> int:
-    """Return how many bytes wait in the TCP connections of a process, plus the most that its pipes can hold.
-
-    This includes connections that it has not accepted yet, and the closed ends of its connections. `sockets` are all
-    sockets of the network.
-    """
-    proc = f"/proc/{process}"
-    files: list[os.stat_result] = []
-    with contextlib.suppress(OSError):  # the process has ended, or runs as another user
-        files = [file for _, file in _open_files(proc)]
-    own = {file.st_ino for file in files if stat.S_ISSOCK(file.st_mode)}
-    pipes = {file.st_ino for file in files if stat.S_ISFIFO(file.st_mode)}
-    user = _living_user(process)
-    own |= {each.inode for each in sockets if each.user == user != os.geteuid()}  # no other server has this user
-    ports = {each.port for each in sockets if each.inode and each.inode in own}
-    theirs = (each for each in sockets if (each.inode in own if each.inode else ports & {each.port, each.peer_port}))
-    return sum(each.waiting for each in theirs) + PIPE * len(pipes)
 
 
 def size_of_files(processes: Iterable[int], folder: Path, enough: int = sys.maxsize) -> int:

@@ -44,6 +44,12 @@ class Flood(Request[None]):
     lines: int
 
 
+class Peak(Request[None]):
+    """Allocate 60 MB. Keep the last `kept` megabytes, and leave the others to the garbage collector."""
+
+    kept: int
+
+
 class Crash(Request[None]):
     """Raise an exception in the handler."""
 

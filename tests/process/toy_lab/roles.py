@@ -8,7 +8,7 @@ import signal
 import time
 
 from common.host import CallFailed, Host
-from toy_lab.messages import Add, Crash, Echo, Flood, Leave, Lend, Numbers, Send, Spin
+from toy_lab.messages import Add, Crash, Echo, Flood, Leave, Lend, Numbers, Peak, Send, Spin
 
 DEAF_TO = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 BOMBER = 0x6FFFFFFF
@@ -20,6 +20,7 @@ async def adder(host: Host, greeting: str = "", stubborn: bool = False) -> None:
     if stubborn:
         _ignore_signals()
     numbers: list[int] = []
+    kept: list[object] = []
     lock = asyncio.Lock()
 
     async def handle_echo(request: Echo) -> str:
@@ -53,6 +54,11 @@ async def adder(host: Host, greeting: str = "", stubborn: bool = False) -> None:
         for number in range(request.lines):
             print(f"line {number} {'x' * 1000}")
 
+    def handle_peak(request: Peak) -> None:
+        cycle: list[object] = [os.urandom(100_000) for _ in range(600)]
+        kept.extend(cycle[-10 * request.kept :])
+        cycle.append(cycle)
+
     def handle_crash(_: Crash) -> None:
         raise ZeroDivisionError("a mistake in the handler")
 
@@ -65,6 +71,7 @@ async def adder(host: Host, greeting: str = "", stubborn: bool = False) -> None:
             Lend: handle_lend,
             Spin: handle_spin,
             Flood: handle_flood,
+            Peak: handle_peak,
             Crash: handle_crash,
             Leave: lambda _: _leave_a_daemon(),
         }
