@@ -17,7 +17,7 @@ from labs.cluster import CallFailed, Clerk, Cluster
 from labs.cluster.faults import Faults
 from labs.cluster.grading import expect_equal
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, Asking
-from labs.services.majorities import check_store
+from labs.services.majorities import Scenarios, store_scenarios
 
 SETTLE_WITHIN: Final = 15.0
 """If there are no faults, a new configuration must be carried out within this many seconds."""
@@ -57,8 +57,6 @@ class Service(Asking):
         self.masters = [f"sm-{number}" for number in range(3)]
         self.groups = {gid: [f"kv-{gid}-{number}" for number in range(3)] for gid in range(A, A + groups)}
         self._shards = DEFAULT_SHARDS
-        self._probed: Counter[int] = Counter()
-        """The number of keys in each shard that `check_each_alone` has written."""
         self._sent: list[Change] = []
         """All changes so far, in the order in which they were sent."""
         self._unanswered: list[Change] = []
@@ -73,7 +71,7 @@ class Service(Asking):
         for gid in joined:
             await service.join(gid)
         if joined:
-            await service.check_each_alone(await service.settle())
+            await service.settle()
         return service
 
     async def start_all(self, shards: int = DEFAULT_SHARDS, asleep: tuple[int, ...] = ()) -> None:
@@ -236,58 +234,34 @@ class Service(Asking):
             for shard, owner in enumerate(config.shards)
         )
 
-    async def check_each_alone(self, config: Config) -> None:
-        """Check that each group stores its own shards, and that any majority of a group can go on.
-
-        Each group must answer while neither it nor its clerks reach any master or other group. One clerk writes and
-        another one reads, so that no clerk can answer from its own memory.
-        """
-        clerks = [await self.clerk(f"probe-at-{number}") for number in range(3)]
-        keys = {gid: f"{KEYS[config.shards.index(gid)]} alone" for gid in config.groups}
-        self._probed.update(shard_of(key, DEFAULT_SHARDS) for key in keys.values())
-        writer, reader = clerks[:2]
-        for key in keys.values():
-            await self.get(reader, key)  # it learns the configuration
-        self.corner(reader, *self.servers())
-        before = self.cluster.random_of(writer.name).randbytes(4).hex()
-        for key in keys.values():
-            await self.put(writer, key, before)
-        self.corner(writer, *self.servers())
-        self.isolate_groups()
-        for key in keys.values():
-            await self.check(reader, key, before, "its group must have the value, because no master can be reached")
-            await self.put(writer, key, "alone ")
-        self.reconnect_groups()
-        gid = self.cluster.random.choice(list(keys))
+    async def scenarios(self, gid: int = A) -> Scenarios:
+        """Return the scenarios of majorities for a group that has a shard. They append to one new key."""
+        clerks = [await self.clerk(f"ck-at-{name}") for name in self.groups[gid]]
         for ck, name in zip(clerks, self.groups[gid], strict=True):
             self.corner(ck, *self.masters, name)
-        await check_store(self, self.groups[gid], clerks, keys[gid])
-        for ck in clerks:
-            await self.cluster.kill(ck.name)
+        return store_scenarios(self, self.groups[gid], clerks, f"{KEYS[await self.shard_at(gid)]} majority")
 
-    async def settle_alone(self, within: float = SETTLE_WITHIN) -> Config:
-        """Like `settle`, but then each group must also have the data of its shards itself.
+    async def check_each_alone(self, config: Config) -> None:
+        """Check that each group has the data of its shards itself. `config` must be carried out, and nobody may write.
 
-        It must answer without reaching any master or other group. The keys are not read before that, because a group
-        could then fetch their values from elsewhere, and remember them.
+        A new clerk reads one written key of each shard while no group can reach a master or another group.
         """
-        config = await self.settle(within=within)
         written = sorted({operation.key for operation in self.cluster.history if operation.op != "get"})
-        self.cluster.random.shuffle(written)
-        keys = {shard_of(key, DEFAULT_SHARDS): key for key in written}
-        ck = await self.clerk(f"probe-{config.num}")
-        for shard in keys:  # the clerk learns the configuration
-            await self.get(ck, f"{KEYS[shard]} never written")
+        keys = {shard_of(key, self._shards): key for key in (*KEYS, *written)}
+        ck = await self.clerk(f"probe-{len(self.cluster.names)}")
         self.isolate_groups()
-        await self.cluster.sleep(A_WHILE / 10)  # the sandbox closes the connections
         values = {}
-        for gid, key in sorted((config.shards[shard], key) for shard, key in keys.items()):
-            self.corner(ck, *self.groups[gid])
-            values[key] = await self.answer(ck.get(key), f'Get("{key}") at group {gid}, which can reach nobody else,')
+        for shard, key in keys.items():
+            what = f'Get("{key}") at group {config.shards[shard]}, which can reach no master and no other group,'
+            values[key] = await self.answer(ck.get(key), what)
         self.reconnect_groups()
-        self.free(ck)
         await self.check_all(ck, values, "its group gave that value a moment ago, when it could reach nobody else")
         await self.cluster.kill(ck.name)
+
+    async def settle_alone(self, within: float = SETTLE_WITHIN) -> Config:
+        """Like `settle`, followed by `check_each_alone`."""
+        config = await self.settle(within=within)
+        await self.check_each_alone(config)
         return config
 
     async def until_leaving(self, shard: int, gid: int) -> None:
@@ -301,11 +275,10 @@ class Service(Asking):
     async def expect_keys(self, counts: list[int]) -> None:
         """Wait until the newest configuration is carried out, and shard i has `counts[i]` keys and no other copies."""
         config = await self.settle()
-        expected = [count + self._probed[shard] for shard, count in enumerate(counts)]
 
         def as_expected(said: dict[str, Shards]) -> bool:
             return all(
-                has.keys == (expected[has.shard] if config.shards[has.shard] == self.group_of(name) else 0)
+                has.keys == (counts[has.shard] if config.shards[has.shard] == self.group_of(name) else 0)
                 for name, shards in said.items()
                 for has in shards.shards
             )

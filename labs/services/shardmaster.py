@@ -16,7 +16,7 @@ from labs.cluster import CallFailed, Cluster, NotInTime
 from labs.cluster.faults import Faults
 from labs.cluster.grading import expect_equal
 from labs.cluster.operations import ANSWER_WITHIN, Waiting
-from labs.services.majorities import check_any_majority
+from labs.services.majorities import Scenarios
 
 MEGABYTE: Final = 1_000_000
 
@@ -223,6 +223,7 @@ class Masters(Waiting):
         self.names = [f"{prefix}-{number}" for number in range(count)]
         self.asked: list[Asked] = []
         self._at: list[Clerk] = []
+        self._scenario_groups: list[int] = []
 
     @classmethod
     async def start(cls, cluster: Cluster, count: int = 3, shards: int | None = None, prefix: str = "sm") -> "Masters":
@@ -288,9 +289,15 @@ class Masters(Waiting):
 
     async def check_any_majority(self) -> None:
         """Check that any majority of masters can go on, and that no minority can. No master may have died."""
+        await (await self.scenarios()).play_all()
+        for gid in self._scenario_groups:
+            await self._at[0].leave(gid)
+
+    async def scenarios(self) -> Scenarios:
+        """Return the scenarios of majorities for the masters. Each change is the Join of a new group."""
         at = await self.clerk_each()
         gids = count(10_000)
-        answered: list[int] = []
+        answered = self._scenario_groups = []
         seen: list[Config] = []
 
         async def join(number: int) -> None:
@@ -309,9 +316,7 @@ class Masters(Waiting):
                 expect_equal(what, again, seen[-1], "an earlier Query gave that, and a configuration never changes")
             seen.append(newest)
 
-        await check_any_majority(self.cluster, self.names, join, check)
-        for gid in answered:
-            await at[0].leave(gid)
+        return Scenarios(self.cluster, self.names, join, check)
 
     # --- the common history ------------------------------------------------------------------------------------------
 
