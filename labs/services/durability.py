@@ -1,19 +1,17 @@
 """The key/value service on Paxos with disks, for the graded tests of the suite `durability`."""
 
-from collections.abc import Sequence
+from collections.abc import Coroutine, Sequence
 from string import ascii_lowercase
-from typing import Final
+from typing import Any, Final
 
 from labs.cluster import Clerk, Cluster
 from labs.cluster.disks import DiskFaults
-from labs.cluster.grading import random_text
 from labs.cluster.operations import Asking
 from labs.services.kvpaxos import Service
-from labs.services.majorities import HUNG
 
 RECOVERY: Final = 2.0
 """Seconds that a server which lost its disk has to recover, if the other servers still have their disks."""
-SLOW_SYNC: Final = 0.05
+SLOW_SYNC: Final = 0.5
 """Seconds that a slow disk needs for a sync."""
 SPACE_WITHIN: Final = 5.0
 """Servers must free the disk space that they no longer need within this many seconds after the last request."""
@@ -24,12 +22,8 @@ class DurableService(Service):
 
     @classmethod
     async def start_with_disks(cls, cluster: Cluster, count: int) -> "DurableService":
-        """Start `count` servers, and check that they sync what they answer."""
-        service = await cls.start(cluster, count, disks=True)
-        ck = await service.clerk("ck-synced")
-        await check_synced(service, ck, "synced", service.servers)
-        await cluster.kill(ck.name)
-        return service
+        """Start `count` servers, each with a disk."""
+        return await cls.start(cluster, count, disks=True)
 
     async def kill(self, *numbers: int, and_disk: bool = False) -> None:
         """Kill the servers with these numbers at the same time. With `and_disk`, they also lose their disks."""
@@ -47,7 +41,7 @@ class DurableService(Service):
         await self.cluster.sleep(RECOVERY * self.cluster.patience)
 
     async def check_only_disks_are_needed(self) -> None:
-        """End a test: kill all servers and clerks, restart the servers, and read all keys with a new clerk."""
+        """Kill all servers and clerks, restart the servers, and read all keys with a new clerk."""
         await restart_without_clerks(self, self.servers, await self.clerk("ck-after-restart"))
 
     @property
@@ -68,8 +62,7 @@ class DurableService(Service):
 async def restart_without_clerks(service: Asking, servers: Sequence[str], reader: Clerk) -> None:
     """Kill all processes, and restart only these servers and the reader. Then read each key that the test has written.
 
-    A clerk that survives could write its values back, and so hide that they are not on the disks. The values are
-    checked after the test, with the whole history.
+    The values are checked after the test, with the whole history.
     """
     cluster = service.cluster
     await cluster.gather(*map(cluster.kill, filter(cluster.running, cluster.names)))
@@ -81,58 +74,18 @@ async def restart_without_clerks(service: Asking, servers: Sequence[str], reader
         await service.answer(reader.get(key), f'Get("{key}"), after all servers had restarted,')
 
 
-async def check_synced(service: Asking, ck: Clerk, key: str, servers: Sequence[str]) -> None:
-    """Check that an answered Put is on the disks of a majority of these servers.
-
-    At first, each disk in turn is the only fast one. Next, all disks are very slow, and a Put may be answered only when
-    they have synced it. Then only the leader has a fast disk, if there is a leader. As soon as the next Put is
-    answered, all these servers die. The others restart first, and must have the value. They must also have an older
-    value. The clerk dies, too, so that it cannot write the values back.
-    """
-    cluster = service.cluster
-    older = random_text(cluster, 8)
-    await service.put(ck, f"{key} older", older)
-    if len(servers) > 1:
-        await _check_one_disk_is_not_enough(service, ck, key, servers)
-    for name in servers:
-        cluster.disturb_disk(name, DiskFaults(delay=HUNG))
-    put = cluster.spawn(service.put(ck, key, "hung"))
-    await service.unanswered(put, f'Put("{key}", "hung") by {ck.name}', "no disk had synced it", 0.9 * HUNG)
-    for name in servers:
+async def expect_sync(cluster: Cluster, slow: Sequence[str], operation: Coroutine[Any, Any, None], what: str) -> None:
+    """Slow down the next sync of these servers, and check that the operation waits for it."""
+    for name in slow:
+        cluster.disturb_disk(name, DiskFaults(delay=SLOW_SYNC))
+    began = cluster.now()
+    task = cluster.spawn(operation)
+    if await cluster.finishes(task, SLOW_SYNC) and cluster.now() - began < 0.9 * SLOW_SYNC:
+        task.result()
+        raise AssertionError(f"{what} was answered, though none of {', '.join(slow)} had synced it")
+    for name in slow:
         cluster.disturb_disk(name)
-    await put
-    async with cluster.slowly(service.put(ck, key, ""), servers) as leader:
-        pass
-    others = [name for name in servers if name != leader] or [leader]
-    for name in others:
-        cluster.disturb_disk(name, DiskFaults(delay=SLOW_SYNC, loses_unsynced=True))
-    async with cluster.slowly(service.put(ck, key, "synced"), servers):
-        await cluster.gather(*map(cluster.kill, [*servers, ck.name]))
-    for name in others:
-        cluster.disturb_disk(name)
-    await cluster.gather(*map(cluster.restart, [*others, ck.name]))
-    hint = f"that Put was answered before all servers died, so it must be on the disks of {' and '.join(others)}"
-    await service.check(ck, key, "synced", hint)
-    await service.check(ck, f"{key} older", older, hint)
-    if leader not in others:
-        await cluster.restart(leader)
-
-
-async def _check_one_disk_is_not_enough(service: Asking, ck: Clerk, key: str, servers: Sequence[str]) -> None:
-    """Let each server in turn have the only fast disk. A Put must wait for one of the slow disks.
-
-    Unlike the rest of `check_synced`, this does not depend on finding the leader. A server can pose as the leader.
-    """
-    cluster = service.cluster
-    await service.put(ck, key, "first")
-    for fast in servers:
-        for name in servers:
-            cluster.disturb_disk(name, DiskFaults(delay=0.0 if name == fast else SLOW_SYNC))
-        await cluster.sleep(1.5 * SLOW_SYNC)  # until the fast disk has finished its last slow sync
-        began = cluster.now()
-        await service.put(ck, key, fast)
-        if cluster.now() - began < 0.9 * SLOW_SYNC:
-            raise AssertionError(f'Put("{key}", "{fast}") by {ck.name} was answered, though only {fast} had synced it')
+    await task
 
 
 class Notebook:

@@ -1,8 +1,9 @@
 """The sharded key/value service with disks, for the graded tests of the suite `sharddurability`."""
 
-from common.protocol import Config
+from common.protocol import DEFAULT_SHARDS, Move
 from labs.cluster import Clerk, Cluster
-from labs.services.durability import check_synced, restart_without_clerks
+from labs.cluster.grading import expect_equal, token
+from labs.services.durability import restart_without_clerks
 from labs.services.shardkv import KEYS, Service
 
 
@@ -21,16 +22,8 @@ class DurableShards(Service):
         """All masters, and the servers of all groups."""
         return [*self.masters, *self.servers()]
 
-    async def check_each_alone(self, config: Config) -> None:
-        """Also check that a random group syncs what it answers."""
-        await super().check_each_alone(config)
-        gid = self.cluster.random.choice([*config.groups])
-        ck = await self.clerk("ck-synced")
-        await check_synced(self, ck, f"{KEYS[config.shards.index(gid)]} alone", self.groups[gid])
-        await self.cluster.kill(ck.name)
-
     async def check_only_disks_are_needed(self) -> None:
-        """End a test: kill all processes, restart the masters and the servers, and read all keys with a new clerk."""
+        """Kill all processes, restart the masters and the servers, and read all keys with a new clerk."""
         await restart_without_clerks(self, self.everybody, await self.clerk("ck-after-restart"))
 
     async def kill(self, *names: str, and_disk: bool = False) -> None:
@@ -54,3 +47,15 @@ class DurableShards(Service):
         """Check the key of each shard, and append to it."""
         await self.check_all(ck, self.values, hint)
         await self.append_all(ck)
+
+    async def append_and_move(self, client: int, rounds: int) -> None:
+        """Run a client. In each round, it appends to its own key, reads the key, and moves a random shard."""
+        random = self.cluster.random
+        ck, key, expected = await self.clerk(f"ck-{client}"), str(client), ""
+        await self.master_clerk(f"mck-{client}")
+        for number in range(rounds):
+            await ck.append(key, token(client, number))
+            expected += token(client, number)
+            expect_equal(f'Get("{key}") by {ck.name}', await ck.get(key), expected, "no other client writes that key")
+            await self.change(Move(random.randrange(DEFAULT_SHARDS), random.choice([*self.groups])), f"mck-{client}")
+            await self.cluster.sleep(random.uniform(0.0, 0.03))

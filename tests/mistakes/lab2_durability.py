@@ -50,7 +50,7 @@ MISTAKES = [
                 """,
             ),
         ),
-        ("test_votes_survive",),
+        ("test_votes_survive", "test_restart_without_the_proposer"),
     ),
     Mistake(
         "DK2",
@@ -83,7 +83,7 @@ MISTAKES = [
                 "return Vouched(reply, self.core.disks)",
             ),
         ),
-        ("test_votes_survive",),
+        ("test_votes_survive", "test_one_sync_is_not_enough"),
     ),
     Mistake(
         "DK4",
@@ -304,6 +304,6 @@ MISTAKES = [
                 """,
             ),
         ),
-        ("test_server_alone",),
+        ("test_hung_sync",),
     ),
 ]

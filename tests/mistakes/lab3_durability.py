@@ -14,7 +14,7 @@ MISTAKES = [
         "the configuration is not on the disk",
         "After a restart, the group follows the configurations from the first one on, and takes old ones for new.",
         (Edit(CORE, SAVED, "return encode((Config(0, [], {}), self.holdings))"),),
-        ("test_join_leave_restart", "test_lost_disks"),
+        ("test_restart_after_each_change", "test_lost_disks"),
     ),
     Mistake(
         "",
@@ -64,7 +64,7 @@ MISTAKES = [
                 """,
             ),
         ),
-        ("test_moves_and_deaths_unreliable",),
+        ("test_duplicates_after_restart",),
     ),
     Mistake(
         "",

@@ -18,7 +18,7 @@ async def write_a_little(notebook: Notebook) -> None:
         await notebook.put("k2")
 
 
-@graded(part="B", points=2, within=60.0)
+@graded(part="B", points=3, within=60.0, rules="D1 D2")
 async def test_basic_persistence(cluster: Cluster) -> None:
     """Basic Persistence.
 
@@ -38,10 +38,9 @@ async def test_basic_persistence(cluster: Cluster) -> None:
     expect_equal('Get("a") by ck-2', value, "xy", "both Appends were answered before the servers died")
     await service.append(ck, "a", "z")
     await service.check(ck, "a", "xyz")
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B", points=2, within=90.0)
+@graded(part="B", points=3, within=90.0, rules="D2 D14")
 async def test_one_restart(cluster: Cluster) -> None:
     """One server restarts.
 
@@ -59,10 +58,9 @@ async def test_one_restart(cluster: Cluster) -> None:
         await notebook.put("k2")
         await service.restart(number)
     await notebook.check("every server has restarted with its disk")
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B", points=1, within=120.0)
+@graded(part="B", points=1.5, within=120.0, rules="D5")
 async def test_disk_use(cluster: Cluster) -> None:
     """Servers don't use too much disk space.
 
@@ -84,10 +82,9 @@ async def test_disk_use(cluster: Cluster) -> None:
     await service.restart(0, 1, 2)
     await notebook.check("every server has restarted with its disk")
     await service.until_space(most, "after the servers have restarted")
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B", points=1, within=120.0)
+@graded(part="B", points=1.5, within=120.0, rules="D5")
 async def test_append_use(cluster: Cluster) -> None:
     """Servers don't use too much disk space for Appends.
 
@@ -109,7 +106,6 @@ async def test_append_use(cluster: Cluster) -> None:
     await service.restart(0, 1, 2)
     await notebook.check("every server has restarted with its disk")
     await service.until_space(most, "after the servers have restarted")
-    await service.check_only_disks_are_needed()
 
 
 async def lose_disks(notebook: Notebook, *numbers: int) -> None:
@@ -128,7 +124,7 @@ async def lose_disks(notebook: Notebook, *numbers: int) -> None:
     await notebook.check("a majority of the servers has had its disks at any time")
 
 
-@graded(part="B", points=2, within=90.0)
+@graded(part="B", points=3, within=90.0, rules="D7 D8")
 async def test_one_lost_disk(cluster: Cluster) -> None:
     """One server loses disk and restarts.
 
@@ -139,10 +135,9 @@ async def test_one_lost_disk(cluster: Cluster) -> None:
     notebook = await Notebook.open(service)
     await write_a_little(notebook)
     await lose_disks(notebook, 0, 1, 2)
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B", points=2, within=120.0)
+@graded(part="B", points=2, within=120.0, rules="D7 D8")
 async def test_one_lost_one_down(cluster: Cluster) -> None:
     """One server down, another loses disk.
 
@@ -157,11 +152,11 @@ async def test_one_lost_one_down(cluster: Cluster) -> None:
     await lose_disks(notebook, 1, 2, 3, 4)
     await service.restart(0)
     await notebook.put("a")
-    await notebook.check("kv-0 has missed a lot", at=await service.clerk("ck-at-0", 0))
-    await service.check_only_disks_are_needed()
+    await notebook.put("a")
+    await notebook.check("kv-0 has restarted with its disk")
 
 
-@graded(part="B", points=2, within=180.0)
+@graded(part="B", points=2, within=180.0, rules="D1 D3 D8")
 async def test_concurrent_crash(cluster: Cluster) -> None:
     """Concurrent Append and Crash.
 
@@ -179,7 +174,7 @@ async def test_concurrent_crash(cluster: Cluster) -> None:
         while not over.is_set():
             await ck.append("k", token(client, counts[client]))
             counts[client] += 1
-            await cluster.sleep(0.1)
+            await cluster.sleep(0.2)
 
     busy = [cluster.spawn(append(ck, client)) for client, ck in enumerate(clerks)]
     for number, and_disk in [(0, False), (1, False), (2, False), (0, True), (1, True), (2, True)]:
@@ -199,10 +194,9 @@ async def test_concurrent_crash(cluster: Cluster) -> None:
         await service.check(reader, "k", value, "nobody has written since")
         await service.restart(number)
         await service.check(reader, "k", value, "nobody has written since")
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B", points=2, within=300.0)
+@graded(part="B", points=2, within=300.0, rules="D3 D8")
 async def test_simultaneous(cluster: Cluster) -> None:
     """Simultaneous Append and Crash.
 
@@ -213,7 +207,8 @@ async def test_simultaneous(cluster: Cluster) -> None:
     service = await DurableService.start_with_disks(cluster, 3)
     service.tap(UNRELIABLE)
     reader = await service.clerk("reader")
-    for number in range(50 if cluster.world == "sim" else 12):
+    rounds = 50 if cluster.world == "sim" else 12
+    for number in range(rounds):
         ck = await service.clerk(f"ck-{number}")
         append = cluster.spawn(ck.append("k", token(0, number)))
         await cluster.sleep(cluster.random.uniform(0.0, 0.2))
@@ -225,12 +220,10 @@ async def test_simultaneous(cluster: Cluster) -> None:
         if and_disk:
             await service.recover()
         await service.finish(append, f'Append("k", …) by {ck.name}')
-        value = await service.get(reader, "k")
-        check_appends('Get("k") by reader', value, [number + 1])
-    await service.check_only_disks_are_needed()
+    check_appends('Get("k") by reader', await service.get(reader, "k"), [rounds])
 
 
-@graded(part="B", points=2, within=90.0)
+@graded(part="B", points=2, within=90.0, rules="D6 D7")
 async def test_rejoin_mix1(cluster: Cluster) -> None:
     """replica waits correctly after disk loss.
 
@@ -240,7 +233,9 @@ async def test_rejoin_mix1(cluster: Cluster) -> None:
     """
     service = await DurableService.start_with_disks(cluster, 5)
     notebook = await Notebook.open(service)
-    await write_a_little(notebook)
+    for _ in range(cluster.random.randint(7, 13)):
+        await notebook.append("k1")
+    await notebook.check("no server has died yet")
     await service.kill(0)
     await notebook.append("k1")
     await notebook.append("k1")
@@ -255,10 +250,9 @@ async def test_rejoin_mix1(cluster: Cluster) -> None:
     expect_equal('Get("k1") by ck-2', value, notebook.values["k1"], "kv-3 and kv-4 have it on their disks")
     await notebook.append("k1")
     await notebook.check("kv-0, kv-3 and kv-4 have their disks")
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B", points=2, within=90.0)
+@graded(part="B", points=2, within=90.0, rules="D6")
 async def test_rejoin_mix3(cluster: Cluster) -> None:
     """replica Paxos resumes correctly after disk loss.
 
@@ -268,7 +262,9 @@ async def test_rejoin_mix3(cluster: Cluster) -> None:
     """
     service = await DurableService.start_with_disks(cluster, 5)
     notebook = await Notebook.open(service)
-    await write_a_little(notebook)
+    for _ in range(cluster.random.randint(7, 13)):
+        await notebook.append("k1")
+    await notebook.check("no server has died yet")
     await service.kill(1, 2)
     for _ in range(cluster.random.randint(100, 106)):
         await notebook.append("k1")
@@ -282,4 +278,3 @@ async def test_rejoin_mix3(cluster: Cluster) -> None:
     before = notebook.values["k1"]
     expected = before + ("<ck-2><ck-3>" if value.endswith("<ck-3>") else "<ck-3><ck-2>")
     expect_equal('Get("k1") by ck-1', value, expected, "kv-3 and kv-4 have all earlier Appends on their disks")
-    await service.check_only_disks_are_needed()

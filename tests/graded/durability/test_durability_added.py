@@ -8,7 +8,7 @@ from labs.cluster.attack import Attack
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.cluster.grading import check_appends, expect_equal, graded, token
-from labs.cluster.operations import A_LONG_WHILE, A_WHILE, ANSWER_WITHIN, use_shared_keys
+from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, use_shared_keys
 from labs.services.durability import RECOVERY, DurableService, Notebook
 from labs.services.paxos import Peers, part
 
@@ -18,7 +18,7 @@ SUITE = "durability"
 # --- Paxos -----------------------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=2, within=90.0)
+@graded(part="A+", points=3, within=90.0, rules="D1")
 async def test_votes_survive(cluster: Cluster) -> None:
     """A vote survives a restart.
 
@@ -42,7 +42,7 @@ async def test_votes_survive(cluster: Cluster) -> None:
         part(cluster, "012")
 
 
-@graded(part="A+", points=2, within=120.0)
+@graded(part="A+", points=2, within=120.0, rules="D1")
 async def test_promises_survive(cluster: Cluster) -> None:
     """A promise survives a restart.
 
@@ -77,7 +77,7 @@ async def test_promises_survive(cluster: Cluster) -> None:
         part(cluster, "012")
 
 
-@graded(part="A+", points=2, within=60.0)
+@graded(part="A+", points=1.5, within=60.0, rules="D6 D7")
 async def test_no_second_vote(cluster: Cluster) -> None:
     """Peers that lost their disks do not vote again.
 
@@ -107,7 +107,7 @@ async def test_no_second_vote(cluster: Cluster) -> None:
         await peers.until_decided(seq, ["px-3"])
 
 
-@graded(part="A+", points=2, within=90.0)
+@graded(part="A+", points=1, within=90.0, rules="D6 D7")
 async def test_decisions_are_learned_again(cluster: Cluster) -> None:
     """A peer that lost its disk first learns what was decided.
 
@@ -143,7 +143,7 @@ async def test_decisions_are_learned_again(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=2, within=90.0)
+@graded(part="A+", points=0.5, within=90.0, rules="D15")
 async def test_vote_on_a_lost_disk(cluster: Cluster) -> None:
     """A vote does not count if its disk was lost before the last vote came.
 
@@ -218,25 +218,17 @@ class Writers:
         check_appends(f'Get("k") by {self.clerks[0].name}', value, self.counts)
 
 
-@graded(part="B+", points=2, within=120.0)
+@graded(part="B+", points=2, within=120.0, rules="D1 D3")
 async def test_server_alone(cluster: Cluster) -> None:
     """A single server dies again and again.
 
     A group of one server has nobody else to ask, so it must recover everything from its own disk. The server is killed
     at random moments under load, sometimes again while it starts. Each sync takes 20 ms, so the server often dies
-    before a sync is complete. Before all this, its disk hangs for five seconds. Catches: an answer before the sync; a
-    file that is overwritten instead of replaced; an incomplete record at the end of a log; a value that is written
-    without its entry in the duplicate table.
+    before a sync is complete. Catches: an answer before the sync; a file that is overwritten instead of replaced; an
+    incomplete record at the end of a log; a value that is written without its entry in the duplicate table.
     """
     service = await DurableService.start_with_disks(cluster, 1)
     other = await service.clerk("ck-other")
-    cluster.disturb_disk("kv-0", DiskFaults(delay=60.0))
-    put = cluster.spawn(other.put("long", "hung"))
-    await service.unanswered(put, 'Put("long", "hung") by ck-other', "the disk had not synced it", A_LONG_WHILE)
-    await service.kill(0)
-    cluster.disturb_disk("kv-0")
-    await service.restart(0)
-    await service.finish(put, 'Put("long", "hung") by ck-other')
     writers = await Writers.start(service, 3)
 
     async def replace_long_values() -> None:
@@ -264,10 +256,9 @@ async def test_server_alone(cluster: Cluster) -> None:
         await service.restart(0)
     cluster.cancel(busy)
     await writers.stop()
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B+", points=2, within=120.0)
+@graded(part="B+", points=2, within=120.0, rules="D1 D3 D4")
 async def test_all_die_at_once(cluster: Cluster) -> None:
     """All servers die at once, under load.
 
@@ -285,13 +276,12 @@ async def test_all_die_at_once(cluster: Cluster) -> None:
         await service.kill(0, 1, 2)
         await service.restart(0, 1, 2)
     await writers.stop()
-    await service.check_only_disks_are_needed()
 
 
 # --- lost disks ------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=2, within=90.0)
+@graded(part="B+", points=1, within=90.0, rules="D8")
 async def test_two_disks_lost_at_once(cluster: Cluster) -> None:
     """Two of five servers lose their disks at the same time.
 
@@ -311,10 +301,9 @@ async def test_two_disks_lost_at_once(cluster: Cluster) -> None:
     await service.kill(0, 1, 2, 3, 4)
     await service.restart(0, 1, 2, 3, 4)
     await notebook.check("at most two of five servers were without their disks at any time")
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B+", points=2, within=90.0)
+@graded(part="B+", points=1, within=90.0, rules="D7")
 async def test_stale_server_is_not_enough(cluster: Cluster) -> None:
     """A server that lost its disk does not rely on a single other one.
 
@@ -340,16 +329,15 @@ async def test_stale_server_is_not_enough(cluster: Cluster) -> None:
     service.part("012")
     value = await service.finish(get, 'Get("k") by ck-2, after the partition had ended,')
     expect_equal('Get("k") by ck-2', value, expected, "kv-0 has all Appends")
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B+", points=2, within=120.0)
+@graded(part="B+", points=1, within=120.0, rules="D7")
 async def test_newest_of_the_others(cluster: Cluster) -> None:
     """A server that lost its disk finds the newest data.
 
     Of the other four servers, two have missed thirty Appends, and reply at once. The other two have these Appends, but
-    reply late. Catches: a server that uses the first or the last reply that it gets, and not the one with the newest
-    data.
+    reply late. After the recovery, these two die. Catches: a server that uses the first or the last reply that it gets,
+    and not the one with the newest data.
     """
     service = await DurableService.start_with_disks(cluster, 5)
     notebook = await Notebook.open(service)
@@ -368,16 +356,15 @@ async def test_newest_of_the_others(cluster: Cluster) -> None:
     await service.recover()
     await service.kill(3, 4)
     await notebook.check("kv-0, kv-1 and kv-2 had time to get all Appends", at=reader)
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B+", points=2, within=120.0)
+@graded(part="B+", points=1, within=120.0, rules="D10")
 async def test_killed_while_it_recovers(cluster: Cluster) -> None:
     """A server dies while it recovers.
 
     kv-2 is cut off and misses 400,000 bytes, and kv-1 loses its disk. While kv-1 gets data from kv-0, it is killed
     again and again, but keeps its new disk. Then kv-1 can reach only kv-2, and a Get must wait until kv-0 is back.
-    Catches: a restarted server that mistakes a part of the data for all of it.
+    After the recovery, kv-0 dies. Catches: a restarted server that mistakes a part of the data for all of it.
     """
     service = await DurableService.start_with_disks(cluster, 3)
     notebook = await Notebook.open(service)
@@ -402,13 +389,12 @@ async def test_killed_while_it_recovers(cluster: Cluster) -> None:
     await service.recover()
     await service.kill(0)
     await notebook.check("kv-1 and kv-2 had time to get all data from kv-0", at=other)
-    await service.check_only_disks_are_needed()
 
 
 # --- disks that fail -------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=2, within=150.0)
+@graded(part="B+", points=1, within=150.0, rules="D11")
 async def test_disks_fail(cluster: Cluster) -> None:
     """Disks are full, or cannot sync.
 
@@ -431,10 +417,9 @@ async def test_disks_fail(cluster: Cluster) -> None:
             cluster.disturb_disk(name)
         await service.restart(0, 1, 2)
     await writers.stop()
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B+", points=2, within=120.0)
+@graded(part="B+", points=1, within=120.0, rules="D12")
 async def test_flipped_bit(cluster: Cluster) -> None:
     """A damaged disk gives no wrong answers.
 
@@ -463,18 +448,15 @@ async def test_flipped_bit(cluster: Cluster) -> None:
         expect_equal(f'Get("k4") by {at[damaged].name}', value, notebook.values["k4"], hint)
         await service.recover()
         await notebook.check(hint, at=at[damaged])
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B+", points=2, within=150.0)
+@graded(part="B+", points=0.5, within=150.0, rules="D13")
 async def test_one_slow_disk(cluster: Cluster) -> None:
     """One slow disk does not slow down the others.
 
     Each server in turn gets a slow disk, which needs 0.3 seconds for a sync. Meanwhile a clerk sends ten Appends to
     the other two servers. These Appends must be fast in at least two of the three rounds. (In the third round, the slow
-    server may be the leader.) Then all disks are slow, and the servers restart. Now the Appends may be slow, too.
-    Catches: a server that waits for all others instead of a majority; proposers with slow disks that disturb each other
-    again and again.
+    server may be the leader.) Catches: a server that waits for all others instead of a majority.
     """
     service = await DurableService.start_with_disks(cluster, 3)
     seconds: list[float] = []
@@ -490,24 +472,14 @@ async def test_one_slow_disk(cluster: Cluster) -> None:
     if sorted(seconds)[1] > 2.5 * cluster.patience:
         took = ", ".join(f"{each:.1f} s with a slow kv-{number}" for number, each in enumerate(seconds))
         raise AssertionError(f"ten Appends took {took}: two fast disks are a majority, so the third may be slow")
-    for name in service.servers:
-        cluster.disturb_disk(name, DiskFaults(delay=0.07))
-    await cluster.gather(*(cluster.kill(name) for name in service.servers))
-    await cluster.gather(*(cluster.restart(name) for name in service.servers))
-    clerks = [await service.clerk(f"ck-at-{number}", number) for number in range(3)]
-    await cluster.gather(
-        *(service.answer(ck.append("k", "."), f"Append by {ck.name}, with slow disks,", within=60.0) for ck in clerks)
-    )
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="B+", points=2, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="D5")
 async def test_space_under_load(cluster: Cluster) -> None:
     """The log is shortened while requests come.
 
     Four clerks send six hundred Puts of 1,000 bytes without a pause. No disk may ever hold more than 250,000 bytes.
-    A while later, the servers are idle, and may hardly use their disks. Catches: a log that is only shortened when the
-    server is idle or restarts; a server that writes again and again although nothing has changed.
+    Catches: a log that is only shortened when the server is idle or restarts.
     """
     most = 250_000
     service = await DurableService.start_with_disks(cluster, 3)
@@ -521,19 +493,12 @@ async def test_space_under_load(cluster: Cluster) -> None:
                     raise AssertionError(f"the disk of {name} holds {disk.size:,} bytes, expected at most {most:,}")
 
     await cluster.gather(*(put(ck) for ck in clerks))
-    await cluster.sleep(2 * A_WHILE)
-    before = {name: disk.syncs for name, disk in cluster.disks.items()}
-    await cluster.sleep(2 * A_WHILE)
-    for name, disk in cluster.disks.items():
-        if disk.syncs - before[name] > 20 * A_WHILE:
-            raise AssertionError(f"{name} has synced {disk.syncs - before[name]} times in two seconds without requests")
-    await service.check_only_disks_are_needed()
 
 
 # --- everything at once ----------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=2, within=150.0)
+@graded(part="B+", points=1, within=150.0, rules="D1 D3 D14")
 async def test_attack_on_disks(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer, or to a loss.
 
@@ -557,4 +522,3 @@ async def test_attack_on_disks(cluster: Cluster) -> None:
     for key in "abc":
         await service.check_same(at, key)
     cluster.sometimes("a server dies", bool(attack.killed))
-    await service.check_only_disks_are_needed()

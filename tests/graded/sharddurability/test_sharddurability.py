@@ -1,12 +1,12 @@
 """The sharded service with disks: the five tests with several groups of the course's lab on persistence.
 
-The course only ran the tests of lab 3 again. Here, masters and servers also die and restart.
+They repeat the tests of lab 3 with servers that have disks. No server restarts, although some functions have such
+names: stored grades refer to them. The tests with restarts are in the other files of this folder.
 """
 
-from common.protocol import DEFAULT_SHARDS, Move
-from labs.cluster import Clerk, Cluster
-from labs.cluster.faults import UNRELIABLE, Faults
-from labs.cluster.grading import check_appends, graded, token
+from labs.cluster import Cluster
+from labs.cluster.faults import UNRELIABLE
+from labs.cluster.grading import expect_equal, graded
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN
 from labs.services.sharddurability import DurableShards
 from labs.services.shardkv import KEYS, A, B, C
@@ -14,126 +14,98 @@ from labs.services.shardkv import KEYS, A, B, C
 SUITE = "sharddurability"
 
 
-@graded(part="A", points=2, within=150.0)
+@graded(part="A", points=1.5, within=150.0, rules="D5")
 async def test_join_leave_restart(cluster: Cluster) -> None:
     """Basic Join/Leave.
 
-    Three groups join one after the other, then two of them leave. After each answer, all masters and all servers die at
-    once, and restart with their disks. Catches: configurations or shards that are not written to the disk; a shard that
-    is lost because its move was not finished.
+    Three groups join one after the other, then two of them leave, without any failure. After each change, ten keys are
+    read and written. Catches: shards that no longer move when the servers have disks; state that cannot be saved.
     """
     service = await DurableShards.start(cluster, 3, A)
     ck = await service.clerk("ck-1")
+    await service.put(ck, "a", "x")
+    await service.append(ck, "a", "b")
+    await service.check(ck, "a", "xb")
     await service.append_all(ck)
     for change, gid in ((service.join, B), (service.join, C), (service.leave, A), (service.leave, B)):
         await change(gid)
-        await service.kill(*service.everybody)
-        await service.restart(*service.everybody)
-        await service.settle_alone()
-        await service.check_values(ck, "all servers have restarted with their disks")
-    await service.check_only_disks_are_needed()
+        await service.settle()
+        await service.check_values(ck, "its value must move with its shard")
 
 
-@graded(part="A", points=2, within=120.0)
+@graded(part="A", points=1.5, within=120.0, rules="D5")
 async def test_shards_move_and_stay(cluster: Cluster) -> None:
     """Shards really move.
 
-    A second group joins and takes over half of the shards. Then all servers die, and only the second group and the
-    masters restart. Only the keys in the second group's shards can be read, until the first group restarts, too.
-    Catches: a group that has received a shard, but has not written it to its disks; a group that forgets which shards
-    it has.
+    A second group joins and takes over half of the shards. Then the first group dies. Only the keys in the second
+    group's shards can be read. Catches: data that stays with the first group; a group that serves another one's shards.
     """
     service = await DurableShards.start(cluster, 2, A)
-    await service.append_all(await service.clerk("ck-1"))
+    ck = await service.clerk("ck-1")
+    await service.put_all(ck)
     await service.join(B)
     config = await service.settle()
-    await service.kill(*service.everybody)
-    await service.restart(*service.masters, *service.groups[B])
+    expect_equal(f"counting the shards of group {B}", config.shards.count(B), len(KEYS) // 2)
+    await service.check_all(ck)
+    await service.kill(*service.groups[A])
     gets = [cluster.spawn((await service.clerk(f"ck-at-{shard}")).get(key)) for shard, key in enumerate(KEYS)]
-    for shard, get in enumerate(gets):
-        if config.shards[shard] == B:
-            await service.finish(get, f'Get("{KEYS[shard]}"), whose shard {shard} belongs to group {B},')
     await cluster.sleep(A_WHILE)
-    for shard, get in enumerate(gets):
-        if config.shards[shard] == A:
-            hint = f"its shard {shard} belongs to group {A}, which is dead"
-            await service.unanswered(get, f'Get("{KEYS[shard]}")', hint, within=0.0)
-    await service.restart(*service.groups[A])
-    for shard, get in enumerate(gets):
-        await service.finish(get, f'Get("{KEYS[shard]}"), after all servers had restarted,')
-    await service.check_values(await service.clerk("ck-2"), "all servers have restarted with their disks")
-    await service.check_only_disks_are_needed()
+    for key, gid, get in zip(KEYS, config.shards, gets, strict=True):
+        what = f'Get("{key}"), whose shard belongs to group {gid},'
+        if gid == B:
+            expect_equal(what, await service.finish(get, what), key)
+        else:
+            await service.unanswered(get, what, "that group is dead", within=0.0)
+            cluster.cancel(get)
 
 
-@graded(part="A", points=2, within=150.0)
+@graded(part="A", points=1, within=150.0, rules="D5")
 async def test_dead_replicas_return(cluster: Cluster) -> None:
     """Reconfiguration with some dead replicas.
 
-    One master and one server of each group are always dead. After each change of the configuration, they restart with
-    their disks, and others die. Catches: a restarted server that does not learn which shards have moved; a group that
-    needs answers from all servers of another group.
+    One server of each group is dead. Two groups join, and two leave. A group that has left and handed over its shards
+    dies completely. Catches: a group that needs all servers of another group, or a group that has left.
     """
     service = await DurableShards.start(cluster, 3, A)
     ck = await service.clerk("ck-1")
+    await service.put(ck, "a", "b")
+    await service.kill(*(cluster.random.choice(group) for group in service.groups.values()))
     await service.append_all(ck)
-    changes = ((service.join, B), (service.join, C), (service.leave, A), (service.leave, B), (service.join, A))
-    for number, (change, gid) in enumerate(changes):
-        dead = [group[number % 3] for group in (service.masters, *service.groups.values())]
-        await service.kill(*dead)
-        await change(gid)
-        await service.settle_alone()
-        await service.check_values(ck, f"only {', '.join(dead)} are dead")
-        await service.restart(*dead)
-    await service.check_only_disks_are_needed()
+    for gid in (B, C):
+        await service.join(gid)
+        await service.settle()
+        await service.check_values(ck, "each group has a majority")
+    for gid in (A, B):
+        await service.leave(gid)
+        await service.settle()
+        await service.kill(*service.groups[gid])
+        await service.check_values(ck, f"group {gid} had handed over its shards before it died")
 
 
-async def append_and_move(cluster: Cluster, faults: Faults | None) -> None:
-    """Let clients append to their own keys and move random shards. Meanwhile, whole groups die and restart."""
-    service = await DurableShards.start(cluster, 3, A, B, C)
-    if faults:
-        service.tap(faults)
-    clerks = [await service.clerk(f"ck-{client}") for client in range(6)]
-    for client in range(len(clerks)):
-        await service.master_clerk(f"mck-{client}")
-    count = 8
-
-    async def run(client: int, ck: Clerk) -> None:
-        for number in range(count):
-            await ck.append(str(client), token(0, number))
-            move = Move(cluster.random.randrange(DEFAULT_SHARDS), cluster.random.choice([A, B, C]))
-            await service.change(move, f"mck-{client}")
-            await cluster.sleep(cluster.random.uniform(0.0, 0.1))
-
-    busy = [cluster.spawn(run(client, ck)) for client, ck in enumerate(clerks)]
-    for _ in range(4):
-        await cluster.sleep(cluster.random.uniform(0.0, 0.3))
-        group = cluster.random.choice([service.masters, *service.groups.values()])
-        await service.kill(*group)
-        await service.restart(*group)
+async def run_clients(service: DurableShards) -> None:
+    """Let eleven clients append, read and move a shard, three times each."""
+    busy = [service.cluster.spawn(service.append_and_move(client, 3)) for client in range(11)]
     for client, task in enumerate(busy):
-        await service.finish(task, f"a request of ck-{client} or mck-{client}", within=3 * ANSWER_WITHIN)
-    await service.settle_alone()
-    for client, ck in enumerate(clerks):
-        check_appends(f'Get("{client}") by {ck.name}', await service.get(ck, str(client)), [count])
-    await service.check_only_disks_are_needed()
+        await service.finish(task, f"a request of ck-{client} or mck-{client}", within=12 * ANSWER_WITHIN)
 
 
-@graded(part="A", points=2, within=180.0)
+@graded(part="A", points=1, within=180.0, rules="D5")
 async def test_moves_and_deaths(cluster: Cluster) -> None:
     """Concurrent Put/Get/Move.
 
-    Six clients append to their own keys, and also move random shards between three groups. Meanwhile, whole groups die
-    and restart with their disks. Catches: operations that are lost, or executed again, because a group died during a
-    move.
+    Eleven clients append to their own keys, read them, and move random shards between three groups, without any
+    failure. Catches: an operation that is lost because its shard moved while the server waited for its disk.
     """
-    await append_and_move(cluster, None)
+    await run_clients(await DurableShards.start(cluster, 3, A, B, C))
 
 
-@graded(part="A", points=2, within=180.0)
+@graded(part="A", points=1, within=180.0, rules="D5")
 async def test_moves_and_deaths_unreliable(cluster: Cluster) -> None:
     """Concurrent Put/Get/Move (unreliable).
 
-    As before, but requests and replies get lost, too. Catches: an Append that the shard's new group executes again; a
-    shard that no group has, or two groups have, because a group died before it got the reply to a transfer.
+    As before, but requests to the groups and their replies get lost. Catches: an Append that the shard's new group
+    executes again.
     """
-    await append_and_move(cluster, UNRELIABLE)
+    service = await DurableShards.start(cluster, 3, A, B, C)
+    service.tap(UNRELIABLE)
+    await run_clients(service)

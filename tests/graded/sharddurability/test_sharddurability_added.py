@@ -16,7 +16,7 @@ from labs.services.shardkv import KEYS, SETTLE_WITHIN, A, B, change_at_random, s
 SUITE = "sharddurability"
 
 
-@graded(part="A+", points=2, within=90.0)
+@graded(part="A+", points=2, within=90.0, rules="D1")
 async def test_masters_restart(cluster: Cluster) -> None:
     """Masters remember every configuration.
 
@@ -26,7 +26,7 @@ async def test_masters_restart(cluster: Cluster) -> None:
     """
     service = await DurableShards.start(cluster, 2, A)
     configs = [await service.config()]
-    for number in range(9):
+    for number in range(6):
         if number % 3 == 0:
             await service.join(B)
         elif number % 3 == 1:
@@ -39,14 +39,13 @@ async def test_masters_restart(cluster: Cluster) -> None:
         for num, config in enumerate(configs, configs[0].num):
             found = await service.answer(cluster.call("mck", Query(num), timeout=None), f"Query({num}) by mck")
             expect_equal(f"Query({num}) by mck", found, config, "all masters have restarted with their disks")
-    await service.check_only_disks_are_needed()
 
 
 # --- a shard on its way ----------------------------------------------------------------------------------------------
 
 
-async def die_during_moves(cluster: Cluster, *dying: int) -> None:
-    """Move a large shard back and forth. Each time, all servers of these groups die in the middle of the move."""
+async def die_during_moves(cluster: Cluster, *, old: bool = False, new: bool = False) -> None:
+    """Move a large shard back and forth. Each time, its old group, its new group or both die during the move."""
     service = await DurableShards.start(cluster, 2, A, B)
     ck, writer = await service.clerk("ck-1"), await service.clerk("ck-2")
     shard = await service.shard_at(A)
@@ -56,54 +55,53 @@ async def die_during_moves(cluster: Cluster, *dying: int) -> None:
     for one, other in ((A, B), (B, A)):
         for name in service.groups[one]:
             cluster.tap(name, Faults(delay=0.02), sources=service.groups[other])
-    victims = [name for gid in dying for name in service.groups[gid]]
-    rounds = 10 if cluster.world == "sim" else 4
+    rounds = 6 if cluster.world == "sim" else 3
     for number in range(rounds):
+        source, target = (B, A) if number % 2 else (A, B)
+        victims = (service.groups[source] if old else []) + (service.groups[target] if new else [])
         append = cluster.spawn(writer.append(KEYS[shard], token(0, number)))
-        await service.move(shard, A if number % 2 else B)
+        await service.move(shard, target)
         await cluster.sleep(0.01 * 10 ** cluster.random.uniform(0.0, 1.7))
         await service.kill(*victims)
         await cluster.sleep(cluster.random.choice([0.0, 0.5]))
         await service.restart(*victims)
         await service.finish(append, f'Append("{KEYS[shard]}", …) by ck-2, after all servers had restarted,')
         await service.settle()
-        if number == rounds - 2:  # in the last round, the shard returns to its first group
-            await service.settle_alone()
     await service.check_all(ck, values, "all servers have restarted with their disks")
     check_appends(f'Get("{KEYS[shard]}") by ck-1', await service.get(ck, KEYS[shard]), [rounds])
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="A+", points=2, within=180.0)
+@graded(part="A+", points=1.5, within=180.0, rules="D2 D3")
 async def test_old_group_dies_during_a_move(cluster: Cluster) -> None:
     """The old group of a shard dies during the move.
 
     All its servers are killed at a random moment of the move, and restart with their disks. Catches: a group that
     forgets that it must still send a shard; a group that serves a shard again although it has already sent it.
     """
-    await die_during_moves(cluster, A)
+    await die_during_moves(cluster, old=True)
 
 
-@graded(part="A+", points=2, within=180.0)
+@graded(part="A+", points=1.5, within=180.0, rules="D2 D3 D4")
 async def test_new_group_dies_during_a_move(cluster: Cluster) -> None:
     """The new group of a shard dies during the move.
 
     All its servers are killed at a random moment of the move, and restart with their disks. Catches: a shard of which
     the new group has only a part; a duplicate table that is not saved with the shard.
     """
-    await die_during_moves(cluster, B)
+    await die_during_moves(cluster, new=True)
 
 
-@graded(part="A+", points=2, within=180.0)
+@graded(part="A+", points=1, within=180.0, rules="D2 D3")
 async def test_both_groups_die_during_a_move(cluster: Cluster) -> None:
     """Both groups of a shard die during the move.
 
+    All their servers are killed at a random moment of the move, and restart with their disks.
     Catches: two groups that wait for each other after a restart; a shard that both groups serve, or none.
     """
-    await die_during_moves(cluster, A, B)
+    await die_during_moves(cluster, old=True, new=True)
 
 
-@graded(part="A+", points=2, within=120.0)
+@graded(part="A+", points=1.5, within=120.0, rules="D2")
 async def test_kept_until_durable(cluster: Cluster) -> None:
     """A group keeps a shard until it is on the disks of the new group.
 
@@ -127,13 +125,12 @@ async def test_kept_until_durable(cluster: Cluster) -> None:
         cluster.disturb_disk(name)
     await service.restart(*service.masters, *service.groups[B])
     await service.check(ck, KEYS[shard], service.values[KEYS[shard]], f"group {A} has deleted its copy of this shard")
-    await service.check_only_disks_are_needed()
 
 
 # --- lost disks, and everything at once ------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=2, within=120.0)
+@graded(part="A+", points=1.5, within=120.0, rules="D7")
 async def test_lost_disks(cluster: Cluster) -> None:
     """A server that loses its disk gets everything from its group.
 
@@ -151,15 +148,14 @@ async def test_lost_disks(cluster: Cluster) -> None:
         await change(B)
         await service.restart(*unlucky)
         await cluster.sleep(RECOVERY * cluster.patience)
-        await service.settle_alone()
+        await service.settle()
         await service.check_values(ck, f"only {', '.join(unlucky)} have lost their disks")
     await service.kill(*service.everybody)
     await service.restart(*service.everybody)
     await service.check_values(ck, "a majority of each group had its disks at any time")
-    await service.check_only_disks_are_needed()
 
 
-@graded(part="A+", points=2, within=180.0)
+@graded(part="A+", points=1, within=180.0, rules="D2 D3 D4")
 async def test_attack_on_shards_and_disks(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer, or to a loss.
 
@@ -184,9 +180,8 @@ async def test_attack_on_shards_and_disks(cluster: Cluster) -> None:
     for name, task in busy.items():
         what = f"the last request of {name}, after all failures had ended,"
         await service.finish(task, what, within=3 * ANSWER_WITHIN)
-    await service.settle_alone(within=2 * SETTLE_WITHIN)
+    await service.settle(within=2 * SETTLE_WITHIN)
     clerks = [await service.clerk(f"reader-{number}") for number in range(2)]
     for key in KEYS[:4]:
         await service.check_same(clerks, key)
     cluster.sometimes("a server dies", bool(attack.killed))
-    await service.check_only_disks_are_needed()
