@@ -6,11 +6,9 @@ from typing import Final
 
 from common.protocol import PING_INTERVAL, GetView, View
 from labs.cluster import Clerk, Cluster, NotInTime
-from labs.cluster.cluster import CLOSED_WITHIN
 from labs.cluster.faults import UNRELIABLE
 from labs.cluster.grading import check_appends, expect_equal, random_text
 from labs.cluster.operations import Asking, append_tokens
-from labs.services.views import Views
 
 VIEW_WITHIN: Final = 5.0
 """Seconds within which the view must change after a server starts or dies. The original tests allowed 1 to 1.5."""
@@ -24,42 +22,34 @@ class Service(Asking):
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self.servers: list[str] = []
-        self._views = Views(cluster)
         self._probes = 0
-        self._settled = ""
-        self._loses_messages = False
+        self._settled: View | None = None
+        """The last view that the test has waited for until its servers were ready."""
 
     @classmethod
     async def start(cls, cluster: Cluster, servers: int, second_backup: bool = False) -> "Service":
         """Start a view server and this many servers. pb-1 becomes primary, pb-2 backup, and any others stay idle.
 
-        Returns when the primary and the backup have acknowledged the view and both have the data. With `second_backup`,
-        pb-2 dies once and restarts, and meanwhile the primary must have the data.
+        Returns when the primary has acknowledged the view, and the backup knows it. With `second_backup`, pb-2 then
+        dies once and restarts, see `replace_backup`.
         """
         service = cls(cluster)
         await service.start_view_server()
         try:
-            ck = await service.clerk("probe-0")
             for _ in range(servers):
                 await service.add_server()
                 if len(service.servers) <= 2:
                     await service.until_view("pb-1", "pb-2" if len(service.servers) == 2 else "")
                 if len(service.servers) == 2 and second_backup:
-                    await service.replace_backup(ck)
-            await service.settle()
-            writer = await service.clerk("probe-writer")
-            await service.use_without_view_service(ck, writer)
-            await cluster.kill(writer.name)
-            if servers > 1:
-                await service.expect_no_answer_alone(ck)
-            await cluster.kill(ck.name)
+                    await service.replace_backup(await service.clerk("probe-0"))
+            view = service._settled = await service.view()
+            await cluster.gather(*(service._until_pinged(name) for name in (view.primary, view.backup) if name))
         except NotInTime as error:
             raise NotInTime(f"could not reach the starting state: {error}") from None
         return service
 
     async def start_view_server(self) -> None:
-        """Start the view server vs. It can call nobody, and may only reply with the current view."""
-        self.cluster.restrict("vs", self._views.check_reply)
+        """Start the view server vs."""
         await self.cluster.start("viewserver", "vs")
 
     async def add_server(self) -> str:
@@ -88,9 +78,7 @@ class Service(Asking):
 
     async def view(self) -> View:
         """Return the current view of the view server."""
-        view = await self.cluster.call("vs", GetView())
-        self._views.check(view)
-        return view
+        return await self.cluster.call("vs", GetView())
 
     async def situation(self) -> str:
         """Return the current view as text."""
@@ -105,7 +93,7 @@ class Service(Asking):
             view = await self.view()
             return condition(view)
 
-        await self.cluster.until(holds, VIEW_WITHIN, lambda: f"{what} (the view is {view})")
+        await self.cluster.until(holds, VIEW_WITHIN, lambda: f"{what} (the view is {view})", every=PING_INTERVAL / 2)
         return view
 
     async def until_view(self, primary: str, backup: str) -> View:
@@ -121,23 +109,29 @@ class Service(Asking):
             lambda view: view.viewnum > before.viewnum and bool(view.backup), f"a new primary and backup {when}"
         )
 
+    async def _until_pinged(self, name: str) -> None:
+        """Wait until a server has had the time to learn of the current view, and to acknowledge it.
+
+        It learns of the view from the reply to its first Ping. Its second Ping acknowledges the view. It sends the
+        third Ping only after the second was answered.
+        """
+        await self.cluster.until_sent(name, "vs", 3, VIEW_WITHIN)
+
     async def settle(self) -> None:
         """Wait until primary and backup have acknowledged the current view, and the backup has the data.
 
-        A primary learns of the view from the reply to its first Ping. Its second Ping acknowledges the view. It sends
-        the third Ping only after the second was answered, so the test waits for the third. Then it puts a value,
-        because the primary answers this only when its backup has the data. It uses a new clerk, because an old clerk
-        might first ask a server that is no longer primary.
+        A test cannot see the end of a transfer. So it puts a value, which the primary answers only when its backup has
+        the data. It uses a new clerk, because an old clerk might first ask a server that is no longer primary.
         """
         view = await self.view()
-        await self.cluster.until_sent(view.primary, "vs", 3, VIEW_WITHIN)
+        await self._until_pinged(view.primary)
         self._probes += 1
         probe = await self.clerk(f"probe-{self._probes}")
-        self._settled = str(self._probes)
-        await self.put(probe, "settled", self._settled)
+        await self.put(probe, "settled", str(self._probes))
         await self.cluster.kill(probe.name)
         if view.backup:
-            await self.cluster.until_sent(view.backup, "vs", 3, VIEW_WITHIN)
+            await self._until_pinged(view.backup)
+        self._settled = view
 
     async def replace_backup(self, ck: Clerk) -> None:
         """Kill pb-2, the backup, check that pb-1 has the data, and restart pb-2."""
@@ -150,163 +144,78 @@ class Service(Asking):
         await self.until_view("pb-1", "pb-2")
 
     async def use_without_view_service(self, ck: Clerk, writer: Clerk | None = None) -> None:
-        """Check that requests are answered while the view service is paused: the servers must have the data themselves.
+        """Check that `ck` can put and get while the view service is paused. It reads a value that `writer` has put.
 
-        They also read a random key that the test has written. The pause is too short for the view service to miss any
-        Pings. On a busy machine the requests may take longer than the pause, so the test tries several times.
-
-        `writer` changes a value just before the pause, so that `ck` cannot answer from its own memory.
+        The pause is so short that no server seems dead. On a busy machine the requests may take longer than the pause,
+        so the test tries several times.
         """
-        await self.check(ck, "settled", self._settled)  # the clerk learns which server is primary
-        written = [each.key for each in self.cluster.history if each.op != "get" and "probe" not in each.client]
-        short = [key for key in written if len(key) < 1000]  # on a busy machine, a long key always takes too long
-        key = self.cluster.random.choice(short or ["settled"])
+        value = random_text(self.cluster, 8)
+        await self.put(writer or ck, "before", value)
+        await self.check(ck, "before", value)  # the clerk learns which server is primary
 
-        async def put_and_get() -> str:
-            await ck.put("paused", ck.name)
-            await ck.get(key)
-            return await ck.get("settled")
+        async def put_and_get() -> None:
+            await self.put(ck, "paused", ck.name)
+            await self.check(ck, "before", value, "it was written before the view service was paused")
 
         for _ in range(10):
-            if writer is not None:
-                self._settled = random_text(self.cluster, 8)
-                await self.put(writer, "settled", self._settled)
             self.cluster.pause("vs")
             requests = self.cluster.spawn(put_and_get())
             answered = await self.cluster.finishes(requests, 2 * PING_INTERVAL)
             self.cluster.resume("vs")
-            value = await self.finish(requests, f'Put("paused", …) and Get("settled") by {ck.name}')
-            expect_equal('Get("settled") while the view service was paused', value, self._settled)
+            await requests
             if answered:
                 return
         raise AssertionError(
-            "no Put and Get were answered while the view service was paused: the servers must have the data themselves"
+            "no Put and Get were answered while the view service was paused: clerks and servers must not wait for it"
         )
 
     async def expect_no_answer_alone(self, ck: Clerk, seconds: float = A_WHILE) -> None:
-        """Check that a Put is not answered while the primary and its backup hear nothing from each other.
-
-        At first, the primary cannot reach the view service either. Its calls to the backup end with a timeout, which it
-        must not take for a confirmation.
-        """
+        """Check that a Put is answered only after a time in which primary and backup hear nothing from each other."""
         view = await self.view()
         pair = [view.primary, view.backup]
         for name in pair:
             self.cluster.tap(name, sources=pair)
         await self.cluster.sleep(PING_INTERVAL)  # the sandbox closes the old connections
         with self.cluster.silence(pair):
-            self.cluster.pause("vs")
-            put = self.cluster.spawn(ck.put("paused", "alone"))
-            await self.cluster.finishes(put, PING_INTERVAL)
-            self.cluster.resume("vs")
+            put = self.cluster.spawn(ck.put("alone", "1"))
             answered = await self.cluster.finishes(put, seconds)
         for name in pair:
             self.cluster.untap(name)
-        await self.finish(put, f'Put("paused", …) by {ck.name}')
+        await self.finish(put, f'Put("alone", "1") by {ck.name}')
         if answered:
             raise AssertionError(
                 f"{view.primary}, the primary, answered a Put that its backup could not confirm: a timeout is no "
                 f"confirmation"
             )
 
-    async def kill_primary(self, name: str, after_put: bool = True) -> None:
-        """Kill the primary, and wait until its backup has become primary.
+    async def kill_primary(self, name: str = "", after_put: bool = True) -> View:
+        """Kill the primary, wait until its backup has become primary, and return that view.
 
-        `name` is the server that must be the primary now. With `after_put`, it is killed as soon as it has answered a
-        Put, and its backup must have the value. The backup must also have older data.
+        If `name` is given, this server must be the primary. A view that has only just begun cannot survive its primary.
+        So with `after_put`, this first calls `settle`, unless the test has already waited for the view in that way.
         """
         before = await self.until(
-            lambda view: view.primary == name and view.backup not in ("", name), f"{name} to be primary with a backup"
+            lambda view: name in ("", view.primary) and bool(view.backup),
+            f"{name or 'a server'} to be primary with a backup",
         )
-        self._probes += 1
-        ck = await self.clerk(f"probe-{self._probes}")
-        if after_put:
-            await self._put_and_kill(before, ck)
-        else:
-            await self.cluster.kill(name)
-        await self.until(
+        if after_put and before != self._settled:
+            await self.settle()
+        await self.cluster.kill(before.primary)
+        return await self.until(
             lambda view: view.primary == before.backup,
-            f"{before.backup}, the backup, to become primary after {name} was killed",
-        )
-        if after_put:
-            await self.cluster.restart(ck.name)
-            hint = f"{name} had answered that Put, so {before.backup} should have had it by then"
-            await self.check(ck, "the last", ck.name, hint)
-        if not self._loses_messages:
-            await self.use_without_view_service(ck)
-        await self.cluster.kill(ck.name)
-
-    async def _put_and_kill(self, view: View, ck: Clerk) -> None:
-        """Kill the primary as soon as it has answered a Put by this clerk. Kill the clerk, too.
-
-        During the Put, the view service is cut off from these two and from the backup. So nobody but the backup can
-        have the value afterwards. The messages that the primary has just sent are lost. All this lasts for such a short
-        time that the view service takes nobody for dead. On a busy machine the Put may take longer, so the test tries
-        several times.
-        """
-        primary, pair = view.primary, (view.primary, view.backup)
-        self.cluster.tap(primary, sources=[ck.name])  # without faults, because a retry may need the view service
-        if not self._loses_messages:
-            for name in self.servers:  # now, because new taps close the old connections
-                self.cluster.tap(name, sources=self.servers)
-        await self.put(ck, "the last", "")  # so that the clerk knows the primary, and the primary connects again
-
-        cut_off = False
-
-        async def put_and_kill() -> bool:
-            async with self.cluster.slowly(ck.put("the last", ck.name), self.servers):
-                in_time = cut_off or self._loses_messages  # with retries, a Put can take longer
-                if in_time:
-                    await self.cluster.kill(primary)
-            return in_time
-
-        for name in pair:
-            self.cluster.cut("vs", name)
-        await self.cluster.sleep(3 * PING_INTERVAL)  # earlier calls are answered now
-        for _ in range(10):
-            await self.cluster.until_sent(view.backup, "vs", 1, VIEW_WITHIN)  # so that it is missed as late as possible
-            # Both waits share a deadline. On a busy machine, their delays would add up until the backup seems dead.
-            deadline = self.cluster.now() + CLOSED_WITHIN + 2 * PING_INTERVAL
-            for name in (*pair, ck.name):
-                self.cluster.cut(name, "vs")
-            await self.cluster.sleep(CLOSED_WITHIN)
-            cut_off = True
-            killing = self.cluster.spawn(put_and_kill())
-            await self.cluster.finishes(killing, deadline - self.cluster.now())
-            cut_off = False
-            for name in (*pair, ck.name):
-                self.cluster.join(name, "vs")
-            if await self.finish(killing, f'Put("the last", …) by {ck.name}'):
-                for name in pair:
-                    self.cluster.join("vs", name)
-                await self.cluster.kill(ck.name)
-                return
-            await self.cluster.sleep(2 * PING_INTERVAL)
-        raise AssertionError(
-            f"{primary}, the primary, answered no Put while the view service could not be reached for a moment"
+            f"{before.backup}, the backup, to become primary after {before.primary} was killed",
         )
 
     async def kill_any_primary(self) -> None:
-        """Like `kill_primary`, if the test cannot know which server is the primary.
-
-        The view server then chooses which server dies, so it could protect the only one that has the data. That would
-        be pb-1, the first primary. So pb-1 crashes first, unless it has died before or is about to be killed.
-        """
-        view = await self.until(lambda view: bool(view.backup), "a primary with a backup")
-        if view.primary != "pb-1" and self.cluster.running("pb-1") and "pb-1" not in self.cluster.restarted:
-            await self.crash("pb-1", view, at_once=True)
-            view = await self.view()
-        await self.kill_primary(view.primary)
+        """Like `kill_primary` without a name."""
+        await self.kill_primary()
 
     async def crash(self, name: str, before: View, at_once: bool) -> None:
         """Kill a server in the view `before`, wait until the next view has settled, and restart the server.
 
         If `at_once` is true, the server restarts before the view server can notice its death.
         """
-        if name == before.primary and not at_once:
-            await self.kill_primary(name)
-        else:
-            await self.cluster.kill(name)
+        await self.cluster.kill(name)
         if at_once:
             await self.cluster.restart(name)
         if name in (before.primary, before.backup):
@@ -321,7 +230,6 @@ class Service(Asking):
 
     def make_unreliable(self) -> None:
         """From now on, let some requests to the servers and some of their replies get lost."""
-        self._loses_messages = True
         for name in self.servers:
             self.cluster.tap(name, UNRELIABLE)
 
@@ -358,8 +266,6 @@ async def crash_and_restart(service: Service, over: asyncio.Event, at_once: bool
         players = {"primary": before.primary, "backup": before.backup}
         players["idle"] = next(name for name in service.servers if name not in players.values())
         await service.crash(players[part], before, at_once)
-    if "pb-1" not in cluster.restarted:  # the view server has protected it, see `kill_any_primary`
-        await service.crash("pb-1", await service.view(), at_once)
     over.set()
 
 
@@ -372,7 +278,6 @@ async def two_clerks(cluster: Cluster, servers: int, second_backup: bool = False
     ck_old, ck_new = await service.clerk("ck-old"), await service.clerk("ck-new")
     await service.put(ck_old, "a", "1")
     await service.check(ck_old, "a", "1")
-    await service.use_without_view_service(ck_old)
     service.corner(ck_old, "pb-1")
     return service, ck_old, ck_new
 

@@ -963,14 +963,14 @@ CLERKS = [
                 """,
             ),
         ),
-        ("test_calls_to_view_server",),
+        ("test_calls_to_view_server", "test_paused_view_service"),
     ),
     Mistake(
         "PB28",
         "a clerk asks the view server for each operation",
         "The view service has to handle a request for every operation.",
         (Edit(CLERK, "if not self.primary:", "if True:"),),
-        ("test_calls_to_view_server",),
+        ("test_calls_to_view_server", "test_paused_view_service"),
     ),
     Mistake(
         "PB29",
@@ -1292,7 +1292,7 @@ LATE_AND_COSTLY = [
                 """,
             ),
         ),
-        ("test_no_answer_before_backup",),
+        ("test_silent_backup",),
     ),
 ]
 

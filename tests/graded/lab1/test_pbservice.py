@@ -21,7 +21,7 @@ from labs.services.pbservice import (
 SUITE = "pbservice"
 
 
-@graded(part="B", points=2, within=40.0)
+@graded(part="B", points=3, within=40.0, rules="B1")
 async def test_single_primary(cluster: Cluster) -> None:
     """Single primary, no backup.
 
@@ -39,7 +39,7 @@ async def test_single_primary(cluster: Cluster) -> None:
     await service.check(ck, "ak", "xxyy")
 
 
-@graded(part="B", points=2, within=40.0)
+@graded(part="B", points=2, within=40.0, rules="B5")
 async def test_add_backup(cluster: Cluster) -> None:
     """Add a backup.
 
@@ -57,10 +57,9 @@ async def test_add_backup(cluster: Cluster) -> None:
     await service.put(ck, "4", "44")
     await service.check(ck, "4", "44")
     await service.check(ck, "1", "v1a", "it was written before pb-2 started")
-    await service.kill_primary("pb-1")
 
 
-@graded(part="B", points=2, within=60.0)
+@graded(part="B", points=1, within=60.0, rules="B7")
 async def test_calls_to_view_server(cluster: Cluster) -> None:
     """Count RPCs to viewserver.
 
@@ -83,7 +82,7 @@ async def test_calls_to_view_server(cluster: Cluster) -> None:
         )
 
 
-@graded(part="B", points=2, within=40.0)
+@graded(part="B", points=3, within=40.0, rules="B3 B5 B6")
 async def test_primary_failure(cluster: Cluster) -> None:
     """Primary failure.
 
@@ -108,14 +107,14 @@ async def test_primary_failure(cluster: Cluster) -> None:
     await service.check(ck, "ak", "xxyy", "pb-1 should have sent xx to pb-2 with all the data, and then forwarded yy")
 
 
-@graded(part="B", points=2, within=40.0)
+@graded(part="B", points=2, within=40.0, rules="A6 B4")
 async def test_new_server_is_not_active(cluster: Cluster) -> None:
     """Kill last server, new one should not be active.
 
     Primary and backup are killed one after the other, then a new server starts. The data is lost, so no server may
     answer. Catches: a new server without data that answers clerks, or that is made primary.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
     await service.put(ck, "1", "v1a")
     await service.kill_primary("pb-1")
@@ -129,7 +128,7 @@ async def test_new_server_is_not_active(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B", points=2, within=90.0)
+@graded(part="B", points=3, within=90.0, rules="B2")
 async def test_at_most_once(cluster: Cluster) -> None:
     """at-most-once Append; unreliable.
 
@@ -146,7 +145,7 @@ async def test_at_most_once(cluster: Cluster) -> None:
 
 async def three_servers(cluster: Cluster) -> tuple[Service, Clerk]:
     """Start pb-1 as primary, pb-2 as backup, and pb-3, which stays idle. Write a=aa, b=bb and c=cc."""
-    service = await Service.start(cluster, 3, second_backup=True)
+    service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1")
     for key in "abc":
         await service.put(ck, key, 2 * key)
@@ -154,11 +153,11 @@ async def three_servers(cluster: Cluster) -> tuple[Service, Clerk]:
     return service, ck
 
 
-@graded(part="B", points=1, within=40.0)
+@graded(part="B", points=2, within=40.0, rules="B3 B6")
 async def test_put_after_backup_failure(cluster: Cluster) -> None:
     """Put() immediately after backup failure.
 
-    The backup is killed, and a Put follows at once. Later the primary is killed, too. Catches: a primary that waits
+    The backup is killed, and a Put follows at once. The idle server must become backup. Catches: a primary that waits
     forever for its dead backup, or that loses the Put.
     """
     service, ck = await three_servers(cluster)
@@ -168,17 +167,14 @@ async def test_put_after_backup_failure(cluster: Cluster) -> None:
     await service.until_view("pb-1", "pb-3")
     await service.settle()
     await service.check(ck, "a", "aaa", "it was written when pb-2 was dead, but still backup in the view")
-    await service.check(ck, "b", "bb", "it was written before pb-2 died, and pb-1 should still have it")
-    await service.kill_primary("pb-1")
-    await service.check(ck, "a", "aaa", "pb-1 should have sent it to pb-3 when pb-3 became backup")
 
 
-@graded(part="B", points=2, within=40.0)
+@graded(part="B", points=2, within=40.0, rules="B3 B6")
 async def test_put_after_primary_failure(cluster: Cluster) -> None:
     """Put() immediately after primary failure.
 
-    The primary is killed, and a Put follows at once. Later the next primary is killed, too. Catches: a clerk that keeps
-    asking the dead primary, or a Put that is lost while the view changes.
+    The primary is killed, and a Put follows at once. All values must still be there. Catches: a clerk that keeps asking
+    the dead primary, or a Put that is lost while the view changes.
     """
     service, ck = await three_servers(cluster)
     await cluster.kill("pb-1")
@@ -189,8 +185,6 @@ async def test_put_after_primary_failure(cluster: Cluster) -> None:
     await service.check(ck, "a", "aa")
     await service.check(ck, "b", "bbb", "it was written right after pb-1, the primary, was killed")
     await service.check(ck, "c", "cc")
-    await service.kill_primary("pb-2")
-    await service.check(ck, "b", "bbb", "pb-2 should have sent it to pb-3 when pb-3 became backup")
 
 
 async def concurrent_puts(cluster: Cluster, service: Service, seconds: float) -> None:
@@ -212,40 +206,40 @@ async def concurrent_puts(cluster: Cluster, service: Service, seconds: float) ->
         await service.check(clerks[0], key, value, "pb-1 had that value, and pb-2 should have the same")
 
 
-@graded(part="B", points=2, within=60.0)
+@graded(part="B", points=2, within=60.0, rules="B1 B3")
 async def test_concurrent_puts(cluster: Cluster) -> None:
     """Concurrent Put()s to the same key.
 
     Three clerks send Puts at the same time, then the primary is killed. Catches: a backup that executes operations in a
     different order than the primary.
     """
-    await concurrent_puts(cluster, await Service.start(cluster, 2, second_backup=True), seconds=2.0)
+    await concurrent_puts(cluster, await Service.start(cluster, 2), seconds=1.0)
 
 
-@graded(part="B", points=2, within=60.0)
+@graded(part="B", points=2, within=60.0, rules="B1 B2 B3")
 async def test_concurrent_appends(cluster: Cluster) -> None:
     """Concurrent Append()s to the same key.
 
     Three clerks send fifty Appends each, then the primary is killed. Catches: Appends that are lost, executed twice, or
     reordered.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     await concurrent_appends(cluster, service, clients=3, count=50)
 
 
-@graded(part="B", points=2, within=90.0)
+@graded(part="B", points=2, within=90.0, rules="B2 B3")
 async def test_concurrent_puts_unreliable(cluster: Cluster) -> None:
     """Concurrent Put()s to the same key; unreliable.
 
     Three clerks send Puts at the same time, while requests and replies get lost. Then the primary is killed. Catches:
     an operation that only the backup executes, because its reply was lost; a late retry that changes the order.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     service.make_unreliable()
     await concurrent_puts(cluster, service, seconds=3.0)
 
 
-@graded(part="B", points=2, within=120.0)
+@graded(part="B", points=2, within=120.0, rules="B5 B6")
 async def test_repeated_crashes(cluster: Cluster) -> None:
     """Repeated failures/restarts.
 
@@ -275,7 +269,7 @@ async def test_repeated_crashes(cluster: Cluster) -> None:
     await service.check(clerks[0], "aaa", "bbb")
 
 
-@graded(part="B", points=2, within=120.0)
+@graded(part="B", points=2, within=120.0, rules="B2 B5")
 async def test_repeated_crashes_unreliable(cluster: Cluster) -> None:
     """Repeated failures/restarts with concurrent updates to same key; unreliable.
 
@@ -301,7 +295,7 @@ async def test_repeated_crashes_unreliable(cluster: Cluster) -> None:
     await service.check(clerks[0], "aaa", "bbb")
 
 
-@graded(part="B", points=2, within=60.0)
+@graded(part="B", points=2, within=60.0, rules="B3 B4")
 async def test_old_primary_serves_no_gets(cluster: Cluster) -> None:
     """Old primary does not serve Gets.
 
@@ -315,7 +309,7 @@ async def test_old_primary_serves_no_gets(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B", points=2, within=60.0)
+@graded(part="B", points=2, within=60.0, rules="B3")
 async def test_partitioned_old_primary_completes_no_gets(cluster: Cluster) -> None:
     """Partitioned old primary does not complete Gets.
 

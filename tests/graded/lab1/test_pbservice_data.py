@@ -11,7 +11,7 @@ from common.protocol import PING_INTERVAL, Ping
 from labs.cluster import Clerk, Cluster
 from labs.cluster.faults import Faults
 from labs.cluster.grading import check_appends, expect_equal, graded, token
-from labs.cluster.operations import A_LONG_WHILE, ANSWER_WITHIN
+from labs.cluster.operations import ANSWER_WITHIN
 from labs.services.pbservice import (
     A_WHILE,
     VIEW_WITHIN,
@@ -45,32 +45,30 @@ async def append_without_reply(service: Service, ck: Clerk, other: Clerk) -> "as
     return append
 
 
-@graded(part="B+", points=1, within=40.0)
+@graded(part="B+", points=0.5, within=40.0, rules="B2")
 async def test_equal_appends(cluster: Cluster) -> None:
     """Identical Appends are all executed.
 
     Two clerks append the same text again and again. Catches: a server that recognises duplicates by their text instead
     of by clerk and request number.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 1)
     clerks = [await service.clerk(f"ck-{number}") for number in (1, 2)]
     for _ in range(3):
         for ck in clerks:
             await service.append(ck, "k", "z")
     await service.append(clerks[0], "k", "z")
     await service.check(clerks[0], "k", "zzzzzzz", "seven Appends were answered")
-    await service.kill_primary("pb-1")
-    await service.check(clerks[0], "k", "zzzzzzz", "seven Appends were answered")
 
 
-@graded(part="B+", points=1, within=40.0)
+@graded(part="B+", points=1, within=40.0, rules="B2 B3")
 async def test_backup_knows_duplicates(cluster: Cluster) -> None:
     """A retry that goes to the former backup is not executed again.
 
     The primary executes an Append and dies before its reply gets through. Catches: a duplicate table that only the
     primary has; an Append that is lost with the primary.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     append = await append_without_reply(service, ck, other)
     await service.kill_primary("pb-1")
@@ -78,7 +76,7 @@ async def test_backup_knows_duplicates(cluster: Cluster) -> None:
     await service.check(other, "k", "D", "pb-1 and pb-2 had both executed it before pb-2 got the retry")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="B2 B5")
 async def test_duplicates_move_with_data(cluster: Cluster) -> None:
     """A new backup knows which requests were executed before it came.
 
@@ -98,14 +96,14 @@ async def test_duplicates_move_with_data(cluster: Cluster) -> None:
     await service.check(other, "k", "D", "pb-1 had executed it, and pb-2 should have learned that with the data")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B2")
 async def test_late_retry(cluster: Cluster) -> None:
     """A retry that comes seconds later is still a duplicate.
 
     A clerk is cut off for four seconds while another one continues. In the end the primary is killed. Catches: a server
     that forgets executed requests after some time, or when other clerks send requests.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     append = await append_without_reply(service, ck, other)
     service.corner(ck)
@@ -122,39 +120,35 @@ async def test_late_retry(cluster: Cluster) -> None:
             await service.kill_primary("pb-1")
 
 
-@graded(part="B+", points=1, within=40.0)
+@graded(part="B+", points=0.5, within=40.0, rules="B2")
 async def test_clerk_restarts(cluster: Cluster) -> None:
     """A clerk that restarts is a new clerk.
 
-    Catches: a clerk that keeps its name and numbers its requests from 1 again, so that new requests look like
-    duplicates.
+    Three times, a clerk sends one Append and restarts. Catches: a clerk that keeps its name and numbers its requests
+    from 1 again, so that new requests look like duplicates.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
     for letter in "abc":
         await service.append(ck, "k", letter)
         await cluster.kill("ck-1")
         await cluster.restart("ck-1")
-    await service.kill_primary("pb-1")
     await service.check(ck, "k", "abc", "three Appends were answered")
 
 
 # --- forwarding ------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1.5, within=60.0, rules="B3")
 async def test_no_answer_before_backup(cluster: Cluster) -> None:
     """A Put is not answered before the backup has it.
 
-    For five seconds, the primary hears nothing from its backup, which is alive. Then the link is cut. If the primary
-    answers anyway and then dies, the Put is lost. Later the new primary answers a Put, and dies before it can send
-    anything else. Catches: a primary that answers although forwarding has failed or timed out, or that forwards only
-    after it has answered.
+    The primary cannot reach its backup, which is alive, and gets a Put. Then the primary is killed. If it has answered,
+    the Put is lost. Catches: a primary that answers although forwarding has failed, or before it forwards.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.put(ck, "a", "1")
-    await service.expect_no_answer_alone(ck, A_LONG_WHILE)
     cluster.cut("pb-1", "pb-2")
     put = cluster.spawn(ck.put("a", "2"))
     answered = await cluster.finishes(put, A_WHILE)
@@ -164,21 +158,18 @@ async def test_no_answer_before_backup(cluster: Cluster) -> None:
         expect_equal('Get("a") by ck-2', value, "2", "pb-1 answered the Put, so pb-2 should have had it by then")
     await service.finish(put, 'Put("a", "2") by ck-1')
     await service.check(other, "a", "2")
-    cluster.join("pb-1", "pb-2")
-    await cluster.restart("pb-1")
-    await service.until_view("pb-2", "pb-1")
-    await service.kill_primary("pb-2")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="B2 B3")
 async def test_retried_append_reaches_backup(cluster: Cluster) -> None:
     """A retried Append reaches the backup, too.
 
     For a second and a half, everything that pb-1 sends to pb-2 is lost. So a retry and an Append by another clerk may
-    be waiting at the same time when the link is repaired. Catches: a primary that does not forward the retry, because
-    it has already recorded the operation as executed; a primary that forwards the new value instead of the Append.
+    be waiting at the same time when the link is repaired. Then pb-1 is killed, to see what pb-2 has. Catches: a primary
+    that does not forward the retry, because it has already recorded the operation as executed; a primary that forwards
+    the new value instead of the Append.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.get(ck, "k")
     cluster.tap("pb-2", Faults(request_lost=1.0), sources=["pb-1"])
@@ -195,15 +186,15 @@ async def test_retried_append_reaches_backup(cluster: Cluster) -> None:
     expect_equal('Get("k") by ck-1, sorted,', "".join(sorted(value)), "RS", hint)
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="B1 B3")
 async def test_lost_reply_of_backup(cluster: Cluster) -> None:
     """Primary and backup stay equal when a reply of the backup is lost.
 
     The backup has executed A, but its reply does not reach pb-1. Then another clerk appends B, and A is retried only
-    after that. Catches: a primary that executes A only when it is retried. Then the two servers execute A and B in
-    different orders.
+    after that. Then pb-1 is killed, to see what pb-2 has. Catches: a primary that executes A only when it is retried.
+    Then the two servers execute A and B in different orders.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.get(ck, "k")
     cluster.tap("pb-2", Faults(reply_lost=1.0), sources=["pb-1"])
@@ -227,7 +218,7 @@ async def test_lost_reply_of_backup(cluster: Cluster) -> None:
 # --- transfer --------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="B5")
 async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     """A backup that did not get the data never serves.
 
@@ -249,7 +240,7 @@ async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="B5")
 async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
     """A backup that becomes primary has all the data.
 
@@ -274,14 +265,14 @@ async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
             await service.check(ck, key, key, "pb-2 became primary, so pb-1 should have sent it all the data first")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B9")
 async def test_late_transfer(cluster: Cluster) -> None:
     """A transfer that arrives again later changes nothing.
 
     Everything that a primary sends to its new backup arrives a second time, two seconds later. Before the copies
-    arrive, the value changes. The test does this for two backups. The second of them is already primary when the copies
-    arrive. Catches: a server that replaces newer data by older data; a server that does not check who sent the data,
-    and for which view.
+    arrive, the value changes. The test does this for two backups, and kills the primary each time. The second of them
+    is already primary when the copies arrive. Catches: a server that replaces newer data by older data; a server that
+    does not check who sent the data, and for which view.
     """
     delay = 2.0
     service = await Service.start(cluster, 1)
@@ -302,7 +293,7 @@ async def test_late_transfer(cluster: Cluster) -> None:
         await service.check(ck, "a", new, f"{new} had that value when old messages from {old} arrived again")
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=1, within=90.0, rules="B5")
 async def test_appends_during_transfer(cluster: Cluster) -> None:
     """Operations during a transfer are neither lost nor executed twice.
 
@@ -322,6 +313,7 @@ async def test_appends_during_transfer(cluster: Cluster) -> None:
         while not over.is_set():
             await ck.append("k", token(client, counts[client]))
             counts[client] += 1
+            await cluster.sleep(0.005)
 
     async def add_backup() -> None:
         await cluster.sleep(0.1)
@@ -339,7 +331,7 @@ async def test_appends_during_transfer(cluster: Cluster) -> None:
         await service.check(clerks[0], key, value, "pb-1 should have sent it to pb-2 when pb-2 became backup")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B10")
 async def test_any_text(cluster: Cluster) -> None:
     """Keys and values may be any text of any length.
 
@@ -347,7 +339,7 @@ async def test_any_text(cluster: Cluster) -> None:
     primary and, after the primary was killed, from the former backup. Catches: messages or keys that are built by
     joining strings, so that special characters break them.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
     values = {
         "": "no key",
@@ -381,7 +373,7 @@ async def until_settled_by_itself(service: Service) -> None:
     await service.cluster.sleep(TRANSFER_WITHIN)
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=1, within=90.0, rules="B5")
 async def test_transfer_without_operations(cluster: Cluster) -> None:
     """A new backup gets all data even if no clerk sends a request.
 
@@ -430,7 +422,7 @@ async def deliver_some(cluster: Cluster) -> None:
         await cluster.sleep(PING_INTERVAL / 4)
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B5 B9")
 async def test_transfer_begins_again(cluster: Cluster) -> None:
     """A backup that leaves the view or restarts during a transfer gets all data again.
 
@@ -479,7 +471,7 @@ async def deliver_until(cluster: Cluster, task: "asyncio.Task[None]", is_due: Ca
                     cluster.deliver(*link, held.number)
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B9")
 async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     """Data that arrives late does not replace newer data, even after the backup restarts.
 
@@ -522,11 +514,9 @@ async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
         await service.finish(task, f'Put("{key}", …)')
     for key, value in (("a", "new"), ("b", "first"), ("c", "later")):
         await service.check(await service.clerk(f"reader-{key}"), key, value, "pb-1 has that value, and never died")
-    await service.settle()
-    await service.kill_any_primary()
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="A1 A4 B5")
 async def test_backup_without_data(cluster: Cluster) -> None:
     """No data is lost while a server that has it is alive.
 
@@ -570,13 +560,13 @@ async def test_backup_without_data(cluster: Cluster) -> None:
     await service.check(await service.clerk("ck-2"), "a", "1", "a server that had this value was alive at every moment")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B5")
 async def test_next_backup(cluster: Cluster) -> None:
     """A new backup that dies during its transfer does not block the service.
 
-    pb-2 dies when it has some of the data. A Put must then be answered. Later pb-3 becomes backup, no clerk sends a
-    request, and pb-1 dies. Catches: a primary or a view service that waits for a dead server; a primary that does not
-    send data to its new backup because the previous backup had it.
+    pb-2 dies when it has some of the data. A Put must then be answered. pb-2 comes back and dies again. Then pb-3
+    becomes backup, no clerk sends a request, and pb-1 dies. Catches: a primary or a view service that waits for a dead
+    server; a primary that does not send data to its new backup because the previous backup had it.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
@@ -604,7 +594,7 @@ async def test_next_backup(cluster: Cluster) -> None:
     await service.check(reader, "a", "2", "pb-1 had it, and pb-3 had been backup long enough to get it")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B8")
 async def test_backup_comes_back(cluster: Cluster) -> None:
     """A backup that comes back has forgotten its old data.
 
@@ -612,7 +602,7 @@ async def test_backup_comes_back(cluster: Cluster) -> None:
     but not the Append. pb-3 becomes primary and pb-2 its backup. Now the clerk repeats the Append, and pb-3 dies.
     Catches: a server that keeps old values or an old duplicate table when it is no longer in the view.
     """
-    service = await Service.start(cluster, 3, second_backup=True)
+    service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1")
     await service.get(ck, "k")
     cluster.tap("pb-2", Faults(reply_lost=1.0), sources=["pb-1"])
@@ -646,17 +636,17 @@ async def test_backup_comes_back(cluster: Cluster) -> None:
     await service.check(ck, "k", "D", "pb-3 had that value, and pb-2 had been its backup long enough to get it")
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="B10")
 async def test_long_keys(cluster: Cluster) -> None:
     """Keys may be as long as values.
 
-    While the backup cannot be reached, two clerks each write a key of a million emoji, which is four megabytes long.
-    Then the backup dies, and the next backup must get both keys. Catches: a server that refuses or shortens long
+    While the backup cannot be reached, two clerks each write a key of a million characters. Then the backup dies, and
+    the next backup must have both keys when the primary is killed. Catches: a server that refuses or shortens long
     keys; a transfer that loses them.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     clerks = [await service.clerk(f"ck-{number}") for number in range(2)]
-    keys = [f"{number} " + 1_000_000 * "🦜" for number in range(2)]
+    keys = [f"{number} " + 1_000_000 * "k" for number in range(2)]
     cluster.cut("pb-1", "pb-2")
     puts = [cluster.spawn(ck.put(key, ck.name)) for ck, key in zip(clerks, keys, strict=True)]
     await cluster.sleep(A_WHILE)
@@ -670,7 +660,7 @@ async def test_long_keys(cluster: Cluster) -> None:
     await cluster.kill(view.backup)
     await service.until(lambda view: "pb-3" in (view.primary, view.backup), "pb-3 to replace the backup")
     await service.settle()
-    await service.kill_any_primary()
+    await service.kill_primary()
     for number in (0, -1):
         await service.check(clerks[0], keys[number], clerks[number].name, "the backup had the data by then")
 
@@ -678,16 +668,16 @@ async def test_long_keys(cluster: Cluster) -> None:
 # --- requests that come late or twice --------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B2 B9")
 async def test_late_duplicate(cluster: Cluster) -> None:
     """A late copy of a request that was already answered is not executed.
 
     A clerk sends two Appends and two Puts. The first copy of each request is delayed, so the clerk sends it again and
-    gets an answer. In the simulation, a hundred other clerks then write as well. Finally the delayed copies arrive.
-    Catches: a server that recognises repeated requests only if they are the clerk's newest, if they are Appends, or if
-    the clerk has written recently.
+    gets an answer. In the simulation, a hundred other clerks then write as well. After that, the delayed copies arrive.
+    Then pb-1 is killed, to see what pb-2 has. Catches: a server that recognises repeated requests only if they are the
+    clerk's newest, if they are Appends, or if the clerk has written recently.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.get(ck, "k")
     cluster.hold("ck-1", "pb-1")

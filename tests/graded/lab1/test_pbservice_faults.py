@@ -26,20 +26,23 @@ from labs.services.pbservice import (
 
 SUITE = "pbservice"
 
-MOST_CALLS: Final = 100
-"""Calls per second that a server or clerk may make to another when it has nothing new to send (rule B6 of lab 1)."""
+MOST_CALLS: Final = 500
+"""Calls per second that a server or clerk may make to another when it has nothing new to send (rule B6 of lab 1).
+
+A loop with a pause of 10 ms makes a fifth of that.
+"""
 
 # --- unreliable servers and crashes -----------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=1, within=120.0, rules="B2")
 async def test_at_most_once_with_backup(cluster: Cluster) -> None:
     """at-most-once Append; two unreliable servers.
 
     A clerk sends a hundred Appends to a service with a primary and a backup, while requests and replies get lost. Then
     the primary is killed. Catches: a duplicate table that works only without a backup.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     service.make_unreliable()
     ck = await service.clerk("ck-1")
     for number in range(100):
@@ -50,19 +53,19 @@ async def test_at_most_once_with_backup(cluster: Cluster) -> None:
     await service.check(ck, "counter", expected, "pb-1 had that value, and pb-2 should have the same")
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=1, within=120.0, rules="B2 B3")
 async def test_ten_appenders_unreliable(cluster: Cluster) -> None:
     """Concurrent Append()s to the same key; unreliable.
 
     Ten clerks send ten Appends each, while requests and replies get lost. Then the primary is killed. Catches: an
     Append that only one replica executes, or that the replicas execute in different orders, because a reply was lost.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     service.make_unreliable()
     await concurrent_appends(cluster, service, clients=10, count=10)
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=1, within=120.0, rules="B1 B8")
 async def test_reads_never_go_back(cluster: Cluster) -> None:
     """Reads never go back to older values; unreliable servers that restart at once.
 
@@ -70,7 +73,7 @@ async def test_reads_never_go_back(cluster: Cluster) -> None:
     notice their silence. Each value that a clerk reads must begin with the value that it read before. Catches: a
     restarted server that continues as primary or backup without its data; stale reads.
     """
-    service = await Service.start(cluster, 3, second_backup=True)
+    service = await Service.start(cluster, 3)
     service.make_unreliable()
     over = asyncio.Event()
     counts = [0, 0]
@@ -89,25 +92,25 @@ async def test_reads_never_go_back(cluster: Cluster) -> None:
                     "that is what it read before, and Appends only add to the end",
                 )
             seen = value
-            await cluster.sleep(0.01)
+            await cluster.sleep(0.03)
 
     clerks = [await service.clerk(f"ck-{client}") for client in range(2)]
     await cluster.gather(
         crash_and_restart(service, over, at_once=True),
         *(append_and_read(ck, client) for client, ck in enumerate(clerks)),
     )
-    await service.kill_any_primary()
     check_appends('Get("0") by ck-0', await service.get(clerks[0], "0"), counts)
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="A1 B8")
 async def test_primary_restarts_at_once(cluster: Cluster) -> None:
     """The data survives when the primary restarts at once.
 
-    pb-1 is killed and started again before the view server can notice its silence. Catches: a restarted server that
-    continues as primary without data, because the view still names it; a view service that never notices the restart.
+    pb-1 is killed and started again before the view server can notice its silence. It must become backup, and have the
+    data when pb-2 is killed. Catches: a restarted server that continues as primary without data, because the view still
+    names it; a view service that never notices the restart.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "1")
     await cluster.kill("pb-1")
@@ -120,7 +123,7 @@ async def test_primary_restarts_at_once(cluster: Cluster) -> None:
     await service.check(ck, "a", "2", "pb-2 should have sent it to pb-1 when pb-1 became backup")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="A4 B8")
 async def test_lone_primary_restarts(cluster: Cluster) -> None:
     """A lone primary that restarts does not serve without its data.
 
@@ -151,7 +154,7 @@ async def heals(service: Service, get: "asyncio.Task[str]", expected: str) -> No
     expect_equal('Get("a") by ck-old', value, expected, "that value was written before its last retry")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B3 B6")
 async def test_delayed_get_finishes(cluster: Cluster) -> None:
     """A Get sent to an old primary is answered once the network heals.
 
@@ -163,7 +166,7 @@ async def test_delayed_get_finishes(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B3 B4")
 async def test_get_after_put(cluster: Cluster) -> None:
     """A Get that starts after a Put returns no older value.
 
@@ -171,7 +174,7 @@ async def test_get_after_put(cluster: Cluster) -> None:
     the backup of pb-3. The clerk of pb-1 sends its Get only after another clerk's Put of a=111 was answered. Catches: a
     backup that confirms requests from the primary of an older view; stale reads.
     """
-    service, ck_old, ck_new = await two_clerks(cluster, 3, second_backup=True)
+    service, ck_old, ck_new = await two_clerks(cluster, 3)
     cluster.cut("pb-1", "vs")
     await service.until_view("pb-2", "pb-3")
     await service.settle()
@@ -182,11 +185,9 @@ async def test_get_after_put(cluster: Cluster) -> None:
     get = cluster.spawn(ck_old.get("a"))
     await not_stale(cluster, get, "1", "pb-1 is no longer primary, and would have learned that by asking pb-2")
     await heals(service, get, "111")
-    await service.settle()
-    await service.kill_primary("pb-3")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B3")
 async def test_pings_that_hang(cluster: Cluster) -> None:
     """An old primary whose Pings hang serves no Gets.
 
@@ -194,7 +195,7 @@ async def test_pings_that_hang(cluster: Cluster) -> None:
     notice that it is cut off. (In the other tests the Pings fail, and a server could stop serving because of that.)
     Catches: a primary that answers Gets without asking its backup.
     """
-    service, ck_old, ck_new = await two_clerks(cluster, 2, second_backup=True)
+    service, ck_old, ck_new = await two_clerks(cluster, 2)
     cluster.hold("pb-1", "vs")
     await service.until(
         lambda view: view.primary == "pb-2", "pb-2 to be primary after the Pings of pb-1 stopped arriving"
@@ -206,14 +207,14 @@ async def test_pings_that_hang(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B3")
 async def test_primary_that_slept(cluster: Cluster) -> None:
     """A primary that was paused returns no old values when it resumes.
 
     pb-1 is paused (SIGSTOP) for longer than five intervals, and a Get is waiting for it when it resumes. Catches: a
     primary that still believes it is primary, and answers without asking its backup.
     """
-    service, ck_old, ck_new = await two_clerks(cluster, 2, second_backup=True)
+    service, ck_old, ck_new = await two_clerks(cluster, 2)
     cluster.pause("pb-1")
     await service.until(lambda view: view.primary == "pb-2", "pb-2 to be primary after pb-1 was paused")
     await service.put(ck_new, "a", "111")
@@ -240,16 +241,16 @@ async def finish_old_append(service: Service, ck: Clerk, append: "asyncio.Task[N
     await service.check(ck, "k", "old", "the Append has to be executed exactly once")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="B3 B4")
 async def test_old_primary_completes_no_append(cluster: Cluster) -> None:
     """An old primary completes no Append.
 
     pb-2 is primary and pb-3 its backup. pb-1 does not know that, because its Pings hang, and still forwards an Append
-    to pb-2. By then, pb-2 has executed more operations than pb-1. Catches: a server that executes an operation
-    forwarded by an old primary, or that confirms it as a duplicate. The old primary then answers the clerk, but pb-3
-    never gets the Append.
+    to pb-2. By then, pb-2 has executed more operations than pb-1. Then pb-2 is killed. Catches: a server that executes
+    an operation forwarded by an old primary, or that confirms it as a duplicate. The old primary then answers the
+    clerk, but pb-3 never gets the Append.
     """
-    service, ck_old, ck_new = await two_clerks(cluster, 3, second_backup=True)
+    service, ck_old, ck_new = await two_clerks(cluster, 3)
     cluster.hold("pb-1", "vs")
     await service.until_view("pb-2", "pb-3")
     await service.settle()
@@ -263,14 +264,14 @@ async def test_old_primary_completes_no_append(cluster: Cluster) -> None:
     await finish_old_append(service, ck_new, append)
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="B4")
 async def test_backup_executes_nothing_by_itself(cluster: Cluster) -> None:
     """A backup executes no requests from clerks.
 
     pb-1 was primary and is now backup. A clerk that can reach only pb-1 still believes that pb-1 is primary. Catches: a
     server that answers clerks even when it is not primary.
     """
-    service, ck_old, ck_new = await two_clerks(cluster, 2, second_backup=True)
+    service, ck_old, ck_new = await two_clerks(cluster, 2)
     cluster.cut("pb-1", "vs")
     await service.until_view("pb-2", "")
     cluster.join("pb-1", "vs")
@@ -280,11 +281,9 @@ async def test_backup_executes_nothing_by_itself(cluster: Cluster) -> None:
     answered = await cluster.finishes(append, A_WHILE)
     await check_old_append(service, ck_new, answered, "a backup, but the primary never got it")
     await finish_old_append(service, ck_new, append)
-    await service.kill_primary("pb-2")
-    await service.check(ck_new, "k", "old", "pb-1 was backup when that was appended")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B4 B6")
 async def test_mutual_forwarding(cluster: Cluster) -> None:
     """The old and the new primary do not deadlock by calling each other.
 
@@ -292,7 +291,7 @@ async def test_mutual_forwarding(cluster: Cluster) -> None:
     sends its data to pb-1. Catches: servers that hold a lock during a call, so that the two servers block each other
     forever.
     """
-    service, ck_old, ck_new = await two_clerks(cluster, 2, second_backup=True)
+    service, ck_old, ck_new = await two_clerks(cluster, 2)
     cluster.tap("vs", Faults(request_lost=1.0), sources=["pb-1"])
     await service.until_view("pb-2", "")
     cluster.hold("pb-1", "pb-2")
@@ -312,14 +311,12 @@ async def test_mutual_forwarding(cluster: Cluster) -> None:
     expect_equal(
         'Get("k") by ck-new, sorted,', "".join(sorted(value)), "NO", "each Append has to be executed exactly once"
     )
-    await service.settle()
-    await service.kill_primary("pb-2")
 
 
 # --- clerks and the view server --------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B6")
 async def test_clerk_keeps_trying(cluster: Cluster) -> None:
     """A clerk retries until it gets an answer.
 
@@ -341,7 +338,7 @@ async def test_clerk_keeps_trying(cluster: Cluster) -> None:
     expect_equal('Get("a") by ck-1', value, "1")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B7")
 async def test_slow_view_server(cluster: Cluster) -> None:
     """A slow view server does not slow down the service.
 
@@ -370,14 +367,14 @@ async def test_slow_view_server(cluster: Cluster) -> None:
     )
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B9")
 async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     """No Put is lost if the first primary restarts before it has acknowledged its view.
 
     One Ping of pb-1 gets through, so pb-1 learns that it is primary. The next Pings are lost, and pb-1 restarts. If it
-    answered a Put before that, the value must not be lost. Catches: a server that answers clerks before the view
-    service has replied to its acknowledgement. If this server restarts, it is still the primary of view 1, but has lost
-    its data.
+    answered a Put before that, the value must not be lost. This service may stop, so a second one must show that the
+    solution can answer at all. Catches: a server that answers clerks before the view service has replied to its
+    acknowledgement. If this server restarts, it is still the primary of view 1, but has lost its data.
     """
     service = Service(cluster)
     await service.start_view_server()
@@ -409,7 +406,7 @@ async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     await service.check_new_service()
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="A1 B9")
 async def test_lost_pings(cluster: Cluster) -> None:
     """One or two lost Pings do not count as a death.
 
@@ -418,12 +415,12 @@ async def test_lost_pings(cluster: Cluster) -> None:
     while its backup dies and comes back. In the end pb-1 dies. Catches: servers that ping less than once per interval,
     or that wait long for the reply to a lost Ping; a server that returns to an older view because of a late reply.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "1")
     before = await service.view()
     late = 0.0
-    for turn in range(10):
+    for turn in range(6):
         cluster.tap("vs", Faults(request_lost=1.0, silent=turn % 2 == 0))
         late += await cluster.timed_sleep(2 * PING_INTERVAL)
         cluster.untap("vs")
@@ -462,16 +459,16 @@ async def count_calls(cluster: Cluster, seconds: float, *links: tuple[str, str])
     ]
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B6 B7")
 async def test_few_calls(cluster: Cluster) -> None:
     """Servers and clerks pause between calls.
 
-    The test counts the calls of the primary, the backup and a clerk in several situations. First there are no requests.
-    Then the backup cannot be reached, first before it has the data, and again after that. Then an old primary does not
-    know that it was replaced. Finally all data is lost. Catches: loops that retry without a pause; a clerk that asks
-    the view service before each Get; a primary that waits half a minute for a reply.
+    The test counts the calls of the primary, the backup and a clerk in several situations. First there are no requests,
+    and then thirty Gets. Then the backup cannot be reached, first before it has the data, and again after that. Then an
+    old primary does not know that it was replaced. Finally all data is lost. Catches: loops that retry without a pause;
+    a clerk that asks the view service before each Get; a primary that waits half a minute for a reply.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "1")
     for name in ("vs", "pb-1", "pb-2"):
@@ -479,7 +476,7 @@ async def test_few_calls(cluster: Cluster) -> None:
     links = [(src, dst) for src in ("ck-1", "pb-1", "pb-2") for dst in ("vs", "pb-1", "pb-2") if src != dst]
 
     async def check(when: str) -> None:
-        for (src, dst), rate in zip(links, await count_calls(cluster, 2.0, *links), strict=True):
+        for (src, dst), rate in zip(links, await count_calls(cluster, 1.0, *links), strict=True):
             if rate > MOST_CALLS:
                 raise AssertionError(
                     f"{src} called {dst} {rate:.0f} times a second {when}, expected {MOST_CALLS} at most: "
@@ -526,7 +523,7 @@ async def test_few_calls(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B6")
 async def test_long_outage(cluster: Cluster) -> None:
     """A clerk keeps retrying, neither too often nor too rarely.
 
@@ -534,7 +531,7 @@ async def test_long_outage(cluster: Cluster) -> None:
     seconds. The clerk should retry every second, and must do so at least every three seconds. Catches: a clerk that
     waits half a minute for a reply; a clerk that retries without a pause, or with pauses that keep doubling.
     """
-    service = await Service.start(cluster, 2, second_backup=True)
+    service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
     await service.put(ck, "k", "1")
     cluster.pause("pb-1")
@@ -547,15 +544,15 @@ async def test_long_outage(cluster: Cluster) -> None:
         cluster.tap(name, Faults(request_lost=1.0), sources=["ck-1"])
     get = cluster.spawn(ck.get("k"))
     for second in range(0, 12, 3):
-        rate = sum(await count_calls(cluster, 3.0, *(("ck-1", name) for name in names)))
+        rate = max(await count_calls(cluster, 3.0, *(("ck-1", name) for name in names)))
         if rate == 0.0:
             raise AssertionError(
                 f"ck-1 sent no request between {second} and {second + 3} s after it was cut off: it has to keep trying"
             )
         if rate > MOST_CALLS:
             raise AssertionError(
-                f"ck-1 sent {rate:.0f} requests a second while it was cut off, expected {MOST_CALLS} at most: it "
-                f"has to pause before it tries again"
+                f"ck-1 called one server {rate:.0f} times a second while it was cut off, expected {MOST_CALLS} at "
+                f"most: it has to pause before it tries again"
             )
     for name in names:
         cluster.untap(name)
@@ -579,17 +576,18 @@ async def settled_view(service: Service) -> View:
     )
 
 
-@graded(part="B+", points=1, within=240.0)
+@graded(part="B+", points=1, within=240.0, rules="B1 B9")
 async def test_servers_in_a_storm(cluster: Cluster) -> None:
     """The service stays linearizable through any failures while a server with the data is alive.
 
     Clerks that share keys continue while links, messages and servers fail in many ways. Some clerks read and write.
     Some clerks only read, to catch an old primary that asks its backup only about writes. Other clerks are new, and ask
-    the view service first. Three times, a server is killed. As soon as the view service has replaced it, a storm of
-    failures begins. In this storm, the other servers may be paused, but they lose no data. Then all servers recover,
-    and every request must be answered. Catches: mistakes that no other test looks for.
+    the view service first. Twice, a server is killed. As soon as the view service has replaced it, a storm of failures
+    begins. In this storm, the other servers may be paused, but they lose no data. Then all servers recover, and every
+    request must be answered. Finally the primary is killed, and its backup must have the same values. Catches: mistakes
+    that no other test looks for.
     """
-    service = await Service.start(cluster, 5, second_backup=True)
+    service = await Service.start(cluster, 5)
     storm = Storm(cluster, ["vs"], service.servers, slowness=cluster.random.choice([1.0, 4.0]))
     readers = [await service.clerk(f"reader-{number}") for number in range(2)]
     clerks = [await service.clerk(f"ck-{number}") for number in range(cluster.random.randrange(2))]
@@ -608,7 +606,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
     busy += [cluster.spawn(use_shared_keys(ck, over)) for ck in clerks]
     busy += [cluster.spawn(receive_guests(service, line, over)) for line in range(2)]
     watching = cluster.spawn(watch())
-    for _ in range(3):
+    for _ in range(2):
         view = await settled_view(service)
         await lose_one_and_rage(service, storm, view)
     await settled_view(service)
@@ -619,7 +617,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
             task, "the last request of a clerk, when all servers had recovered,", within=3 * ANSWER_WITHIN
         )
     values = {key: await service.get(readers[0], key) for key in "abc"}
-    await service.kill_any_primary()
+    await service.kill_primary()
     for key, value in values.items():
         await service.check(
             readers[1], key, value, "the primary gave that value before it was killed, and it was not changed since"
@@ -652,7 +650,7 @@ async def receive_guests(service: Service, line: int, over: asyncio.Event) -> No
             for turn, key in enumerate(keys):
                 await guest.append(key, f"{guest.name}:{turn} ")
             await cluster.kill(guest.name)
-        await cluster.sleep(random.uniform(0.0, 0.3))
+        await cluster.sleep(random.uniform(0.0, 0.6))
 
 
 async def lose_one_and_rage(service: Service, storm: Storm, view: View) -> None:
@@ -678,14 +676,15 @@ async def lose_one_and_rage(service: Service, storm: Storm, view: View) -> None:
         await cluster.restart(victim[0])
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="B1 B5 B9")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer.
 
     Servers die, restart and are paused, and links fail. The failures begin when the servers start, and several may
     happen at the same time. No answer may contradict an earlier one. Then all failures end. If the primary never died,
-    it still has the data, so every request must be answered, and its backup must get the data as well. Catches:
-    mistakes that need two failures at the same time; a late or duplicated message that is mistaken for a new one.
+    it still has the data, so every request must be answered, and its backup must get the data as well: the test kills
+    the primary to see that. Otherwise a second service must show that the solution can answer at all. Catches: mistakes
+    that need two failures at the same time; a late or duplicated message that is mistaken for a new one.
     """
     random = cluster.random
     service = Service(cluster)

@@ -11,7 +11,7 @@ from labs.services.viewservice import NEWEST, QUIET_ROUNDS, Players, differs, ex
 SUITE = "viewservice"
 
 
-@graded(part="A", points=2, within=20.0)
+@graded(part="A", points=2, within=20.0, rules="A3")
 async def test_first_primary(cluster: Cluster) -> None:
     """First primary.
 
@@ -26,7 +26,7 @@ async def test_first_primary(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=2, within=20.0)
+@graded(part="A", points=2, within=20.0, rules="A3 A4")
 async def test_first_backup(cluster: Cluster) -> None:
     """First backup.
 
@@ -42,7 +42,7 @@ async def test_first_backup(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=2, within=20.0)
+@graded(part="A", points=2, within=20.0, rules="A2 A4")
 async def test_backup_takes_over(cluster: Cluster) -> None:
     """Backup takes over if primary fails.
 
@@ -59,7 +59,7 @@ async def test_backup_takes_over(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=1, within=20.0)
+@graded(part="A", points=1, within=20.0, rules="A3 A4")
 async def test_restarted_server_becomes_backup(cluster: Cluster) -> None:
     """Restarted server becomes backup.
 
@@ -76,7 +76,7 @@ async def test_restarted_server_becomes_backup(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=2, within=20.0)
+@graded(part="A", points=2, within=20.0, rules="A4")
 async def test_idle_server_becomes_backup(cluster: Cluster) -> None:
     """Idle third server becomes backup if primary fails.
 
@@ -95,7 +95,7 @@ async def test_idle_server_becomes_backup(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=2, within=20.0)
+@graded(part="A", points=2, within=20.0, rules="A1 A4")
 async def test_restarted_primary_is_dead(cluster: Cluster) -> None:
     """Restarted primary treated as dead.
 
@@ -111,7 +111,7 @@ async def test_restarted_primary_is_dead(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=1, within=20.0)
+@graded(part="A", points=1, within=20.0, rules="A2 A4")
 async def test_dead_backup_is_removed(cluster: Cluster) -> None:
     """Dead backup is removed from view.
 
@@ -128,7 +128,7 @@ async def test_dead_backup_is_removed(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=2, within=20.0)
+@graded(part="A", points=2, within=20.0, rules="A5")
 async def test_waits_for_acknowledgement(cluster: Cluster) -> None:
     """Viewserver waits for primary to ack view.
 
@@ -148,7 +148,7 @@ async def test_waits_for_acknowledgement(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=1, within=20.0)
+@graded(part="A", points=1, within=20.0, rules="A6")
 async def test_uninitialised_server_is_no_primary(cluster: Cluster) -> None:
     """Uninitialized server can't become primary.
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL, View
 from labs.cluster import Cluster
-from labs.cluster.grading import Inconclusive, expect_equal, graded, growth, random_text
+from labs.cluster.grading import Inconclusive, expect_equal, graded, live_memory, random_text
 from labs.services.viewservice import NEWEST, QUIET_ROUNDS, ROUNDS, Players, differs, expect_view, play
 
 SUITE = "viewservice"
@@ -19,7 +19,7 @@ A_TICK: Final = PING_INTERVAL * 1.5
 """A view server checks its servers at least once in this many seconds, even if its clock is slow."""
 
 
-@graded(part="A+", points=1, within=30.0)
+@graded(part="A+", points=0.5, within=30.0, rules="A10")
 async def test_one_tick_is_enough(cluster: Cluster) -> None:
     """One Ping and one interval are enough.
 
@@ -51,7 +51,7 @@ WAITS: Final = 2 * (DEAD_PINGS + 1)
 """A view server that wakes up twice per interval sleeps at most this many times before it notices a death."""
 
 
-@graded(part="A+", points=1, within=30.0)
+@graded(part="A+", points=1, within=30.0, rules="A2")
 async def test_death_after_five_intervals(cluster: Cluster) -> None:
     """A silent server is dead after five intervals, no earlier and no later.
 
@@ -116,7 +116,7 @@ async def expect_death(
         raise AssertionError(what)
 
 
-@graded(part="A+", points=1, within=20.0)
+@graded(part="A+", points=1, within=20.0, rules="A4")
 async def test_promotion_and_recruiting_in_one_view(cluster: Cluster) -> None:
     """The new primary and the new backup come in one view.
 
@@ -138,7 +138,7 @@ async def test_promotion_and_recruiting_in_one_view(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0)
+@graded(part="A+", points=1, within=20.0, rules="A1 A4")
 async def test_restarted_primary_becomes_backup_at_once(cluster: Cluster) -> None:
     """When the primary restarts, it and its backup change roles in one view.
 
@@ -171,7 +171,7 @@ async def test_restarted_primary_becomes_backup_at_once(cluster: Cluster) -> Non
     await play(cluster, backup_is_late)
 
 
-@graded(part="A+", points=1, within=20.0)
+@graded(part="A+", points=1, within=20.0, rules="A4")
 async def test_restarted_backup_is_announced(cluster: Cluster) -> None:
     """A restarted backup is announced by a new view.
 
@@ -195,7 +195,7 @@ async def test_restarted_backup_is_announced(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0)
+@graded(part="A+", points=1, within=20.0, rules="A4 A6")
 async def test_restarted_lone_primary(cluster: Cluster) -> None:
     """Nobody takes the place of a lone primary that restarts.
 
@@ -215,7 +215,7 @@ async def test_restarted_lone_primary(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0)
+@graded(part="A+", points=1, within=20.0, rules="A6")
 async def test_dead_lone_primary(cluster: Cluster) -> None:
     """Nobody takes the place of a lone primary that dies.
 
@@ -239,7 +239,7 @@ def never_primary(players: Players, name: str) -> None:
             raise AssertionError(f"GetView() gave {view}, but {name} never had the data, so it must not become primary")
 
 
-@graded(part="A+", points=1, within=20.0)
+@graded(part="A+", points=1, within=20.0, rules="A5")
 async def test_first_view_waits_too(cluster: Cluster) -> None:
     """The very first view waits for its acknowledgement, too.
 
@@ -257,7 +257,7 @@ async def test_first_view_waits_too(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0)
+@graded(part="A+", points=1.5, within=20.0, rules="A5")
 async def test_old_number_is_no_acknowledgement(cluster: Cluster) -> None:
     """Only the primary's Ping with the current number acknowledges a view.
 
@@ -281,7 +281,7 @@ async def test_old_number_is_no_acknowledgement(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0)
+@graded(part="A+", points=1.5, within=20.0, rules="A4")
 async def test_backup_without_the_data(cluster: Cluster) -> None:
     """A backup that does not have the data does not become primary.
 
@@ -305,7 +305,7 @@ async def test_backup_without_the_data(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0)
+@graded(part="A+", points=1, within=20.0, rules="A2 A4")
 async def test_dead_idle_server_is_not_recruited(cluster: Cluster) -> None:
     """A dead server does not become backup.
 
@@ -326,7 +326,7 @@ async def test_dead_idle_server_is_not_recruited(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=30.0)
+@graded(part="A+", points=0.5, within=30.0, rules="A2 A4")
 async def test_died_together(cluster: Cluster) -> None:
     """An idle server that died with the backup does not take its place.
 
@@ -346,34 +346,38 @@ async def test_died_together(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=30.0)
+@graded(part="A+", points=0.5, within=30.0, rules="A9")
 async def test_dead_servers_are_forgotten(cluster: Cluster) -> None:
     """Dead servers are forgotten.
 
-    A hundred servers with very long names ping once and then die. Some time later the view service must have freed the
-    memory for them. Catches: a table of servers that only grows.
+    Five servers with very long names ping once and then die. A second later, the view service must have freed the
+    memory for them. A process can grow for other reasons, too, so the test fails only if that happens ten times in a
+    row. Catches: a table of servers that only grows.
     """
-    length, allowed = (10_000, 100_000) if cluster.world == "sim" else (500_000, 20_000_000)
+    # With longer names, a view server that prints its state at each tick would exceed the grader's limit on output.
+    length = 10_000 if cluster.world == "sim" else 100_000
+    allowed = 3 * length
 
     async def scenario(players: Players) -> None:
+        name = players.viewserver
         await players.pair()
-        held = cluster.memory(players.viewserver)
-        for number in range(100):
-            if number % 5 == 0:
-                await players.rounds({"ck1": NEWEST, "ck2": NEWEST}, count=1)
-            await players.ping(f"{number} " + random_text(cluster, length), 0)
-        await players.rounds({"ck1": NEWEST, "ck2": NEWEST}, count=3 * DEAD_PINGS)
-        grown = growth(held, cluster.memory(players.viewserver))
-        if grown > allowed:
-            raise AssertionError(
-                f"100 servers with names of {length:,} letters pinged once and died. Since then the view service uses "
-                f"{grown:,} bytes more, expected {allowed:,} at most: it must forget dead servers that are in no view"
-            )
+        used = await live_memory(cluster, [name])
+        for _ in range(10):
+            for _ in range(5):
+                await players.ping(random_text(cluster, length), 0)
+            await players.rounds({"ck1": NEWEST, "ck2": NEWEST}, count=QUIET_ROUNDS)
+            before, used = used, await live_memory(cluster, [name])
+            if used[name] - before[name] <= allowed:
+                return
+        raise AssertionError(
+            f"ten times, five servers with names of {length:,} letters pinged once and died. Each time, the view "
+            f"service grew by more than {allowed:,} bytes: it must forget dead servers that are in no view"
+        )
 
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0)
+@graded(part="A+", points=1, within=20.0, rules="A7 A8")
 async def test_views_are_stable(cluster: Cluster) -> None:
     """The view does not change while all servers ping.
 
@@ -473,7 +477,7 @@ class Lives:
         self.known = {name: number or 0 for name, number in self.known.items()}
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=1.5, within=60.0, rules="A4 A5 A6")
 async def test_random_lives(cluster: Cluster) -> None:
     """Each view follows from the one before, and in the end there are a primary and a backup.
 

@@ -1,0 +1,92 @@
+"""The primary/backup key/value service: the primary and the backup each have every value that was written.
+
+The starting state is the same as in `test_pbservice.py`.
+"""
+
+from common.protocol import PING_INTERVAL
+from labs.cluster import Cluster
+from labs.cluster.grading import graded
+from labs.cluster.operations import A_LONG_WHILE
+from labs.services.pbservice import Service
+
+SUITE = "pbservice"
+
+
+@graded(part="B+", points=3, within=40.0, rules="B3", essential=True)
+async def test_data_survives_the_primary(cluster: Cluster) -> None:
+    """The data survives the death of the primary.
+
+    A clerk puts three values. Half a second later the primary is killed, and another clerk reads the values. Catches: a
+    primary that does not forward operations; a backup that does not store them, or that never takes over.
+    """
+    service = await Service.start(cluster, 2)
+    writer = await service.clerk("ck-1")
+    for key in "abc":
+        await service.put(writer, key, 2 * key)
+    await cluster.sleep(5 * PING_INTERVAL)
+    await service.kill_primary("pb-1")
+    reader = await service.clerk("ck-2")
+    for key in "abc":
+        await service.check(reader, key, 2 * key, "pb-1 should have forwarded it to pb-2")
+
+
+@graded(part="B+", points=1, within=40.0, rules="B5 B8")
+async def test_data_survives_the_backup(cluster: Cluster) -> None:
+    """The data survives the death of the backup, which gets it again after a restart.
+
+    The backup is killed, and the primary must answer alone. Then the backup restarts, and the primary is killed.
+    Catches: a primary that cannot continue without its backup, or that sends no data to a server that was its backup
+    before.
+    """
+    service = await Service.start(cluster, 2)
+    ck = await service.clerk("ck-1")
+    await service.put(ck, "a", "1")
+    await service.replace_backup(ck)
+    await service.settle()
+    await service.kill_primary("pb-1")
+    await service.check(ck, "a", "1", "pb-1 should have sent it to pb-2 again after pb-2 had restarted")
+
+
+@graded(part="B+", points=2, within=40.0, rules="B3")
+async def test_primary_dies_after_answering(cluster: Cluster) -> None:
+    """A Put survives if the primary dies right after answering it.
+
+    Messages between the servers are slow. The primary is killed as soon as it has answered a Put, and its messages that
+    are still on their way are lost. Catches: a primary that answers first and forwards afterwards, or that does not
+    wait for the backup's reply.
+    """
+    service = await Service.start(cluster, 2)
+    ck = await service.clerk("ck-1")
+    for name in service.servers:  # before the first Put, because a new tap closes the old connections
+        cluster.tap(name, sources=service.servers)
+    await service.put(ck, "a", "old")
+    async with cluster.slowly(service.put(ck, "a", "new"), service.servers):
+        await cluster.kill("pb-1")
+    await service.until_view("pb-2", "")
+    reader = await service.clerk("ck-2")
+    await service.check(reader, "a", "new", "pb-1 had answered that Put, so pb-2 should have had it by then")
+
+
+@graded(part="B+", points=2, within=40.0, rules="B3")
+async def test_silent_backup(cluster: Cluster) -> None:
+    """A silent backup confirms nothing.
+
+    For five seconds, primary and backup hear nothing from each other, but both keep pinging. A Put must be answered
+    only after that. Catches: a primary that takes a timeout for a confirmation, or that gives up a backup that is still
+    in the view.
+    """
+    service = await Service.start(cluster, 2)
+    ck = await service.clerk("ck-1")
+    await service.put(ck, "a", "1")
+    await service.expect_no_answer_alone(ck, A_LONG_WHILE)
+
+
+@graded(part="B+", points=0.5, within=40.0, rules="B7")
+async def test_paused_view_service(cluster: Cluster) -> None:
+    """Clerks are answered while the view service is paused.
+
+    The view service is paused for two intervals. Meanwhile, a clerk that knows the primary sends a Put and a Get.
+    Catches: a clerk, a primary or a backup that needs the view service for an operation.
+    """
+    service = await Service.start(cluster, 2)
+    await service.use_without_view_service(await service.clerk("ck-1"), writer=await service.clerk("ck-2"))
