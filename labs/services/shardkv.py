@@ -9,11 +9,12 @@ all requests and replies of the clerks are also checked for linearizability.
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Collection, Coroutine, Iterable
+from contextlib import suppress
 from itertools import chain
 from typing import Any, Final, Self
 
 from common.protocol import DEFAULT_SHARDS, NOBODY, Config, GetShards, Join, Leave, Move, Query, Shards, shard_of
-from labs.cluster import CallFailed, Clerk, Cluster
+from labs.cluster import CallFailed, Clerk, Cluster, NotInTime
 from labs.cluster.faults import Faults
 from labs.cluster.grading import expect_equal
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, Asking
@@ -224,6 +225,11 @@ class Service(Asking):
             settled, f"configuration {config.num} to be carried out, {owners(config)}", *away, within=within
         )
         return config
+
+    async def give_time(self, seconds: float) -> None:
+        """Give the groups time to carry out the newest configuration. Stop waiting if they report that it is done."""
+        with suppress(NotInTime):
+            await self.settle(within=seconds)
 
     def _has_settled(self, gid: int, said: Shards, config: Config) -> bool:
         """Return whether a server has exactly the shards that its group has in this configuration."""

@@ -15,10 +15,16 @@ from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Join, Leave, Min, Mo
 from labs.cluster import CallFailed, Cluster, NotInTime
 from labs.cluster.faults import Faults
 from labs.cluster.grading import expect_equal
-from labs.cluster.operations import ANSWER_WITHIN, Waiting
+from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, Waiting
 from labs.services.majorities import Scenarios
 
 MEGABYTE: Final = 1_000_000
+BUSY_LOOP: Final = 300
+"""The most requests a second from one process to one server.
+
+A loop with a pause of 10 ms sends fewer than 100. A busy loop sends about 380 in the simulation. If it took turns among
+three servers, the two would look alike. So the tests of pauses give each loop only one server to ask.
+"""
 
 Change = Join | Leave | Move
 NEWEST: Final = Query(-1)
@@ -320,9 +326,13 @@ class Masters(Waiting):
 
     # --- the common history ------------------------------------------------------------------------------------------
 
-    async def agreed(self) -> list[Config]:
-        """Return all configurations, after checking that they are valid and the same at every running master."""
-        at = [ck for ck, name in zip(await self.clerk_each(), self.names, strict=True) if self.cluster.running(name)]
+    async def agreed(self, restarted: Collection[str] = ()) -> list[Config]:
+        """Return all configurations, after checking that they are valid and the same at every running master.
+
+        The masters in `restarted` have lost their memory, and need not answer.
+        """
+        clerks = dict(zip(self.names, await self.clerk_each(), strict=True))
+        at = [ck for name, ck in clerks.items() if self.cluster.running(name) and name not in restarted]
         newest = await at[0].query()
         configs = [await at[0].query(num) for num in range(newest.num + 1)]
         for num, config in enumerate(configs):
@@ -338,16 +348,30 @@ class Masters(Waiting):
                     f"{at[0].name} got that from its master. Does your result depend on the order of a dict or set?",
                 )
             expect_equal(f"Query(-1) by {ck.name}", await ck.query(), newest, f"{at[0].name} got that from its master")
+        for name in sorted(restarted):
+            await self._check_restarted(name, configs)
         return configs
 
-    async def check_all(self) -> None:
+    async def _check_restarted(self, name: str, configs: Sequence[Config]) -> None:
+        """Check that a restarted master returns these configurations, as long as it answers."""
+        ck = await self.clerk(f"mck-after-restart-{len(self.cluster.names)}", self.names.index(name))
+        for num, config in [(-1, configs[-1]), *enumerate(configs)]:
+            query = self.cluster.spawn(self.cluster.call(ck.name, Query(num), timeout=None))
+            if not await self.cluster.finishes(query, 2 * A_WHILE):
+                self.cluster.cancel(query)
+                return
+            expect_equal(
+                f"Query({num}) at {name}, which has restarted,", query.result(), config, "the others have that"
+            )
+
+    async def check_all(self, restarted: Collection[str] = ()) -> None:
         """Check that all masters have the same history, and that it explains the answers to all requests.
 
         The test must not have asked for the same change twice. Otherwise it would not be clear which request made which
         configuration.
         """
         asked = list(self.asked)
-        check_order(await self.agreed(), asked)
+        check_order(await self.agreed(restarted), asked)
 
 
 class Placed(NamedTuple):

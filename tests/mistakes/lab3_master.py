@@ -110,7 +110,7 @@ SHARING = [
                 "share, more = divmod(len(shards), len(groups))",
             ),
         ),
-        ("test_basic", "test_no_group_is_left"),
+        ("test_no_group_is_left",),
     ),
     Mistake(
         "SM14",
@@ -167,7 +167,7 @@ CONFIGURATIONS = [
                 "shards, groups = list(current.shards), current.groups",
             ),
         ),
-        ("test_historical_queries", "test_group_comes_again"),
+        ("test_historical_queries",),
     ),
     Mistake(
         "SM17",
@@ -180,7 +180,7 @@ CONFIGURATIONS = [
                 "shards, groups = current.shards, dict(current.groups)",
             ),
         ),
-        ("test_move", "test_fewest_moves_after_moves"),
+        ("test_fewest_moves_after_moves",),
     ),
     Mistake(
         "SM7",
@@ -540,7 +540,7 @@ REPLICAS = [
                 """,
             ),
         ),
-        ("test_late_retries_of_join_and_leave",),
+        ("test_retry_at_a_restarted_master",),
     ),
     Mistake(
         "",
@@ -590,7 +590,7 @@ REPLICAS = [
                 """,
             ),
         ),
-        ("test_min",),
+        ("test_min_waits_for_a_dead_master",),
     ),
     Mistake(
         "",

@@ -180,7 +180,7 @@ CONFIGURATIONS = [
         "the master ignores Move",
         "The clients move shards while they write, but no shard ever moves.",
         (Edit("shardmaster/core.py", "shards[op.number] = op.gid", "pass"),),
-        ("test_concurrent_moves",),
+        ("test_untouched_shards_go_on",),
     ),
     Mistake(
         "SK1",
@@ -551,9 +551,9 @@ HANDOVERS = [
     ),
     Mistake(
         "",
-        "the masters are asked two hundred times a second",
+        "the masters are asked almost without a pause",
         "They have no news, and no time for other requests.",
-        (Edit(SERVER, "LOOK_INTERVAL: Final = 0.1", "LOOK_INTERVAL: Final = 0.005"),),
+        (Edit(SERVER, "LOOK_INTERVAL: Final = 0.1", "LOOK_INTERVAL: Final = 0.0001"),),
         ("test_pauses_between_questions",),
     ),
     Mistake(
@@ -618,7 +618,7 @@ CLERKS = [
         "a clerk stays with one server of a group",
         "That server may be dead.",
         (Edit(CLERK, "self._asked[gid] = (asked + 1) % len(servers)", "pass"),),
-        ("test_dead_replicas", "test_no_master_is_needed"),
+        ("test_dead_replicas", "test_any_server_may_die"),
     ),
     Mistake(
         "",
@@ -709,11 +709,11 @@ CLERKS = [
                 """
         route = ELSEWHERE
         pause = FIRST_PAUSE
-        await self._found_newer()
+        await self._masters.get(-1)
                 """,
             ),
         ),
-        ("test_pauses_between_questions",),
+        ("test_clerk_remembers_the_configuration",),
     ),
 ]
 

@@ -5,7 +5,7 @@ from labs.cluster import Clerk, Cluster
 from labs.cluster.faults import UNRELIABLE, Faults
 from labs.cluster.grading import expect_equal, graded
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN
-from labs.services.shardkv import KEYS, A, B, C, Service
+from labs.services.shardkv import KEYS, SETTLE_WITHIN, A, B, C, Service
 
 SUITE = "shardkv"
 
@@ -19,22 +19,23 @@ async def rewrite(service: Service, ck: Clerk, values: dict[str, str]) -> None:
 
 
 async def put_random(service: Service, ck: Clerk, count: int) -> dict[str, str]:
-    """Put random values to the key of each shard and to `count` random keys. Return them."""
+    """Put random values to `count` random keys. Return them."""
     random = service.cluster.random
-    values = {key: str(random.getrandbits(30)) for key in (*KEYS, *(str(random.getrandbits(30)) for _ in range(count)))}
+    values = {str(random.getrandbits(30)): str(random.getrandbits(30)) for _ in range(count)}
     for key, value in values.items():
         await service.put(ck, key, value)
     return values
 
 
-@graded(part="B", points=4, within=120.0)
+@graded(part="B", points=4, within=120.0, rules="B3 B4")
 async def test_basic_join_leave(cluster: Cluster) -> None:
     """Basic Join/Leave.
 
     Three groups join one after the other, then two of them leave. After each change, all keys are read and written.
     Catches: shards that are not handed over, or that arrive with old values.
     """
-    service = await Service.start(cluster, 3, A)
+    service = await Service.start(cluster, 3)
+    await service.join(A)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "x")
     await service.append(ck, "a", "b")
@@ -42,15 +43,15 @@ async def test_basic_join_leave(cluster: Cluster) -> None:
     values = {"a": "xb"} | await put_random(service, ck, 10)
     for gid in (B, C):
         await service.join(gid)
-        await service.settle_alone()
+        await service.give_time(A_WHILE)
         await rewrite(service, ck, values)
     for gid in (A, B):
         await service.leave(gid)
-        await service.settle_alone()
+        await service.give_time(A_WHILE)
         await rewrite(service, ck, values)
 
 
-@graded(part="B", points=4, within=90.0)
+@graded(part="B", points=4, within=90.0, rules="B2 B4", essential=True)
 async def test_shards_really_move(cluster: Cluster) -> None:
     """Shards really move.
 
@@ -58,10 +59,12 @@ async def test_shards_really_move(cluster: Cluster) -> None:
     in the second group's shards can be read. Catches: a group that answers for all shards; shards that are never handed
     over.
     """
-    service = await Service.start(cluster, 2, A)
+    service = await Service.start(cluster, 2)
+    await service.join(A)
     await service.put_all(await service.clerk("ck-1"))
     await service.join(B)
-    config = await service.settle_alone()
+    await service.give_time(SETTLE_WITHIN)
+    config = await service.config()
     await service.check_all(await service.clerk("ck-2"))
     for name in service.groups[A]:
         cluster.deafen(name)
@@ -78,7 +81,7 @@ async def test_shards_really_move(cluster: Cluster) -> None:
             cluster.cancel(get)
 
 
-@graded(part="B", points=4, within=150.0)
+@graded(part="B", points=3, within=150.0, rules="B6 B8")
 async def test_dead_replicas(cluster: Cluster) -> None:
     """Reconfiguration with some dead replicas.
 
@@ -86,7 +89,8 @@ async def test_dead_replicas(cluster: Cluster) -> None:
     shards, it is killed. Catches: a group that needs answers from all servers of another group; a group that is still
     needed after it has left.
     """
-    service = await Service.start(cluster, 3, A)
+    service = await Service.start(cluster, 3)
+    await service.join(A)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "b")
     await service.check(ck, "a", "b")
@@ -95,11 +99,11 @@ async def test_dead_replicas(cluster: Cluster) -> None:
     values = {"a": "b"} | await put_random(service, ck, 10)
     for gid in (B, C):
         await service.join(gid)
-        await service.settle_alone()
+        await service.give_time(A_WHILE)
         await rewrite(service, ck, values)
     for gid in (A, B):
         await service.leave(gid)
-        await service.settle()
+        await service.give_time(SETTLE_WITHIN)
         for name in service.groups[gid]:
             if cluster.running(name):
                 await cluster.kill(name)
@@ -108,7 +112,8 @@ async def test_dead_replicas(cluster: Cluster) -> None:
 
 async def append_and_move(cluster: Cluster, faults: Faults | None) -> None:
     """Let each of eleven clients append to its own key and read it, while they also move random shards."""
-    service = await Service.start(cluster, 3, A, B, C)
+    service = await Service.start(cluster, 3)
+    await service.join(A, B, C)
     if faults:
         service.tap(faults)
     clerks = [await service.clerk(f"ck-{client}") for client in range(11)]
@@ -129,10 +134,9 @@ async def append_and_move(cluster: Cluster, faults: Faults | None) -> None:
     busy = [cluster.spawn(run(client, ck)) for client, ck in enumerate(clerks)]
     for client, task in enumerate(busy):
         await service.finish(task, f"a request of ck-{client} or mck-{client}", within=3 * ANSWER_WITHIN)
-    await service.settle_alone()
 
 
-@graded(part="B", points=4, within=150.0)
+@graded(part="B", points=3, within=150.0, rules="B2 B3 B4")
 async def test_concurrent_moves(cluster: Cluster) -> None:
     """Concurrent Put/Get/Move.
 
@@ -142,7 +146,7 @@ async def test_concurrent_moves(cluster: Cluster) -> None:
     await append_and_move(cluster, None)
 
 
-@graded(part="B", points=4, within=150.0)
+@graded(part="B", points=3, within=150.0, rules="B1 B5 B8")
 async def test_concurrent_moves_unreliable(cluster: Cluster) -> None:
     """Concurrent Put/Get/Move (unreliable).
 

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
 
-from common.protocol import DEFAULT_SHARDS, Join
+from common.protocol import Join
 from labs.cluster import Clerk, Cluster
 from labs.cluster.attack import Attack
 from labs.cluster.faults import EVIL, Faults
@@ -11,6 +11,7 @@ from labs.cluster.grading import expect_equal, graded
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, use_shared_keys
 from labs.cluster.storm import Storm
 from labs.services.shardkv import KEYS, SETTLE_WITHIN, A, B, C, Service, change_at_random, expect_rest, state_of
+from labs.services.shardmaster import BUSY_LOOP
 
 SUITE = "shardkv"
 
@@ -44,7 +45,7 @@ async def move_by_few(service: Service, shard: int, givers: Collection[str], tak
 # --- servers that missed a move --------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=1, within=90.0, rules="B2")
 async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     """A server that was cut off while its shard moved returns no old values.
 
@@ -70,10 +71,9 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     service.free(old)
     value = await service.finish(get, f'Get("{key}") by ck-old, which could reach all servers again,')
     expect_equal(f'Get("{key}") by ck-old', value, "2", f"the Get started after group {B} had answered Put 2")
-    await service.settle_alone()
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B2")
 async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     """A server that was paused while its shard moved returns no old values.
 
@@ -106,10 +106,9 @@ async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     service.free(old)
     value = await service.finish(get, f'Get("{key}") by ck-old, which could reach all servers again,')
     expect_equal(f'Get("{key}") by ck-old', value, "2", f"the Get started after group {B} had answered Put 2")
-    await service.settle_alone()
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=1, within=90.0, rules="B3 B4")
 async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
     """A server that has missed the last writes does not hand over its shard.
 
@@ -139,10 +138,9 @@ async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
     service.part()
     value = await service.finish(get, f'Get("{key}") by ck-2, after the partition had ended,')
     expect_equal(f'Get("{key}") by ck-2', value, "new", "that was put last")
-    await service.settle_alone()
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=1.5, within=90.0, rules="B6")
 async def test_kept_until_received(cluster: Cluster) -> None:
     """A group keeps a shard until a majority of the new group has it.
 
@@ -166,7 +164,7 @@ async def test_kept_until_received(cluster: Cluster) -> None:
             expect_equal(f"the state of shard {shard} at {name}", state_of(said, shard), "leaving", hint)
     await cluster.kill(first)
     service.part()
-    await service.settle_alone()
+    await service.settle()
     await service.check_all(ck)
 
 
@@ -200,38 +198,41 @@ async def move_without_one(cluster: Cluster, gid: int) -> None:
     service.part()
     await cluster.sleep(cluster.random.uniform(0.0, 0.4))
     await cluster.kill(cluster.random.choice(service.groups[gid]))
-    await service.settle_alone()
+    await service.settle()
     await service.check_all(ck, values)
 
 
-@graded(part="B+", points=1, within=150.0)
+@graded(part="B+", points=1, within=150.0, rules="B8")
 async def test_giver_without_one(cluster: Cluster) -> None:
     """A group hands a shard over while one of its servers is paused or dies.
 
-    Catches: a move that never ends because the server that sent the shard has stopped; a shard that arrives only in
-    part.
+    A large shard moves back and forth. Each server of the old group is paused during one move, and one dies during the
+    last move. Catches: a move that never ends because the server that sent the shard has stopped; a shard that arrives
+    only in part.
     """
     await move_without_one(cluster, A)
 
 
-@graded(part="B+", points=1, within=150.0)
+@graded(part="B+", points=1, within=150.0, rules="B6 B8")
 async def test_receiver_without_one(cluster: Cluster) -> None:
     """A group takes a shard over while one of its servers is paused or dies.
 
-    Catches: a group that loses data because only the dead server had it; a group that keeps calling the same server of
-    the other group.
+    A large shard moves back and forth. Each server of the new group is paused during one move, and one dies during the
+    last move. Catches: a group that loses data because only the dead server had it; a group that keeps calling the same
+    server of the other group.
     """
     await move_without_one(cluster, B)
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="B11")
 async def test_server_without_memory(cluster: Cluster) -> None:
-    """A server that restarts gets everything that its group has.
+    """A server that lost its memory gives no wrong answer.
 
-    kv-100-0 is killed, some shards move, and kv-100-0 restarts without its data. Then another shard moves, and clerks
-    can reach only kv-100-0 of this group. One clerk retries a request that was executed before the restart. Finally
-    kv-100-0 must hand a shard over. Catches: a restarted server that does not get the configuration, some of the
-    shards, or the duplicate table.
+    kv-100-0 is killed, some shards move, and kv-100-0 restarts without its data. Then another shard moves. For a while,
+    clerks can reach only kv-100-0 of this group, and one retries a request that was executed before the restart. Later
+    only kv-100-0 can call the new group of a shard. It need not answer or hand anything over, but what it does must be
+    right. Catches: a restarted server that answers from its empty state; one that fetches the state without the
+    configuration, some of the shards, or the duplicate table.
     """
     service = await Service.start(cluster, 2, A, B)
     ck, unheard = await service.clerk("ck-1"), await service.clerk("ck-unheard")
@@ -246,26 +247,32 @@ async def test_server_without_memory(cluster: Cluster) -> None:
         await service.move(config.shards.index(gid), other)
     await service.settle()
     await cluster.restart(restarted)
-    counts = [1 + (each == stays) for each in range(DEFAULT_SHARDS)]
-    await service.expect_keys(counts)
+    await cluster.sleep(A_WHILE)  # time to fetch the state, for a server that does so
     await service.move(shard, A)
-    await service.expect_keys(counts)
+    config = await service.settle(restarted)
     for name in service.groups[A]:
         cluster.untap(name)
     for each in (ck, unheard):
         service.corner(each, restarted, *service.masters)
-    await service.finish(append, f'Append("{key}", "D") by ck-unheard, which could reach {restarted},')
-    for one, gid in zip(KEYS, (await service.config()).shards, strict=True):
-        if gid == A:
-            await service.check(ck, one, one, f"{restarted} is the only one of its group that ck-1 reaches")
+
+    async def read() -> None:
+        for one, gid in zip(KEYS, config.shards, strict=True):
+            if gid == A:
+                expect_equal(f'Get("{one}") by ck-1', await ck.get(one), one, f"{restarted} has lost its memory")
+
+    reading = cluster.spawn(read())
+    await cluster.gather(*(cluster.finishes(task, 2 * A_WHILE) for task in (append, reading)))
+    for each in (ck, unheard):
+        service.free(each)
+    await service.finish(append, f'Append("{key}", "D") by ck-unheard, which could reach all servers again,')
+    await service.finish(reading, "a Get by ck-1, which could reach all servers again,", within=2 * ANSWER_WITHIN)
     await move_by_few(service, stays, [restarted], service.groups[B])
     service.part()
-    await service.settle()
-    service.free(ck)
-    await service.check(ck, key, "D", f"there was one Append, and {restarted} has handed the shard over")
+    await service.settle(restarted)
+    await service.check(ck, key, "D", f"there was one Append, and {restarted} may have handed the shard over")
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="B3 B8")
 async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     """A server that was cut off during many changes catches up.
 
@@ -307,7 +314,7 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
         service.part()
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B3 B13")
 async def test_group_that_missed_configurations(cluster: Cluster) -> None:
     """A group that was cut off during many changes catches up at once.
 
@@ -333,7 +340,7 @@ async def test_group_that_missed_configurations(cluster: Cluster) -> None:
 # --- masters ---------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="B8")
 async def test_master_cut_off(cluster: Cluster) -> None:
     """A master that is cut off from the others holds up nothing.
 
@@ -357,7 +364,7 @@ async def test_master_cut_off(cluster: Cluster) -> None:
     await service.check_all(ck)
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="B8")
 async def test_masters_sleep_and_die(cluster: Cluster) -> None:
     """Two of three masters are enough.
 
@@ -379,53 +386,44 @@ async def test_masters_sleep_and_die(cluster: Cluster) -> None:
     await service.check_all(ck)
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B10")
 async def test_no_master_is_needed(cluster: Cluster) -> None:
     """While the configuration stays the same, no master is needed.
 
-    All masters die, and also one server of each group. Then a second server of group 100 dies, so this group has no
-    majority any more. Catches: a clerk or server that asks the masters before each operation; data that is kept outside
-    its group.
+    All masters die. A clerk that knows the configuration goes on reading and writing. Catches: a clerk or server that
+    needs an answer from the masters for each operation.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     await service.put_all(ck)
-    shard = await service.shard_at(A)
     for name in service.masters:
         await cluster.kill(name)
     await service.check_all(ck)
-    for group in service.groups.values():
-        await cluster.kill(cluster.random.choice(group))
     for key in KEYS:
         await service.append(ck, key, "+")
     await service.check_all(ck, {key: f"{key}+" for key in KEYS})
-    await cluster.kill(next(name for name in service.groups[A] if cluster.running(name)))
-    get = cluster.spawn(ck.get(KEYS[shard]))
-    await service.unanswered(get, f'Get("{KEYS[shard]}") by ck-1', f"two of three servers of group {A} are dead")
 
 
 # --- number of calls -------------------------------------------------------------------------------------------------
 
 
-async def read_on(ck: Clerk) -> None:
-    """Read one value after another, forever."""
-    while True:
-        for key in KEYS:
-            await ck.get(key)
-
-
-@graded(part="B+", points=1, within=180.0)
+@graded(part="B+", points=0.5, within=180.0, rules="B12 B13")
 async def test_pauses_between_questions(cluster: Cluster) -> None:
     """Servers and clerks pause between calls, and never give up.
 
-    At first, a clerk only sends Gets. Then all shards of a group should move, but the new group cannot reach the
-    masters, and so does not learn of these moves. Then no group can reach another group or the masters, and one clerk
-    can reach no server at all. This lasts three seconds, and another minute in the simulation. Then all links are
-    repaired. Then a group waits for a shard that it cannot get, although there is a newer configuration. Finally, all
-    groups leave, and a clerk waits for the next group, which dies while it gets its shards. Catches: servers or clerks
-    that call again without a pause, that make longer and longer pauses, or that give up.
+    There is one master, and each group has one server. The test counts requests in several situations. At first,
+    nothing changes. Then a shard should move, but its new group cannot reach the master. Then no group can reach
+    another group or the master, and one clerk can reach no server at all. In the simulation, this lasts a minute. After
+    that, all must work again. Then a group waits for a shard that it cannot get, although there is a newer
+    configuration. Then a group dies while it gets a shard. Finally, all groups leave, and a new clerk waits for the
+    next one. Catches: servers or clerks that call again without a pause, that make longer and longer pauses, or that
+    give up.
     """
-    service = await Service.start(cluster, 2, A, B)
+    service = Service(cluster, 2)
+    service.masters, service.groups = ["sm-0"], {A: ["kv-100-0"], B: ["kv-101-0"]}
+    await service.start_all()
+    await service.join(A, B)
+    await service.settle()
     ck, waiting, lost = [await service.clerk(name) for name in ("ck-1", "ck-waiting", "ck-lost")]
     await service.put_all(ck)
     shard = await service.shard_at(A)
@@ -434,30 +432,27 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     servers, everybody = service.servers(), [*service.masters, *service.servers()]
     to_masters = [(name, master) for name in servers for master in service.masters]
     between = [(a, b) for a in servers for b in servers if service.group_of(a) != service.group_of(b)]
+
+    async def expect_pauses(*links: tuple[str, str]) -> None:
+        await cluster.gather(*(expect_rest(cluster, A_WHILE, BUSY_LOOP, [link]) for link in links))
+
     for name in everybody:
         cluster.tap(name)
-    reading = cluster.spawn(read_on(ck))
-    of_reader = [(ck.name, master) for master in service.masters]
-    await cluster.gather(*(expect_rest(cluster, A_WHILE, 50, links) for links in (to_masters, between, of_reader)))
-    cluster.cancel(reading)
+    await expect_pauses(*to_masters, *between)
 
     for src, dst in to_masters:
         if service.group_of(src) == B:
             cluster.tap(dst, Faults(request_lost=1.0), sources=[src])
-    for moving, gid in enumerate((await service.config()).shards):
-        if gid == A:
-            await service.move(moving, B)
+    await service.move(shard, B)
     await service.until_leaving(shard, A)
-    await expect_rest(cluster, A_WHILE, 300, between)
+    await expect_pauses(*between)
     for src, dst in between:
         cluster.tap(dst, Faults(request_lost=1.0), sources=[src])
     of_lost = [(lost.name, name) for name in everybody]
     for src, dst in (*to_masters, *of_lost):
         cluster.tap(dst, Faults(request_lost=1.0), sources=[src])
     appends = [cluster.spawn(each.append(KEYS[shard], "+")) for each in (waiting, lost)]
-    of_waiting = [(waiting.name, name) for name in everybody]
-    links = (to_masters, between, of_lost, of_waiting)
-    await cluster.gather(*(expect_rest(cluster, 3 * A_WHILE, 300, each) for each in links))
+    await expect_pauses(*to_masters, *between, *of_lost, *((waiting.name, name) for name in everybody))
     if cluster.world == "sim":
         await cluster.sleep(60.0)
     for name in everybody:
@@ -473,18 +468,19 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     await service.move(shard, A)
     await service.move(shard, B)
     await cluster.sleep(A_WHILE / 2)
-    await expect_rest(cluster, A_WHILE, 50, to_masters)
+    await expect_pauses(*to_masters)
     service.part()
-    await service.leave(A, B)
-    await service.until_leaving(shard, B)
-    cluster.spawn(ck.get(KEYS[shard]))
-    await expect_rest(cluster, A_WHILE, 50, of_reader)
+    await service.settle()
     service.tap_between(A, B, Faults(delay=0.2))
-    await service.join(A)
+    await service.move(shard, A)
     await cluster.sleep(cluster.random.uniform(0.3, 1.2))
     for name in service.groups[A]:
         await cluster.kill(name)
-    await expect_rest(cluster, A_WHILE, 300, between)
+    await expect_pauses(*between)
+    await service.leave(A, B)
+    new = await service.clerk("ck-new")
+    cluster.spawn(new.get(KEYS[shard]))
+    await expect_pauses((new.name, "sm-0"))
 
 
 # --- late messages ---------------------------------------------------------------------------------------------------
@@ -540,7 +536,7 @@ class Courier:
             self.cluster.deliver(*self.kept)
 
 
-@graded(part="B+", points=1, within=150.0)
+@graded(part="B+", points=1, within=150.0, rules="B4 B6")
 async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     """A late message from an earlier move has no effect.
 
@@ -598,7 +594,7 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     )
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="B8")
 async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
     """A clerk does not keep asking a server that cannot help it.
 
@@ -656,17 +652,18 @@ async def share_keys(
     return clerks
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=1.5, within=120.0, rules="B1 B4")
 async def test_shared_keys(cluster: Cluster) -> None:
     """Clients that share keys while shards move.
 
-    Catches: a group that serves a shard slightly too long, or before it has all the data.
+    Five clerks read and write four keys, while shards move and a group leaves and joins. Catches: a group that serves a
+    shard slightly too long, or before it has all the data.
     """
     service = await Service.start(cluster, 2, A, B)
     await share_keys(service, 1, lambda: cluster.sleep(4.0))
 
 
-@graded(part="B+", points=1, within=150.0)
+@graded(part="B+", points=1, within=150.0, rules="B1 B5")
 async def test_shared_keys_evil(cluster: Cluster) -> None:
     """Clients that share keys while shards move; lost, doubled and reordered messages.
 
@@ -678,7 +675,7 @@ async def test_shared_keys_evil(cluster: Cluster) -> None:
     await share_keys(service, 2, lambda: cluster.sleep(4.0), patience=2)
 
 
-@graded(part="B+", points=1, within=180.0)
+@graded(part="B+", points=1, within=180.0, rules="B1 B8")
 async def test_storm(cluster: Cluster) -> None:
     """Whatever happens to masters and groups, the service stays linearizable.
 
@@ -693,7 +690,7 @@ async def test_storm(cluster: Cluster) -> None:
         await service.check_same([*clerks[:2], await service.clerk(f"ck-after-{key}")], key)
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="B1 B8 B11")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer.
 
@@ -710,8 +707,6 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     attack = Attack(cluster, mortal)
     await service.master_clerk("mck-1")
     await service.join(A)
-    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
-        await service.check_each_alone(await service.settle())
     over = asyncio.Event()
     changing = [cluster.spawn(change_at_random(service, name, over)) for name in ("mck", "mck-1")]
     clerks = [await service.clerk(f"ck-{number}") for number in range(3)]
@@ -729,6 +724,6 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
         await service.finish(
             task, "the last request of a clerk, after all failures had ended,", within=2 * ANSWER_WITHIN
         )
-    await service.settle(within=2 * SETTLE_WITHIN)
+    await service.settle(*attack.killed, within=2 * SETTLE_WITHIN)
     for key in KEYS[:4]:
         await service.get(reader, key)

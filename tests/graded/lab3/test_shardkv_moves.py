@@ -5,9 +5,9 @@ import asyncio
 from common.protocol import DEFAULT_SHARDS, Join, Move, Shards, shard_of
 from labs.cluster import Clerk, Cluster
 from labs.cluster.faults import Faults
-from labs.cluster.grading import check_appends, expect_equal, graded, growth, random_text, token
+from labs.cluster.grading import check_appends, expect_equal, graded, live_memory, random_text, token, until_freed
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN
-from labs.services.shardkv import KEYS, MEGABYTE, SETTLE_WITHIN, A, B, C, Service, expect_rest
+from labs.services.shardkv import KEYS, MEGABYTE, SETTLE_WITHIN, A, B, C, Service
 
 SUITE = "shardkv"
 
@@ -15,26 +15,23 @@ SUITE = "shardkv"
 # --- where the data is -----------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="B2")
 async def test_nobody_serves_at_first(cluster: Cluster) -> None:
     """Operations wait until a group joins.
 
-    Catches: a group that serves all shards although it has not joined; a clerk that crashes when there is no group, or
-    asks the masters again and again without a pause.
+    A clerk sends a Put before the only group has joined. Catches: a group that serves all shards although it has not
+    joined; a clerk that crashes when there is no group.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
-    for master in service.masters:
-        cluster.tap(master)
     put = cluster.spawn(ck.put("a", "1"))
-    await expect_rest(cluster, A_WHILE, 50, [(ck.name, master) for master in service.masters])
     await service.unanswered(put, 'Put("a", "1") by ck-1', "no group has joined")
     await service.join(A)
     await service.finish(put, f'Put("a", "1") by ck-1, after group {A} had joined,')
     await service.check(ck, "a", "1")
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=1.5, within=90.0, rules="B6 B9")
 async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
     """A shard that has moved is deleted from its old group.
 
@@ -48,25 +45,22 @@ async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
     for key, value in values.items():
         await service.put(ck, key, value)
     await service.expect_keys([3] * DEFAULT_SHARDS)
-    await service.kill_one_each()
     await service.join(B)
     await service.expect_keys([3] * DEFAULT_SHARDS)
     await service.leave(A)
     await service.expect_keys([3] * DEFAULT_SHARDS)
     for name in service.groups[A]:
-        if cluster.running(name):
-            await cluster.kill(name)
+        await cluster.kill(name)
     await service.check_all(ck, values, f"group {B} had all shards before group {A} was shut down")
 
 
-@graded(part="B+", points=1, within=150.0)
+@graded(part="B+", points=0.5, within=150.0, rules="B6")
 async def test_memory_of_moved_shards(cluster: Cluster) -> None:
     """Memory does not grow with the number of moves.
 
-    A shard with two megabytes moves back and forth between two groups. The memory of a real process varies, because it
-    keeps freed memory for later use. So the test compares the lowest of the last measurements with the highest of the
-    first ones. Catches: data that a group still stores after the shard has moved, for example in its log, in the
-    duplicate table, or for another transfer.
+    A shard with two megabytes moves back and forth between two groups. The test compares each server's memory after the
+    first and the last round. Catches: data that a group still stores after the shard has moved, for example in its log,
+    in the duplicate table, or for another transfer.
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
@@ -74,27 +68,25 @@ async def test_memory_of_moved_shards(cluster: Cluster) -> None:
     keys = [f"{KEYS[shard]}-{number}" for number in range(8)]
     for key in keys:
         await service.put(ck, key, random_text(cluster, MEGABYTE // 4))
-    turns, compared, allowed = (5, 1, 3 * MEGABYTE) if cluster.world == "sim" else (24, 3, 30 * MEGABYTE)
-    held: dict[str, list[int]] = {name: [] for name in service.servers()}
-    for _ in range(turns):
+    # The memory of a real process varies, so a leak is visible only after more moves.
+    turns, allowed = (4, 3 * MEGABYTE) if cluster.world == "sim" else (12, 20 * MEGABYTE)
+
+    async def there_and_back() -> None:
         for gid in (B, A):
             await service.move(shard, gid)
             await service.settle()
         for key in keys:
             await service.append(ck, key, "x")
-        for name, readings in held.items():
-            readings.append(cluster.memory(name))
-    await service.expect_keys([len(keys) if each == shard else 0 for each in range(DEFAULT_SHARDS)])
-    for name, readings in held.items():
-        grown = growth(max(readings[:compared]), min(readings[-compared:]))
-        if grown > allowed:
-            raise AssertionError(
-                f"{name} uses {grown:,} bytes more after shard {shard}, with two megabytes, has moved {2 * turns} "
-                f"times, expected {allowed:,} more at most: a group has to delete what it has handed over"
-            )
+
+    await there_and_back()
+    before = await live_memory(cluster, service.servers())
+    for _ in range(turns):
+        await there_and_back()
+    since = f"{2 * turns} moves of shard {shard}, which has two megabytes"
+    await until_freed(cluster, before, allowed, since, "a group has to delete what it has handed over")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B6 B13")
 async def test_any_key(cluster: Cluster) -> None:
     """Keys may begin with any character, or be empty.
 
@@ -107,7 +99,6 @@ async def test_any_key(cluster: Cluster) -> None:
     values = {key: f"of {key}" for key in ("", "\0", "\n", " ", "~", "\x7f", "é", "ÿ", "Ω", "ключ", "日本", "🦜")}
     for key, value in values.items():
         await service.put(ck, key, value)
-    await service.kill_one_each()
     shards = [shard_of(key, DEFAULT_SHARDS) for key in values]
     await service.join(B)
     await service.expect_keys([shards.count(shard) for shard in range(DEFAULT_SHARDS)])
@@ -117,7 +108,7 @@ async def test_any_key(cluster: Cluster) -> None:
     await service.check_all(ck, values)
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=1, within=90.0, rules="B4 B6")
 async def test_group_comes_back(cluster: Cluster) -> None:
     """A group that left and joins again has the newest values.
 
@@ -127,47 +118,41 @@ async def test_group_comes_back(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     values = dict.fromkeys(KEYS, "")
-    await service.kill_one_each()
     for turn in range(3):
         for change in (service.leave, service.join):
             for key in values:
                 await service.append(ck, key, f"{turn}{change.__name__[0]} ")
                 values[key] += f"{turn}{change.__name__[0]} "
             await change(B)
-            await service.settle_alone()
+            await service.settle()
             await service.check_all(ck, values)
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B7")
 async def test_last_group_leaves(cluster: Cluster) -> None:
     """When the last group leaves, the data waits for the next group that joins.
 
-    While there is no group, no request may be answered, and a server of the next group restarts. Then this group joins,
-    leaves, and joins again. Catches: a group that deletes its data although no other group can take it; a group that
-    continues to answer because there is no other group; a restarted server that does not know that there is older data.
+    While there is no group, no request may be answered. Then another group joins, leaves, and joins again. Catches: a
+    group that deletes its data although no other group can take it; a group that continues to answer because there is
+    no other group.
     """
     service = await Service.start(cluster, 2, A)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.put_all(ck)
-    await service.kill_one_each()
     for leaving in (A, B):
         await service.leave(leaving)
-        if leaving == A:
-            await service.until_leaving(0, A)
-            await cluster.restart(next(name for name in service.groups[B] if not cluster.running(name)))
+        await service.until_leaving(0, leaving)
         get = cluster.spawn(ck.get("1"))
-        await cluster.sleep(A_WHILE)
         append = cluster.spawn(other.append("2", "+"))
         await service.unanswered(append, 'Append("2", "+") by ck-2', "no group has its shard")
         await service.join(B)
         await service.finish(append, f'Append("2", "+") by ck-2, after group {B} had joined,')
         expect_equal('Get("1") by ck-1', await service.finish(get, 'Get("1") by ck-1'), "1")
-        await service.settle_alone()
+        await service.settle()
     await service.check_all(ck, {key: key if key != "2" else "2++" for key in KEYS})
-    await service.expect_keys([1] * DEFAULT_SHARDS)
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B4 B8")
 async def test_group_starts_late(cluster: Cluster) -> None:
     """A group whose servers start late gets its shards then.
 
@@ -200,7 +185,7 @@ async def test_group_starts_late(cluster: Cluster) -> None:
         await service.join(B)
     await service.start_group(B)
     expect_equal(f'Get("{KEYS[shard]}") by ck-2', await service.finish(get, f"Get at group {B}"), KEYS[shard])
-    await service.settle_alone()
+    await service.settle()
     await service.check_all(
         ck, {key: key + ("+" if gid == A else "") for key, gid in zip(KEYS, config.shards, strict=True)}
     )
@@ -209,7 +194,7 @@ async def test_group_starts_late(cluster: Cluster) -> None:
 # --- moves that take long --------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=1.5, within=120.0, rules="B4")
 async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     """Shards that do not move are served while another cannot move.
 
@@ -224,7 +209,6 @@ async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     key = KEYS[shard]
     await service.check(stale, key, key)
     service.corner(stale, *service.groups[A])
-    await service.kill_one_each()
     service.part_groups(A, B)
     await service.move(shard, B)
     await service.until_leaving(shard, A)
@@ -242,11 +226,11 @@ async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     service.free(stale)
     value = await service.finish(get, f'Get("{key}") by ck-stale, which could reach all servers again,')
     assert value in (key, values[key]), f'Get("{key}") by ck-stale gave {value!r}, which never was its value'
-    await service.settle_alone()
+    await service.settle()
     await service.check_all(ck, values)
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="B4 B8")
 async def test_served_as_they_arrive(cluster: Cluster) -> None:
     """A shard is served as soon as it has arrived.
 
@@ -275,11 +259,11 @@ async def test_served_as_they_arrive(cluster: Cluster) -> None:
     await service.unanswered(get, f'Get("{KEYS[of_a[0]]}") by ck-2', hint)
     service.part()
     expect_equal("Get by ck-2", await service.finish(get, f"Get at group {C}"), KEYS[of_a[0]])
-    await service.settle_alone()
+    await service.settle()
     await service.check_all(ck)
 
 
-@graded(part="B+", points=1, within=150.0)
+@graded(part="B+", points=1, within=150.0, rules="B6 B8")
 async def test_group_is_switched_off(cluster: Cluster) -> None:
     """A group that has left can be shut down as soon as all its shards are gone.
 
@@ -330,13 +314,14 @@ async def test_group_is_switched_off(cluster: Cluster) -> None:
         )
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="B13")
 async def test_groups_of_any_size(cluster: Cluster) -> None:
     """There may be any number of shards, masters, and servers in a group.
 
     Each Join lists the servers in a different order than their command lines do. The first group has only one server,
-    which starts last. Later a server of the largest group dies, and shards move although no clerk sends a request.
-    Catches: code that assumes a fixed number of shards, masters or servers; a shard that moves only while clerks write.
+    which starts last. Later a server of the largest group dies, and shards move although no clerk sends a request. The
+    first group is shut down after it has left. Catches: code that assumes a fixed number of shards, masters or servers;
+    a shard that moves only while clerks write.
     """
     random = cluster.random
     shards = random.choice([1, 3, 16, 40])
@@ -366,7 +351,7 @@ async def test_groups_of_any_size(cluster: Cluster) -> None:
     await service.check_all(ck, {key: key for key in keys})
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=1, within=120.0, rules="B3 B8")
 async def test_changes_pile_up(cluster: Cluster) -> None:
     """Many configurations come while the first cannot be carried out.
 
@@ -381,7 +366,6 @@ async def test_changes_pile_up(cluster: Cluster) -> None:
     keys = [KEYS[shards[client % 2]] for client in range(4)]
     for client, ck in enumerate(clerks):
         await service.append(ck, keys[client], token(client, 0))
-    await service.kill_one_each()
     service.part_groups(A, B)
     await service.move(shards[0], B)
     appends = [cluster.spawn(ck.append(keys[client], token(client, 1))) for client, ck in enumerate(clerks)]
@@ -394,7 +378,7 @@ async def test_changes_pile_up(cluster: Cluster) -> None:
     await service.join(A)
     await cluster.sleep(A_WHILE)
     service.part()
-    await service.settle_alone(within=2 * SETTLE_WITHIN)
+    await service.settle(within=2 * SETTLE_WITHIN)
     for client, append in enumerate(appends):
         await service.finish(append, f"an Append that ck-{client} sent while the groups could not reach each other")
     for first in (0, 1):
@@ -403,7 +387,7 @@ async def test_changes_pile_up(cluster: Cluster) -> None:
         check_appends(f'Get("{keys[first]}") by ck-0', value, counts)
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=1.5, within=120.0, rules="B4 B8")
 async def test_groups_give_to_each_other(cluster: Cluster) -> None:
     """Two groups give shards to each other at the same time.
 
@@ -425,7 +409,6 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
             await cluster.sleep(0.02)
 
     busy = [cluster.spawn(append(ck, client)) for client, ck in enumerate(clerks)]
-    await service.kill_one_each()
     for turn in range(8):
         to_one, to_other = (B, A) if turn % 2 == 0 else (A, B)
         await cluster.gather(
@@ -436,20 +419,20 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
     over.set()
     for client, task in enumerate(busy):
         await service.finish(task, f"the last Append by ck-{client}", within=2 * ANSWER_WITHIN)
-    await service.settle_alone()
+    await service.settle()
     for first, shard in enumerate((one, other)):
         value = await service.get(clerks[0], KEYS[shard])
         expected = [count if client % 2 == first else 0 for client, count in enumerate(counts)]
         check_appends(f'Get("{KEYS[shard]}") by ck-0', value, expected)
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=1.5, within=120.0, rules="B2")
 async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
     """A request that arrives before its shard moves is not executed after the move.
 
-    Messages within each group are delayed, so its servers need a long time to agree. Six clerks append to one key and
-    read it without a pause, while its shard moves back and forth. Catches: a server that checks whether its group has
-    the shard when a request arrives, but not when the request is executed.
+    Messages within each group are delayed or lost, so its servers need a long time to agree. Six clerks append to one
+    key and read it without a pause, while its shard moves back and forth. Catches: a server that checks whether its
+    group has the shard when a request arrives, but not when the request is executed.
     """
     service = await Service.start(cluster, 2, A, B)
     clerks = [await service.clerk(f"ck-{client}") for client in range(6)]
@@ -473,11 +456,11 @@ async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
     over.set()
     for client, task in enumerate(busy):
         await service.finish(task, f"the last request of ck-{client}", within=2 * ANSWER_WITHIN)
-    await service.settle_alone()
+    await service.settle()
     check_appends(f'Get("{KEYS[shard]}") by ck-0', await service.get(clerks[0], KEYS[shard]), counts)
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=1, within=120.0, rules="B3 B8")
 async def test_changes_without_a_pause(cluster: Cluster) -> None:
     """Groups join and leave faster than their shards can move.
 
@@ -496,7 +479,6 @@ async def test_changes_without_a_pause(cluster: Cluster) -> None:
             await cluster.sleep(0.02)
 
     busy = [cluster.spawn(append(ck, client)) for client, ck in enumerate(clerks)]
-    await service.kill_one_each()
     here = [A, B, C]
     for _ in range(14):
         gid = cluster.random.choice([A, B, C])
@@ -519,7 +501,7 @@ async def test_changes_without_a_pause(cluster: Cluster) -> None:
 # --- at most once ----------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=2, within=60.0, rules="B2 B5")
 async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     """A retry that comes to the shard's new group is still a duplicate.
 
@@ -539,11 +521,11 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     await cluster.sleep(A_WHILE)
     service.part()
     await service.finish(append, f'Append("{KEYS[shard]}", "D") by ck-1')
-    await service.settle_alone()
+    await service.settle()
     await service.check(await service.clerk("ck-2"), KEYS[shard], "D", "there was one Append, which was retried")
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=1, within=90.0, rules="B1 B5")
 async def test_retry_after_several_moves(cluster: Cluster) -> None:
     """A retry is a duplicate, however often the shard has moved since.
 
@@ -581,7 +563,7 @@ async def test_retry_after_several_moves(cluster: Cluster) -> None:
     await service.check(other, keys[1], "D+!", "ck-append has restarted, so its first request is a new one")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B5")
 async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     """A duplicate table that arrives with a shard does not replace newer entries.
 
@@ -596,7 +578,7 @@ async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     await service.put(ck, KEYS[there], "first")
     append = await service.write_unheard(ck, A, KEYS[here], Clerk.append)
     await service.move(there, A)
-    await service.settle_alone()
+    await service.settle()
     await cluster.sleep(A_WHILE)
     for name in service.groups[A]:
         cluster.untap(name)
@@ -605,7 +587,7 @@ async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     await service.check(ck, KEYS[there], "first")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="B2")
 async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     """A refused request is executed once the group has the shard.
 
@@ -630,14 +612,14 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
         await service.finish(
             append, f'Append("{key}", …) by ck-{client}, after the groups could reach each other again,'
         )
-    await service.settle_alone()
+    await service.settle()
     check_appends(f'Get("{key}") by ck-0', await service.get(clerks[0], key), [2] * 3)
     await service.move(shard, A)
     await cluster.gather(*(ck.append(key, token(client, 2)) for client, ck in enumerate(clerks)))
     check_appends(f'Get("{key}") by ck-0', await service.get(clerks[0], key), [3] * 3)
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B5")
 async def test_late_request_after_return(cluster: Cluster) -> None:
     """A late copy of an executed request does nothing, even after its shard has moved away and back.
 
@@ -663,7 +645,7 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
     await service.finish(append, f'Append("{key}", …) by ck-1, to which {first} does not reply,')
     for number, gid in enumerate((B, A)):
         await service.move(shard, gid)
-        await service.settle_alone()
+        await service.settle()
         if gid == B:
             await service.append(ck, key, token(0, 2))
         await service.append(other, key, token(1, number))

@@ -3,17 +3,17 @@
 from common.protocol import DEFAULT_SHARDS, Join, Leave
 from labs.cluster import Cluster
 from labs.cluster.grading import expect_equal, graded
-from labs.cluster.operations import A_WHILE
 from labs.services.shardmaster import Masters, shown
 
 SUITE = "shardmaster"
 
 
-@graded(part="A", points=1, within=60.0)
+@graded(part="A", points=2, within=60.0, rules="A1 A3")
 async def test_basic(cluster: Cluster) -> None:
     """Basic leave/join.
 
-    Catches: groups or shards that get lost; shards that are not divided evenly.
+    Two groups join, and one leaves. One Join and the Leave are repeated. Catches: groups or shards that get lost;
+    shards that are not divided evenly.
     """
     ck = await (await Masters.start(cluster)).clerk("mck")
     await ck.check()
@@ -28,11 +28,9 @@ async def test_basic(cluster: Cluster) -> None:
     await ck.check(2)
     await ck.leave(1)
     await ck.check(2)
-    await ck.leave(2)
-    await ck.check()
 
 
-@graded(part="A", points=1, within=60.0)
+@graded(part="A", points=1.5, within=60.0, rules="A2")
 async def test_historical_queries(cluster: Cluster) -> None:
     """Historical queries.
 
@@ -45,6 +43,7 @@ async def test_historical_queries(cluster: Cluster) -> None:
     for change in (Join(1, ["x", "y", "z"]), Join(2, ["a", "b", "c"]), Join(2, ["a", "b", "c"]), Leave(1), Leave(1)):
         await ck.do(change)
         seen.append(await ck.query())
+    expect_equal("the groups of the newest configuration", sorted(seen[-1].groups), [2])
     for config in seen:
         expect_equal(
             f"Query({config.num})",
@@ -52,37 +51,33 @@ async def test_historical_queries(cluster: Cluster) -> None:
             config,
             "the first Query for that number returned that, and a configuration never changes",
         )
-    await masters.check_any_majority()
 
 
-@graded(part="A", points=1, within=60.0)
+@graded(part="A", points=1.5, within=60.0, rules="A4")
 async def test_move(cluster: Cluster) -> None:
     """Move.
 
-    The test moves the first half of the shards to one group, and the second half to another. Then the groups exchange
-    their halves. Catches: a Move that does nothing, makes no new configuration, or also moves other shards.
+    The test moves the first half of the shards to one group, and the second half to another. Then both groups leave.
+    Catches: a Move that does nothing, makes no new configuration, or also moves other shards.
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck")
     await ck.join(503, "3a", "3b", "3c")
     await ck.join(504, "4a", "4b", "4c")
-    for first, second in ((503, 504), (504, 503)):
-        half = DEFAULT_SHARDS // 2
-        wanted = [first] * half + [second] * (DEFAULT_SHARDS - half)
-        for shard, gid in enumerate(wanted):
-            before = await ck.query()
-            await ck.move(shard, gid)
-            after = await ck.query()
-            if before.shards[shard] != gid and after.num <= before.num:
-                raise AssertionError(
-                    f"Move({shard}, {gid}) made no new configuration: the newest number was {before.num} before it, "
-                    f"and {after.num} after it"
-                )
-        expect_equal("the shards after all Moves", (await ck.query()).shards, wanted, "a Move moves one shard only")
+    half = DEFAULT_SHARDS // 2
+    wanted = [503] * half + [504] * (DEFAULT_SHARDS - half)
+    for shard, gid in enumerate(wanted):
+        before = await ck.query()
+        await ck.move(shard, gid)
+        after = await ck.query()
+        if before.shards[shard] != gid and after.num <= before.num:
+            raise AssertionError(
+                f"Move({shard}, {gid}) made no new configuration: the newest number was {before.num} before it, "
+                f"and {after.num} after it"
+            )
+    expect_equal("the shards after all Moves", (await ck.query()).shards, wanted, "a Move moves one shard only")
     for gid in (503, 504):
         await ck.leave(gid)
-    await ck.check()
-    await masters.check_any_majority()
 
 
 async def ten_groups(masters: Masters) -> None:
@@ -98,7 +93,7 @@ async def ten_groups(masters: Masters) -> None:
     await masters.cluster.gather(*map(join_and_leave, range(1, 11)))
 
 
-@graded(part="A", points=1, within=90.0)
+@graded(part="A", points=1.5, within=90.0, rules="A3 A6")
 async def test_concurrent(cluster: Cluster) -> None:
     """Concurrent leave/join.
 
@@ -112,16 +107,14 @@ async def test_concurrent(cluster: Cluster) -> None:
         await ck.do(change)
     await ten_groups(masters)
     await ck.check(*range(1, 11))
-    await masters.check_any_majority()
 
 
-@graded(part="A", points=1, within=90.0)
+@graded(part="A", points=1, within=90.0, rules="A8")
 async def test_min(cluster: Cluster) -> None:
     """Min advances after joins.
 
-    After many changes, Min() must rise at all masters. Then a master dies, and Min() must stay the same. Catches:
-    masters that never call Done(), so that Paxos cannot forget anything; a Min() that ignores the Done() values of
-    other masters.
+    Ten groups join at the same time, while ten others join and leave. Then Min() must rise at all masters. Catches:
+    masters that never call Done(), so that Paxos cannot forget anything.
     """
     masters = await Masters.start(cluster)
     await ten_groups(masters)
@@ -129,20 +122,9 @@ async def test_min(cluster: Cluster) -> None:
         await masters.until_forgotten(
             name, 0, "all masters have applied the first decisions, and have to call Done() for them"
         )
-    await cluster.kill("sm-2")
-    ck = await masters.clerk("mck-later", 0, 1)
-    found = []
-    for _ in range(2):
-        for gid in range(20, 25):
-            await ck.join(gid)
-            await ck.leave(gid)
-        await cluster.sleep(A_WHILE)
-        found.append(await masters.lowest("sm-0"))
-    expect_equal("Min() at sm-0 after ten more changes", found[1], found[0], "sm-2 is dead, and did not apply them")
-    expect_equal("the groups at the end", sorted((await ck.query()).groups), list(range(1, 11)))
 
 
-@graded(part="A", points=1, within=60.0)
+@graded(part="A", points=1, within=60.0, rules="A3")
 async def test_minimal_after_joins(cluster: Cluster) -> None:
     """Minimal transfers after joins.
 
@@ -157,16 +139,16 @@ async def test_minimal_after_joins(cluster: Cluster) -> None:
     for gid in range(11, 16):
         await ck.join(gid, f"{gid}a", f"{gid}b", f"{gid}c")
     after = await ck.query()
+    expect_equal("the groups of the newest configuration", sorted(after.groups), [*range(1, 16)])
     for shard, gid in enumerate(after.shards):
         if gid in old and gid != before.shards[shard]:
             raise AssertionError(
                 f"shard {shard} moved from group {before.shards[shard]} to group {gid}, although only groups 11 to 15 "
                 f"joined: from {shown(before)} to {shown(after)}"
             )
-    await masters.check_any_majority()
 
 
-@graded(part="A", points=1, within=60.0)
+@graded(part="A", points=1, within=60.0, rules="A3")
 async def test_minimal_after_leaves(cluster: Cluster) -> None:
     """Minimal transfers after leaves.
 
@@ -180,16 +162,16 @@ async def test_minimal_after_leaves(cluster: Cluster) -> None:
     for gid in range(11, 16):
         await ck.leave(gid)
     after = await ck.query()
+    expect_equal("the groups of the newest configuration", sorted(after.groups), [*range(1, 11)])
     for shard, gid in enumerate(before.shards):
         if gid <= 10 and gid != after.shards[shard]:
             raise AssertionError(
                 f"shard {shard} moved from group {gid} to group {after.shards[shard]}, although only groups 11 to 15 "
                 f"left: from {shown(before)} to {shown(after)}"
             )
-    await masters.check_any_majority()
 
 
-@graded(part="A", points=1, within=120.0)
+@graded(part="A", points=1.5, within=120.0, rules="A3 A10")
 async def test_concurrent_and_failure(cluster: Cluster) -> None:
     """Concurrent leave/join, failure.
 
@@ -209,7 +191,7 @@ async def test_concurrent_and_failure(cluster: Cluster) -> None:
     await (await masters.clerk("mck")).check(*range(1, 21))
 
 
-@graded(part="A", points=2, within=60.0)
+@graded(part="A", points=2, within=60.0, rules="A5")
 async def test_fresh_query(cluster: Cluster) -> None:
     """Query() returns latest configuration.
 
@@ -224,4 +206,3 @@ async def test_fresh_query(cluster: Cluster) -> None:
     config = await at[0].query()
     if 1001 not in config.groups:
         raise AssertionError(f"Query(-1) at sm-0 gave {shown(config)}, but sm-1 had already answered Join(1001)")
-    await masters.check_any_majority()

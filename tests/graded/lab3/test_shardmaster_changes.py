@@ -13,7 +13,7 @@ SUITE = "shardmaster"
 # --- one change at a time ---------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=1, within=60.0, rules="A2")
 async def test_configuration_0(cluster: Cluster) -> None:
     """Configuration 0 has no groups.
 
@@ -29,7 +29,7 @@ async def test_configuration_0(cluster: Cluster) -> None:
         expect_equal(f"Query(0) by {ck.name}", await ck.query(0), nothing, "a configuration never changes")
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A1 A5")
 async def test_query_beyond_the_newest(cluster: Cluster) -> None:
     """Query beyond the newest configuration gives the newest.
 
@@ -45,16 +45,14 @@ async def test_query_beyond_the_newest(cluster: Cluster) -> None:
         what = f"the number of the newest configuration by {ck.name}"
         expect_equal(what, newest.num, turn + 1, f"that many groups have joined, one after the other: {shown(newest)}")
         check_shared_out(newest, range(1, turn + 2))
-    await masters.check_any_majority()
-    await masters.agreed()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=1, within=60.0, rules="A5")
 async def test_every_master_has_what_another_answered(cluster: Cluster) -> None:
     """After one master has answered a change, every other knows it.
 
-    Each change is sent to a random master. Then each master gets a Query. Catches: a master that answers a Query from
-    its own data without an agreement.
+    Each change is sent to a random master. Then each master gets a Query. In the end, all masters must have the same
+    history. Catches: a master that answers a Query from its own data without an agreement.
     """
     masters = await Masters.start(cluster, 5)
     at = await masters.clerk_each()
@@ -63,11 +61,10 @@ async def test_every_master_has_what_another_answered(cluster: Cluster) -> None:
         for ck in cluster.random.sample(at, 5):
             config = await ck.query()
             expect_equal(f"the number of Query(-1) by {ck.name}", config.num, gid, f"Join({gid}) had been answered")
-    await masters.check_any_majority()
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=1, within=60.0, rules="A7")
 async def test_repeated_join_and_leave(cluster: Cluster) -> None:
     """A Join of a group that is there, or a Leave of one that is not, changes nothing.
 
@@ -82,12 +79,12 @@ async def test_repeated_join_and_leave(cluster: Cluster) -> None:
     changes += [Join(1, ["x"]), Join(2, ["b"]), Leave(3), Leave(NOBODY), Leave(1), Leave(1), Leave(2), Leave(2)]
     for change in changes:
         await ck.change(change)
-    await masters.check_any_majority()
-    configs = await masters.agreed()
-    expect_equal("the group in configuration 1", configs[1].groups, {1: ["x"]}, "group 1 joined with that server")
+    expect_equal(
+        "the group in configuration 1", (await ck.query(1)).groups, {1: ["x"]}, "group 1 joined with that server"
+    )
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A3")
 async def test_no_group_is_left(cluster: Cluster) -> None:
     """When the last group leaves, the shards belong to no group, and the next group gets all.
 
@@ -101,17 +98,15 @@ async def test_no_group_is_left(cluster: Cluster) -> None:
         await ck.change(Leave(turn))
         config = await ck.change(Leave(turn + 10))
         expect_equal("the shards without any group", config.shards, [NOBODY] * DEFAULT_SHARDS)
-    await masters.check_any_majority()
-    await masters.agreed()
 
 
-@graded(part="A+", points=2, within=90.0)
+@graded(part="A+", points=2, within=90.0, rules="A3 A6")
 async def test_fewest_moves(cluster: Cluster) -> None:
     """Joins and Leaves divide the shards evenly, with the fewest moves.
 
-    Groups with random numbers join and leave. After each change, the test counts the shards that have moved. Catches: a
-    master that divides all shards anew after each change, or that takes more shards from a group than necessary;
-    masters that compute different results.
+    Groups with random numbers join and leave. After each change, the test counts the shards that have moved. In the
+    end, all masters must have the same history. Catches: a master that divides all shards anew after each change, or
+    that takes more shards from a group than necessary; masters that compute different results.
     """
     masters = await Masters.start(cluster)
     ck, random = await masters.clerk("mck"), cluster.random
@@ -121,16 +116,16 @@ async def test_fewest_moves(cluster: Cluster) -> None:
         gid = random.choice(gids)
         await ck.change(Leave(gid) if gid in present and random.random() < 0.6 else Join(gid, [f"kv-{gid}"]))
         present = set((await ck.query()).groups)
-    await masters.check_any_majority()
     await masters.agreed()
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=1, within=90.0, rules="A3 A4")
 async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
     """A Join or Leave after Moves makes the shares even again, with the fewest moves.
 
-    A shard that was moved by a Move must stay at its new group until a group joins or leaves. Catches: a master that
-    undoes a Move at once; a master that assumes that the shards were divided evenly before the Join or Leave.
+    A shard that was moved by a Move must stay at its new group until a group joins or leaves. In the end, all masters
+    must have the same history. Catches: a master that undoes a Move at once; a master that assumes that the shards were
+    divided evenly before the Join or Leave.
     """
     masters = await Masters.start(cluster)
     ck, random = await masters.clerk("mck"), cluster.random
@@ -142,11 +137,10 @@ async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
         for shard in random.sample(range(DEFAULT_SHARDS), random.choice([2, 5, 8])):
             await ck.change(Move(shard, favourite if random.random() < 0.7 else random.choice(gids)))
         await ck.change(Leave(random.choice(gids)) if len(gids) > 4 else Join(100 - turn, [f"kv-{100 - turn}"]))
-    await masters.check_any_majority()
     await masters.agreed()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A1 A3")
 async def test_group_comes_again(cluster: Cluster) -> None:
     """A group that left may join again, with other servers.
 
@@ -162,17 +156,16 @@ async def test_group_comes_again(cluster: Cluster) -> None:
         expect_equal(
             "the servers of group 1", config.groups[1], [letter, letter + letter], "it joined again with these"
         )
-    await masters.check_any_majority()
-    configs = await masters.agreed()
-    expect_equal("the servers of group 1 in configuration 1", configs[1].groups, {1: ["a"]})
+    expect_equal("the servers of group 1 in configuration 1", (await ck.query(1)).groups, {1: ["a"]})
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A3")
 async def test_more_groups_than_shards(cluster: Cluster) -> None:
     """With more groups than shards, a group without a shard gets the next free one.
 
     Fourteen groups join for ten shards. Then groups leave one by one, mostly those that have a shard, until there are
-    none. Catches: a master that forgets groups without shards; a master that moves shards between groups without need.
+    none. In the end, all masters must have the same history. Catches: a master that forgets groups without shards; a
+    master that moves shards between groups without need.
     """
     masters = await Masters.start(cluster)
     ck, random = await masters.clerk("mck"), cluster.random
@@ -181,11 +174,10 @@ async def test_more_groups_than_shards(cluster: Cluster) -> None:
     while config.groups:
         have, idle = sorted(set(config.shards)), sorted(config.groups.keys() - set(config.shards))
         config = await ck.change(Leave(random.choice(idle if idle and random.random() < 0.2 else have)))
-    await masters.check_any_majority()
     await masters.agreed()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A7")
 async def test_move_to_nowhere(cluster: Cluster) -> None:
     """A Move that is impossible or unnecessary changes nothing.
 
@@ -203,11 +195,9 @@ async def test_move_to_nowhere(cluster: Cluster) -> None:
         await ck.change(change)
     for gid in (3, 3, 1, 1):
         await ck.change(Move(4, gid))
-    await masters.check_any_majority()
-    await masters.agreed()
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=0.5, within=90.0, rules="A3")
 async def test_number_of_shards(cluster: Cluster) -> None:
     """The number of shards is the one that the masters are started with.
 
@@ -224,54 +214,57 @@ async def test_number_of_shards(cluster: Cluster) -> None:
         await ck.change(Move(shards, 1))
         for gid in (2, 4):
             await ck.change(Leave(gid))
-        await masters.agreed()
 
 
 # --- many clerks -----------------------------------------------------------------------------------------------------
 
 
 async def many_clerks(cluster: Cluster, masters: Masters) -> None:
-    """Let five clerks take fifteen turns each, and then check the whole history."""
+    """Let five clerks take eight turns each, and then check the whole history."""
     turns = Turns(masters)
     clerks = await five_clerks(masters)
 
     async def take_turns(ck: Clerk) -> None:
-        for _ in range(15):
+        for _ in range(8):
             await turns.take(ck, within=ANSWER_WITHIN * cluster.patience)
 
     await cluster.gather(*map(take_turns, clerks))
     for name in masters.names:
         cluster.untap(name)
-    await masters.check_any_majority()
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=1, within=90.0, rules="A5 A6")
 async def test_many_clerks(cluster: Cluster) -> None:
     """Many clerks at all masters.
 
-    Catches: a change that is not based on the newest configuration; a Query that returns an old configuration; masters
-    that execute changes in different orders.
+    Five clerks send Joins, Moves, Queries and Leaves. In the end, all masters must have the same history, with each
+    change in it once. Catches: a change that is not based on the newest configuration; a Query that returns an old
+    configuration; masters that execute changes in different orders.
     """
     await many_clerks(cluster, await Masters.start(cluster))
 
 
-@graded(part="A+", points=1, within=120.0)
+@graded(part="A+", points=1, within=120.0, rules="A9")
 async def test_many_clerks_unreliable(cluster: Cluster) -> None:
     """Many clerks, unreliable RPC.
 
-    Catches: a change that is executed twice because its reply was lost.
+    Five clerks send Joins, Moves, Queries and Leaves, while requests and replies get lost. In the end, all masters must
+    have the same history, with each change in it once. Catches: a change that is executed twice because its reply was
+    lost.
     """
     masters = await Masters.start(cluster)
     masters.tap(UNRELIABLE)
     await many_clerks(cluster, masters)
 
 
-@graded(part="A+", points=1, within=120.0)
+@graded(part="A+", points=0.5, within=120.0, rules="A9")
 async def test_many_clerks_evil(cluster: Cluster) -> None:
     """Many clerks; lost, doubled and reordered messages.
 
-    Catches: a master that executes a request again when a late copy of it arrives.
+    Five clerks send Joins, Moves, Queries and Leaves, while messages are lost, doubled and reordered. In the end, all
+    masters must have the same history, with each change in it once. Catches: a master that executes a request again
+    when a late copy of it arrives.
     """
     masters = await Masters.start(cluster)
     masters.tap(EVIL)

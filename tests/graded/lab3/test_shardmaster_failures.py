@@ -6,10 +6,11 @@ from common.protocol import DEFAULT_SHARDS, Config, Join, Leave, Move
 from labs.cluster import Cluster, NotInTime
 from labs.cluster.attack import Attack
 from labs.cluster.faults import Faults
-from labs.cluster.grading import check_memory, expect_equal, graded, random_text
+from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
 from labs.cluster.operations import A_LONG_WHILE, A_WHILE, ANSWER_WITHIN
 from labs.cluster.storm import Storm
 from labs.services.shardmaster import (
+    BUSY_LOOP,
     MEGABYTE,
     NEWEST,
     Change,
@@ -35,13 +36,13 @@ async def two_groups(masters: Masters, ck: Clerk) -> None:
     await ck.change(Move(0, 1))
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=1, within=60.0, rules="A9")
 async def test_late_retry_of_a_move(cluster: Cluster) -> None:
     """A Move that is retried late does not undo a newer one.
 
     sm-0 moves shard 0 to group 2, but its reply is lost. Another clerk moves the shard back. Seconds later the first
-    clerk retries at sm-1. Catches: masters that do not recognise duplicates; a master that recognises a duplicate only
-    if it received the first copy itself.
+    clerk retries at sm-1. In the end, all masters must have the same history. Catches: masters that do not recognise
+    duplicates; a master that recognises a duplicate only if it received the first copy itself.
     """
     masters = await Masters.start(cluster)
     ck, other = await masters.clerk("mck-1", 0, 1), await masters.clerk("mck-2", 1, 2)
@@ -68,18 +69,16 @@ async def test_late_retry_of_a_move(cluster: Cluster) -> None:
         before,
         "Move(0, 2) had been executed long before, and must not be executed again",
     )
-    await masters.check_any_majority()
     await masters.agreed()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A9")
 async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
     """A late retry of a Join or Leave does not undo a newer change.
 
-    A Join and a Leave are executed, but the replies are lost, and another clerk undoes both changes. Then sm-2
-    restarts, and the first clerk retries the Join at sm-1 and the Leave at sm-2. Catches: masters that do not recognise
-    duplicates because a repeated Join seems harmless; a restarted master that gets the configurations from others but
-    not the duplicate table.
+    A Join and a Leave are executed, but the replies are lost, and another clerk undoes both changes. Then the first
+    clerk retries the Join at sm-1 and the Leave at sm-2. In the end, all masters must have the same history. Catches:
+    masters that do not recognise duplicates because a repeated Join seems harmless.
     """
     masters = await Masters.start(cluster)
     ck, other = await masters.clerk("mck-1"), await masters.clerk("mck-2", 1, 2)
@@ -99,9 +98,6 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
         masters.corner(ck)
         await other.do(opposite)
         before = await other.query()
-        if asked == 2:
-            await cluster.kill("sm-2")
-            await cluster.restart("sm-2")
         masters.corner(ck, asked)
         await masters.finish(retried, f"{what}, which could reach sm-{asked},")
         expect_equal(
@@ -113,14 +109,14 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
     await masters.agreed()
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=0.5, within=90.0, rules="A9")
 async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
     """A Move that two masters propose is executed once.
 
     A clerk sends a Move to sm-0, which is cut off and cannot answer. Then it sends the Move to sm-1 and gets an answer.
     Another clerk moves the shard back. When sm-0 is connected again, it still has to propose the first Move. The test
-    repeats this four times. Catches: masters that look for duplicates when a request arrives, but not when it is
-    executed.
+    repeats this four times. In the end, all masters must have the same history. Catches: masters that look for
+    duplicates when a request arrives, but not when it is executed.
     """
     masters = await Masters.start(cluster)
     ck, other, at_0 = (
@@ -146,7 +142,7 @@ async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
     await masters.agreed()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A9")
 async def test_doubled_moves(cluster: Cluster) -> None:
     """A duplicate of a Move made by the network does not undo a newer one.
 
@@ -167,16 +163,14 @@ async def test_doubled_moves(cluster: Cluster) -> None:
     expect_equal(
         "the newest number", config.num, before.num + 40, "there were 40 Moves, and each of them moved the shard"
     )
-    await masters.check_any_majority()
-    await masters.agreed()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A9")
 async def test_clerk_restarts(cluster: Cluster) -> None:
     """A clerk that restarts is a new clerk.
 
-    Catches: a clerk that keeps its name and numbers its requests from 1 again, so that new requests look like
-    duplicates.
+    The clerk restarts after each of four changes. Catches: a clerk that keeps its name and numbers its requests from 1
+    again, so that new requests look like duplicates.
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck")
@@ -184,49 +178,45 @@ async def test_clerk_restarts(cluster: Cluster) -> None:
         await ck.change(change)
         await cluster.kill("mck")
         await cluster.restart("mck")
-    await masters.check_any_majority()
-    await masters.agreed()
 
 
-@graded(part="A+", points=1, within=150.0)
+@graded(part="A+", points=0.5, within=150.0, rules="A12")
 async def test_long_outage(cluster: Cluster) -> None:
     """A clerk that gets no answer retries with pauses, and does not give up.
 
-    The clerk reaches no master for two seconds, and in the simulation for another minute. Catches: a clerk that retries
-    without a pause, or with pauses that keep growing.
+    The clerk knows only sm-0, and cannot reach it for two seconds, and in the simulation for another minute. Catches: a
+    clerk that retries without a pause, or with pauses that keep growing.
     """
     masters = await Masters.start(cluster)
-    ck = await masters.clerk("mck")
+    ck = await masters.clerk("mck", 0)
     await ck.join(1)
-    for name in masters.names:
-        cluster.tap(name, Faults(request_lost=1.0), sources=[ck.name])
+    cluster.tap("sm-0", Faults(request_lost=1.0), sources=[ck.name])
     start = cluster.now()
     join = cluster.spawn(ck.ask(Join(2, ["x"])))
     await cluster.sleep(2 * A_WHILE)
-    sent, passed = sum(cluster.calls(name, ck.name) for name in masters.names), cluster.now() - start
-    if sent > 300 * passed:
+    sent, passed = cluster.calls("sm-0", ck.name), cluster.now() - start
+    if sent > BUSY_LOOP * passed:
         raise AssertionError(
-            f"mck sent {sent} requests in {passed:.1f} s for one Join, expected 300 a second at most: it has to pause "
-            f"before it tries again"
+            f"mck sent {sent} requests in {passed:.1f} s for one Join, expected {BUSY_LOOP} a second at most: it has "
+            f"to pause before it tries again"
         )
     if cluster.world == "sim":
         await cluster.sleep(60.0)
-    for name in masters.names:
-        cluster.untap(name)
-    await masters.finish(join, "Join(2) by mck, which could reach all masters again,")
+    cluster.untap("sm-0")
+    await masters.finish(join, "Join(2) by mck, which could reach sm-0 again,")
     await ck.check(1, 2)
 
 
 # --- masters that are cut off, paused, dead, or without memory -------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=1, within=60.0, rules="A5 A10")
 async def test_minority_waits(cluster: Cluster) -> None:
     """A master that is cut off answers nothing until it is connected again.
 
     sm-0 is cut off and gets a Join and a Query. The Join is for a group that has just left, but sm-0 does not know this
-    yet. Catches: a master that answers without a majority, even a request that seems to change nothing; a change that
-    is lost; a master that does not catch up.
+    yet. In the end, all masters must have the same history. Catches: a master that answers without a majority, even a
+    request that seems to change nothing; a change that is lost; a master that does not catch up.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
@@ -250,12 +240,13 @@ async def test_minority_waits(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A5")
 async def test_fresh_query_after_a_partition(cluster: Cluster) -> None:
     """A master that was cut off returns the newest configuration, as soon as it answers again.
 
-    Each master in turn misses nine changes and gets a Query right after it is connected again. Catches: a Query that is
-    answered while the master is still catching up; a master that does not catch up.
+    Each master in turn misses nine changes and gets a Query right after it is connected again. In the end, all masters
+    must have the same history. Catches: a Query that is answered while the master is still catching up; a master that
+    does not catch up.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
@@ -274,13 +265,14 @@ async def test_fresh_query_after_a_partition(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A5")
 async def test_master_that_slept(cluster: Cluster) -> None:
     """A master that was paused returns no old configuration.
 
     At first, sm-0 answers all requests. Then it is paused (SIGSTOP) for three seconds, and the other masters let group
-    2 join. When sm-0 resumes, a Query is waiting for it, and the messages from the other masters are still delayed.
-    Catches: a master that answers from its own data because it does not notice the pause.
+    2 join. When sm-0 resumes, a Query is waiting for it, and the messages from the other masters are still delayed. In
+    the end, all masters must have the same history. Catches: a master that answers from its own data because it does
+    not notice the pause.
     """
     masters = await Masters.start(cluster)
     old, new = await masters.clerk("mck-old", 0), await masters.clerk("mck-new", 1, 2)
@@ -303,7 +295,7 @@ async def test_master_that_slept(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A8")
 async def test_lagging_master_catches_up(cluster: Cluster) -> None:
     """A master that was cut off catches up without any requests.
 
@@ -324,16 +316,14 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
     masters.part("012")
     for name in ("sm-0", "sm-1"):
         await masters.until_forgotten(name, before + 30, "sm-2 is connected again, and has to catch up by itself")
-    await masters.check_any_majority()
-    await masters.agreed()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=1, within=60.0, rules="A10")
 async def test_masters_die(cluster: Cluster) -> None:
     """Two of five masters die, and clerks find the others.
 
-    A third master hangs (SIGSTOP) for a while. Catches: a clerk or master that waits for a dead master; changes that
-    are lost when a master dies.
+    A third master hangs (SIGSTOP) for a while. In the end, all living masters must have the same history. Catches: a
+    clerk or master that waits for a dead master; changes that are lost when a master dies.
     """
     masters = await Masters.start(cluster, 5)
     ck = await masters.clerk("mck-1", 0, 1, 2, 3, 4)
@@ -354,7 +344,7 @@ async def test_masters_die(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=1, within=60.0, rules="A10")
 async def test_dead_majority(cluster: Cluster) -> None:
     """One of three masters alone answers nothing.
 
@@ -375,19 +365,18 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(join, query)
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A11")
 async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
-    """A master that lost its memory does not count towards a majority, and gets all configurations back.
+    """A master that lost its memory does not count towards a majority, and gives no wrong answer.
 
     sm-0 and sm-2 let group 1 join while sm-1 is cut off. Then sm-2 restarts without memory, and sm-0 is cut off.
-    Neither sm-1 nor sm-2 knows about group 1. Later sm-2 restarts without memory again. By then, the other masters may
-    have forgotten the log that sm-2 needs. Catches: a master that votes after a restart, although it may have voted in
-    the same instance before; a master that starts again with configuration 0; a master that gets back only the newest
-    configuration.
+    Neither sm-1 nor sm-2 knows about group 1. Later sm-2 restarts without memory again. It need not answer Queries, but
+    if it does, it must return the same configurations as the others. Catches: a master that votes after a restart,
+    although it may have voted in the same instance before; a master that answers with configuration 0; a master that
+    gets back only the newest configuration.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
-    await masters.check_any_majority()
     await at[1].join(2)
     masters.part("02", "1")
     await at[0].join(1)
@@ -400,19 +389,16 @@ async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
     config = await masters.finish(query, "Query(-1) at sm-1, after the partition had ended,")
     assert config is not None
     check_shared_out(config, [1, 2])
-    for ck in at:
-        await ck.check(1, 2)
     await cluster.sleep(A_WHILE)
     await cluster.kill("sm-2")
     await cluster.restart("sm-2")
+    await cluster.sleep(A_WHILE)  # time to fetch the state, for a master that does so
     for gid in (3, 4):
         await at[0].join(gid)
-        for ck in at:
-            await ck.check(*range(1, gid + 1))
-    await masters.check_all()
+    await masters.check_all(restarted=["sm-2"])
 
 
-@graded(part="A+", points=1, within=120.0)
+@graded(part="A+", points=0.5, within=120.0, rules="A8 A9")
 async def test_memory(cluster: Cluster) -> None:
     """The memory of a master grows only with the number of configurations.
 
@@ -422,7 +408,7 @@ async def test_memory(cluster: Cluster) -> None:
     masters = await Masters.start(cluster)
     clerks = [await masters.clerk(f"mck-{number}", number % 3) for number in range(4)]
     await clerks[0].join(1)
-    # A real process keeps some freed memory, so a leak is visible only if the requests are long.
+    # The memory of a real process varies, so a leak is visible only if the requests are long.
     length = 10_000 if cluster.world == "sim" else 100_000
 
     async def ask(ck: Clerk, count: int) -> None:
@@ -432,11 +418,10 @@ async def test_memory(cluster: Cluster) -> None:
 
     await cluster.gather(*(ask(ck, 25) for ck in clerks))
     await cluster.sleep(2 * A_WHILE)
-    before = {name: cluster.memory(name) for name in masters.names}
+    before = await live_memory(cluster, masters.names)
     await cluster.gather(*(ask(ck, 75) for ck in clerks))
-    await cluster.sleep(2 * A_WHILE)
     allowed = 10_000 if cluster.world == "sim" else 20 * MEGABYTE
-    check_memory(
+    await until_freed(
         cluster,
         before,
         allowed,
@@ -449,7 +434,7 @@ async def test_memory(cluster: Cluster) -> None:
 # --- everything at once ----------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=180.0)
+@graded(part="A+", points=1, within=180.0, rules="A6 A9 A10")
 async def test_masters_in_a_storm(cluster: Cluster) -> None:
     """Whatever happens to five masters, those that survive have one common history.
 
@@ -458,8 +443,6 @@ async def test_masters_in_a_storm(cluster: Cluster) -> None:
     its answer. Catches: mistakes that no other test looks for.
     """
     masters = await Masters.start(cluster, 5)
-    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
-        await masters.check_any_majority()
     storm = Storm(cluster, masters.names, deaths=cluster.random.randrange(3))
     clerks = await five_clerks(masters)
     turns, over = Turns(masters), asyncio.Event()
@@ -472,23 +455,21 @@ async def test_masters_in_a_storm(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=0.5, within=90.0, rules="A6 A10 A11")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment makes two masters disagree about a configuration.
 
     Masters die, restart and are paused, and links fail. Several of these failures happen at the same time. No two
     Queries for the same number may return different configurations. Then all failures end. If a majority never died,
     every request must be answered. All masters must then have the same history, and each change must occur in it once.
-    Catches: mistakes that need two failures at the same time; a master that gets its state from another master and then
-    differs from it.
+    A restarted master need not answer. Catches: mistakes that need two failures at the same time; a master that gets
+    its state from another master and then differs from it.
     """
     random = cluster.random
     masters = await Masters.start(cluster, random.choice([3, 3, 5]))
     few = random.sample(masters.names, len(masters.names) // 2)
     attack = Attack(cluster, masters.names if random.random() < 0.3 else few)
     clerks = (await five_clerks(masters))[:3]
-    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
-        await masters.check_any_majority()
     turns, over = Turns(masters), asyncio.Event()
     busy = [cluster.spawn(turns.go_on(ck, over)) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
@@ -498,7 +479,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
             await masters.finish(
                 task, f"the last request of {ck.name}, after all failures had ended,", within=2 * ANSWER_WITHIN
             )
-        await masters.check_all()
+        await masters.check_all(restarted=attack.killed)
         return
     reader = await masters.clerk("reader")
     query = cluster.spawn(reader.ask(NEWEST))

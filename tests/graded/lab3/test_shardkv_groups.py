@@ -1,0 +1,124 @@
+"""Each group of the sharded service is a replicated key/value service, and needs nobody else for its own shards."""
+
+from labs.cluster import Cluster
+from labs.cluster.grading import graded
+from labs.cluster.operations import A_WHILE
+from labs.services.shardkv import KEYS, SETTLE_WITHIN, A, B, C, Service
+
+SUITE = "shardkv"
+
+
+@graded(part="B+", points=3, within=90.0, rules="B1 B3")
+async def test_one_group(cluster: Cluster) -> None:
+    """One group serves all shards.
+
+    The only group joins. One clerk puts and appends to a key in each shard, and another clerk reads them. Catches: a
+    group that does not learn its first configuration, or that waits for the data of shards that nobody had before.
+    """
+    service = await Service.start(cluster, 1)
+    await service.join(A)
+    writer, reader = await service.clerk("ck-1"), await service.clerk("ck-2")
+    await service.check(reader, KEYS[0], "", "that key was never written")
+    await service.put_all(writer)
+    for key in KEYS:
+        await service.append(writer, key, "+")
+    await service.check_all(reader, {key: f"{key}+" for key in KEYS})
+
+
+@graded(part="B+", points=2, within=90.0, rules="B8", essential=True)
+async def test_any_server_may_die(cluster: Cluster) -> None:
+    """The data survives the death of any one server of a group.
+
+    A clerk writes to all shards of three groups. Then the first server of the first group dies, the second of the
+    second, and the third of the third. A new clerk reads all keys. Catches: data that only one server has; a group or
+    clerk that cannot go on without a certain server.
+    """
+    service = await Service.start(cluster, 3)
+    await service.join(A, B, C)
+    await service.give_time(SETTLE_WITHIN)
+    await service.put_all(await service.clerk("ck-1"))
+    for number, group in enumerate(service.groups.values()):
+        await cluster.kill(group[number])
+    await service.check_all(await service.clerk("ck-2"), hint="two of the three servers of its group are alive")
+
+
+@graded(part="B+", points=1, within=90.0, rules="B1 B8")
+async def test_server_is_cut_off_after_answering(cluster: Cluster) -> None:
+    """An answered Append is kept when its server is cut off.
+
+    A server is cut off as soon as it has answered an Append. The two others must know this Append. The server gets
+    another Append, which must wait until it is connected again. Catches: a server that answers before the Append is
+    decided.
+    """
+    service = await Service.start(cluster, 1, A)
+    scenarios = await service.scenarios()
+    await scenarios.leader_is_cut_off()
+
+
+@graded(part="B+", points=0.5, within=90.0, rules="B1 B8")
+async def test_server_returns_with_an_older_request(cluster: Cluster) -> None:
+    """An Append that waited in a minority replaces no answered Append.
+
+    One server is cut off and gets an Append, while a second server answers another Append. Then the first returns, and
+    the second is cut off instead. Both Appends must take effect. Catches: a server that answers although another
+    operation was decided in its place in the log.
+    """
+    service = await Service.start(cluster, 1, A)
+    scenarios = await service.scenarios()
+    await scenarios.minority_missed_a_change()
+
+
+@graded(part="B+", points=1, within=90.0, rules="B1 B8")
+async def test_servers_hear_nothing(cluster: Cluster) -> None:
+    """A server that hears nothing from the others answers no Append.
+
+    Each of three servers gets an Append, while all messages between them are held back. Then the messages arrive, and
+    all Appends must take effect. Catches: a server that reports success when its wait for the others times out.
+    """
+    service = await Service.start(cluster, 1, A)
+    scenarios = await service.scenarios()
+    await scenarios.silence()
+
+
+@graded(part="B+", points=1, within=90.0, rules="B4 B10")
+async def test_groups_alone(cluster: Cluster) -> None:
+    """A group serves its shards while it can reach no master and no other group.
+
+    A clerk writes to all shards. A second group joins, and later the first one leaves. After each change is complete,
+    the groups are cut off from each other and from the masters. A new clerk, which can reach everybody, reads all keys.
+    Catches: a group that passes requests on to a shard's old group, or fetches values only when they are read; a server
+    that asks the masters before each operation.
+    """
+    service = await Service.start(cluster, 2, A)
+    await service.put_all(await service.clerk("ck-1"))
+    await service.join(B)
+    await service.check_each_alone(await service.settle())
+    await service.leave(A)
+    await service.check_each_alone(await service.settle())
+
+
+@graded(part="B+", points=0.5, within=90.0, rules="B10")
+async def test_clerk_remembers_the_configuration(cluster: Cluster) -> None:
+    """A clerk does not ask the masters before each operation.
+
+    The test counts a clerk's requests to the masters: while it is idle, and during 200 Gets. The clerk may ask them
+    regularly. Catches: a clerk that does not remember the configuration.
+    """
+    service = await Service.start(cluster, 1, A)
+    for name in service.masters:
+        cluster.tap(name)
+    ck = await service.clerk("ck-1")
+    await service.put(ck, "a", "1")
+
+    def sent() -> int:
+        return sum(cluster.calls(name, ck.name) for name in service.masters)
+
+    before = sent()
+    await cluster.sleep(A_WHILE)
+    idle_rate = (sent() - before) / A_WHILE
+    before, start = sent(), cluster.now()
+    for _ in range(200):
+        await service.check(ck, "a", "1")
+    count = sent() - before
+    if count >= 200 and count > 3 * idle_rate * (cluster.now() - start):
+        raise AssertionError(f"ck-1 sent {count} requests to the masters for 200 Gets, although nothing had changed")

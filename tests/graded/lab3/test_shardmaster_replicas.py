@@ -1,0 +1,119 @@
+"""The shard master is replicated: a majority knows each answered change, and no single master is needed."""
+
+from common.protocol import Leave
+from labs.cluster import Cluster
+from labs.cluster.faults import Faults
+from labs.cluster.grading import expect_equal, graded
+from labs.cluster.operations import A_WHILE, ANSWER_WITHIN
+from labs.services.shardmaster import Masters
+
+SUITE = "shardmaster"
+
+
+@graded(part="A+", points=2, within=90.0, rules="A10", essential=True)
+async def test_any_master_may_die(cluster: Cluster) -> None:
+    """The configurations survive the death of any one master.
+
+    A group joins, and one of three masters dies. A new clerk lets a second group join, and must find both. The test
+    does this three times with new masters, and kills another one each time. Catches: configurations that only one
+    master has; masters or clerks that cannot go on without a certain master.
+    """
+    for number in range(3):
+        masters = await Masters.start(cluster, prefix=f"sm{number}")
+        await (await masters.clerk(f"mck{number}-before")).join(1)
+        await cluster.kill(masters.names[number])
+        ck = await masters.clerk(f"mck{number}-after")
+        await ck.join(2)
+        expect_equal(
+            f"the groups after the death of {masters.names[number]}", sorted((await ck.query()).groups), [1, 2]
+        )
+
+
+@graded(part="A+", points=1, within=90.0, rules="A5 A10")
+async def test_master_is_cut_off_after_answering(cluster: Cluster) -> None:
+    """An answered Join is kept when its master is cut off.
+
+    A master is cut off as soon as it has answered a Join. The two others must know this Join. The master gets another
+    Join, which must wait until it is connected again. Catches: a master that answers before the Join is decided.
+    """
+    masters = await Masters.start(cluster)
+    scenarios = await masters.scenarios()
+    await scenarios.leader_is_cut_off()
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A5 A10")
+async def test_master_returns_with_an_older_request(cluster: Cluster) -> None:
+    """A Join that waited in a minority replaces no answered Join.
+
+    One master is cut off and gets a Join, while a second master answers another Join. Then the first returns, and the
+    second is cut off instead. Both Joins must take effect. Catches: a master that answers although another operation
+    was decided in its place in the log.
+    """
+    masters = await Masters.start(cluster)
+    scenarios = await masters.scenarios()
+    await scenarios.minority_missed_a_change()
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A5 A10")
+async def test_masters_hear_nothing(cluster: Cluster) -> None:
+    """A master that hears nothing from the others answers no Join.
+
+    Each of three masters gets a Join, while all messages between them are held back. Then the messages arrive, and all
+    Joins must take effect. Catches: a master that reports success when its wait for the others times out.
+    """
+    masters = await Masters.start(cluster)
+    scenarios = await masters.scenarios()
+    await scenarios.silence()
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A8")
+async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
+    """Min does not advance while a master is dead.
+
+    sm-2 dies, and ten groups join. Ten more Joins must not change Min() at sm-0. Catches: a Min() that ignores the
+    Done() values of other masters.
+    """
+    masters = await Masters.start(cluster)
+    ck = await masters.clerk("mck", 0, 1)
+    await ck.join(1)
+    await cluster.kill("sm-2")
+    found = []
+    for gids in (range(2, 12), range(12, 22)):
+        for gid in gids:
+            await ck.join(gid)
+        await cluster.sleep(A_WHILE)
+        found.append(await masters.lowest("sm-0"))
+    expect_equal("the groups", sorted((await ck.query()).groups), [*range(1, 22)])
+    expect_equal("Min() at sm-0 after ten more Joins", found[1], found[0], "sm-2 is dead, and did not apply them")
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A9 A11")
+async def test_retry_at_a_restarted_master(cluster: Cluster) -> None:
+    """A master that lost its memory does not execute a retry again.
+
+    A Leave is executed, but its reply is lost, and the group joins again. Then sm-2 restarts, and the clerk retries the
+    Leave there first. sm-2 need not answer, but all masters that do must have the same history. Catches: a restarted
+    master that fetches the configurations from the others, but not the duplicate table.
+    """
+    masters = await Masters.start(cluster)
+    ck, other = await masters.clerk("mck-1"), await masters.clerk("mck-2", 1)
+    await other.join(1, "a")
+    masters.corner(ck, 0)
+    cluster.tap("sm-0", Faults(reply_lost=1.0), sources=[ck.name])
+    leave = cluster.spawn(ck.ask(Leave(1)))
+
+    async def executed() -> bool:
+        return not (await other.query()).groups
+
+    await cluster.until(executed, ANSWER_WITHIN, "Leave(1) by mck-1 to be executed, although its reply is lost")
+    masters.corner(ck)
+    await other.join(1, "b")
+    await cluster.sleep(A_WHILE)  # time to forget the log
+    await cluster.kill("sm-2")
+    await cluster.restart("sm-2")
+    await cluster.sleep(A_WHILE)  # time to fetch the state, for a master that does so
+    masters.corner(ck, 2)
+    await cluster.finishes(leave, 2 * A_WHILE)
+    masters.corner(ck, 1, 2)
+    await masters.finish(leave, "Leave(1) by mck-1, which could reach sm-1,")
+    await masters.check_all(restarted=["sm-2"])
