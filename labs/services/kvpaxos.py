@@ -8,7 +8,7 @@ from typing import Final, Self
 from labs.cluster import Clerk, Cluster
 from labs.cluster.faults import Faults
 from labs.cluster.operations import Asking
-from labs.services.majorities import check_store
+from labs.services.majorities import Scenarios, store_scenarios
 
 MEGABYTE: Final = 1_000_000
 
@@ -61,9 +61,13 @@ class Service(Asking):
             else:
                 self.cluster.cut(ck.name, name)
 
+    async def scenarios(self) -> Scenarios:
+        """Start a clerk for each server, and return the scenarios. A change is an Append."""
+        return store_scenarios(self, self.servers, await self.clerk_each(), "any")
+
     async def check_any_majority(self) -> None:
-        """Check that any majority of servers can go on, and that no minority can. No server may have died."""
-        await check_store(self, self.servers, await self.clerk_each(), "any")
+        """Play all scenarios. No server may have died."""
+        await (await self.scenarios()).play_all()
 
     async def repartition(self, seconds: float) -> None:
         """Split the servers at random again and again. At the end, all of them can reach each other."""
@@ -82,6 +86,6 @@ def slack(cluster: Cluster) -> int:
     """Return how many bytes a server may keep in addition to those that it needs.
 
     The simulation measures only objects that are in use. So in the simulation, the only extra values may be a few that
-    are still in messages. A real process keeps freed memory for later use, so its memory does not shrink after a peak.
+    are still in messages. A real process may keep freed memory for later use, above all if it is not written in Python.
     """
     return 3 * MEGABYTE if cluster.world == "sim" else 30 * MEGABYTE

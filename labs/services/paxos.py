@@ -10,7 +10,7 @@ from typing import Final
 from common.protocol import Decided, DoneUpTo, Forgotten, Max, Min, Pending, Start, Status
 from labs.cluster import Cluster
 from labs.cluster.grading import expect_equal
-from labs.services.majorities import check_any_majority
+from labs.services.majorities import Scenarios
 
 DECIDE_WITHIN: Final = 30.0
 """Seconds within which peers that reach a majority must agree. The original tests allowed the same time."""
@@ -179,9 +179,12 @@ class Peers:
         await self.expect_knowing(seq, [], hint)
 
     async def check_any_majority(self) -> None:
-        """Check that any majority of peers can go on, and that no minority can. No peer may have died."""
+        """Play all scenarios. No peer may have died."""
+        await self.scenarios().play_all()
+
+    def scenarios(self) -> Scenarios:
+        """Return the scenarios for these peers. A change is a proposal in the first undecided instance."""
         seq = max(self.proposed, default=-1) + 1
-        """The first instance that is undecided."""
 
         async def decide(number: int) -> None:
             nonlocal seq
@@ -196,7 +199,7 @@ class Peers:
             await self.propose(number, last, f"{last} by {name}")
             await self.until_decided(last, among=[name])
 
-        await check_any_majority(self.cluster, self.names, decide, check)
+        return Scenarios(self.cluster, self.names, decide, check)
 
     async def until_min(self, seq: int, among: Sequence[int] | None = None) -> None:
         """Wait until Min() is `seq` at all peers, or at those with the numbers in `among`."""
@@ -268,6 +271,6 @@ def slack(cluster: Cluster) -> int:
     """Return how many bytes a process may use in addition to those that it needs.
 
     The simulation measures only objects that are in use, so one extra value of a megabyte is allowed and two are a
-    leak. A real process keeps freed memory for later use, so its memory does not shrink after a peak.
+    leak. A real process may keep freed memory for later use, above all if it is not written in Python.
     """
     return 3 * MEGABYTE // 2 if cluster.world == "sim" else 30 * MEGABYTE

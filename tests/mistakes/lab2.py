@@ -540,7 +540,7 @@ LEARNERS = [
         "Max() looks at what is not forgotten",
         "When instances are forgotten, Max() goes back, and a number is used twice.",
         (Edit(PAXOS, "return self.core.highest", "return max(self.core.decided, default=-1)"),),
-        ("test_max_after_done",),
+        ("test_max",),
     ),
     Mistake(
         "PX48",
@@ -564,14 +564,14 @@ LEARNERS = [
                 "refusal = self._refuse(ballot)",
             ),
         ),
-        ("test_out_of_order_instances",),
+        ("test_max",),
     ),
     Mistake(
         "PX49",
         "Max() is 0 at first",
         "There is no instance yet, so Max() should be -1.",
         (Edit(CORE, "self.highest = -1", "self.highest = 0"),),
-        ("test_any_value",),
+        ("test_max",),
     ),
     Mistake(
         "PX25",

@@ -8,14 +8,21 @@ import asyncio
 
 from labs.cluster import Clerk, Cluster
 from labs.cluster.faults import UNRELIABLE
-from labs.cluster.grading import check_appends, check_memory, expect_equal, graded, random_text
+from labs.cluster.grading import (
+    check_appends,
+    expect_equal,
+    graded,
+    live_memory,
+    random_text,
+    until_freed,
+)
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, append_tokens
 from labs.services.kvpaxos import MEGABYTE, Service, slack
 
 SUITE = "kvpaxos"
 
 
-@graded(part="B", points=1, within=60.0)
+@graded(part="B", points=3, within=60.0, rules="B2 B7")
 async def test_basic(cluster: Cluster) -> None:
     """Basic put/append/get.
 
@@ -48,10 +55,9 @@ async def concurrent_clients(cluster: Cluster, service: Service, clerks: list[Cl
     for _ in range(8):
         await cluster.gather(*map(put_or_get, clerks))
         await service.check_same(at, "b")
-    await service.check_any_majority()
 
 
-@graded(part="B", points=1, within=90.0)
+@graded(part="B", points=2, within=90.0, rules="B2 B7")
 async def test_concurrent_clients(cluster: Cluster) -> None:
     """Concurrent clients.
 
@@ -63,44 +69,42 @@ async def test_concurrent_clients(cluster: Cluster) -> None:
     await concurrent_clients(cluster, service, clerks)
 
 
-@graded(part="B", points=1, within=150.0)
+@graded(part="B", points=1, within=150.0, rules="B5 B8")
 async def test_frees_log_memory(cluster: Cluster) -> None:
     """server frees Paxos log memory.
 
-    A clerk puts many values of a megabyte to five keys in turn. Then no server may use much more memory than the last
-    five values need. Catches: a server that never calls Done(), or calls it much too late; a second log; old values
-    that are kept in the duplicate table.
+    A clerk puts many values of a megabyte to ten keys in turn, and other clerks read the last ten. Then each server
+    gets a few small requests. No server may use much more memory than ten values need. Catches: a server that never
+    calls Done(), or calls it much too late; a second log; old values that are kept in the duplicate table.
     """
     # A real process keeps some freed memory, so a leak is visible only after many values.
-    count = 15 if cluster.world == "sim" else 60
+    count = 20 if cluster.world == "sim" else 50
     service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1")
     at = await service.clerk_each()
     for clerk in at:
         await service.put(clerk, "a", "aa")
-    before = {name: cluster.memory(name) for name in service.servers}
+    before = await live_memory(cluster, service.servers)
     values = [random_text(cluster, MEGABYTE) for _ in range(count)]
     for number, value in enumerate(values):
-        await service.put(ck, str(number % 5), value)
-    for number, value in list(enumerate(values))[-5:]:
-        await service.check(at[number % 3], str(number % 5), value, "that was put last")
+        await service.put(ck, str(number % 10), value)
+    for number, value in list(enumerate(values))[-10:]:
+        await service.check(at[number % 3], str(number % 10), value, "that was put last")
     for _ in range(2):
         for clerk in at:
             await service.put(clerk, "a", "aa")
             await service.check(clerk, "a", "aa")
-    await cluster.sleep(A_WHILE)
-    allowed = 5 * MEGABYTE + slack(cluster)
-    check_memory(
+    allowed = 10 * MEGABYTE + slack(cluster)
+    await until_freed(
         cluster,
         before,
         allowed,
-        f"{count} values of {MEGABYTE:,} bytes were put to 5 keys",
-        "the server has to call Done() for what it has executed",
+        f"{count} values of {MEGABYTE:,} bytes were put to 10 keys",
+        "the old values are still in the Paxos log, in a copy of it, or in the duplicate table",
     )
-    await service.check_any_majority()
 
 
-@graded(part="B", points=1, within=60.0)
+@graded(part="B", points=1.5, within=60.0, rules="B2 B7")
 async def test_no_partition(cluster: Cluster) -> None:
     """No partition.
 
@@ -112,10 +116,9 @@ async def test_no_partition(cluster: Cluster) -> None:
     await service.put(at[0], "1", "12")
     await service.put(at[2], "1", "13")
     await service.check(at[3], "1", "13")
-    await service.check_any_majority()
 
 
-@graded(part="B", points=1, within=60.0)
+@graded(part="B", points=1.5, within=60.0, rules="B10")
 async def test_progress_in_majority(cluster: Cluster) -> None:
     """Progress in majority.
 
@@ -128,7 +131,6 @@ async def test_progress_in_majority(cluster: Cluster) -> None:
     service.part("234", "01")
     await service.put(at[2], "1", "14")
     await service.check(at[4], "1", "14")
-    await service.check_any_majority()
 
 
 async def minority(
@@ -151,7 +153,7 @@ async def minority(
     return service, at, put, get
 
 
-@graded(part="B", points=1, within=60.0)
+@graded(part="B", points=1.5, within=60.0, rules="B7 B9")
 async def test_no_progress_in_minority(cluster: Cluster) -> None:
     """No progress in minority.
 
@@ -162,7 +164,7 @@ async def test_no_progress_in_minority(cluster: Cluster) -> None:
     cluster.cancel(put, get)
 
 
-@graded(part="B", points=1, within=90.0)
+@graded(part="B", points=1.5, within=90.0, rules="B9")
 async def test_completion_after_heal(cluster: Cluster) -> None:
     """Completion after heal.
 
@@ -179,16 +181,14 @@ async def test_completion_after_heal(cluster: Cluster) -> None:
     service.part("012", "34")
     await service.finish(get, 'Get("1") by ck-at-1, whose server had joined a majority,')
     await service.check(at[1], "1", "15", "that was put last")
-    service.part("01234")
-    await service.check_any_majority()
 
 
-@graded(part="B", points=1, within=90.0)
+@graded(part="B", points=1.5, within=90.0, rules="B11")
 async def test_basic_unreliable(cluster: Cluster) -> None:
     """Basic put/get, unreliable.
 
-    Requests and replies get lost. Catches: a server that treats a lost message as a refusal; an Append that is executed
-    twice.
+    Requests and replies get lost. Catches: a server that treats a lost message as a refusal; a clerk that does not
+    retry.
     """
     service = await Service.start(cluster, 3)
     service.tap(UNRELIABLE)
@@ -199,10 +199,9 @@ async def test_basic_unreliable(cluster: Cluster) -> None:
     await service.put(at[1], "a", "aaa")
     for other in (at[2], at[1], ck):
         await service.check(other, "a", "aaa", "it was put at kv-1")
-    await service.check_any_majority()
 
 
-@graded(part="B", points=1, within=120.0)
+@graded(part="B", points=1.5, within=120.0, rules="B7 B8")
 async def test_sequences_unreliable(cluster: Cluster) -> None:
     """Sequence of puts, unreliable.
 
@@ -225,10 +224,9 @@ async def test_sequences_unreliable(cluster: Cluster) -> None:
                 await service.check(ck, key, value, "no other client writes that key")
 
     await cluster.gather(*map(append_and_read, range(5)))
-    await service.check_any_majority()
 
 
-@graded(part="B", points=1, within=120.0)
+@graded(part="B", points=1.5, within=120.0, rules="B7 B8")
 async def test_concurrent_clients_unreliable(cluster: Cluster) -> None:
     """Concurrent clients, unreliable.
 
@@ -241,7 +239,7 @@ async def test_concurrent_clients_unreliable(cluster: Cluster) -> None:
     await concurrent_clients(cluster, service, clerks)
 
 
-@graded(part="B", points=1, within=120.0)
+@graded(part="B", points=1.5, within=120.0, rules="B2 B8")
 async def test_concurrent_appends_unreliable(cluster: Cluster) -> None:
     """Concurrent Append to same key, unreliable.
 
@@ -255,10 +253,9 @@ async def test_concurrent_appends_unreliable(cluster: Cluster) -> None:
     await cluster.gather(*(append_tokens(ck, client, "k", 5) for client, ck in enumerate(clerks)))
     at = await service.clerk_each()
     check_appends('Get("k") by ck-at-0', await service.check_same(at, "k"), [5] * 5)
-    await service.check_any_majority()
 
 
-@graded(part="B", points=1, within=120.0)
+@graded(part="B", points=1.5, within=120.0, rules="B2")
 async def test_holes(cluster: Cluster) -> None:
     """Tolerates holes in paxos sequence.
 
@@ -267,7 +264,7 @@ async def test_holes(cluster: Cluster) -> None:
     in which nobody proposes any more.
     """
     service = await Service.start(cluster, 5)
-    ck = (await service.clerk_each())[2]
+    ck = await service.clerk("ck-at-2", 2)
     clients = [[await service.clerk(f"ck-{client}-at-{number}", number) for number in (0, 1)] for client in range(5)]
     for _ in range(3):
         service.part("01234")
@@ -301,10 +298,9 @@ async def test_holes(cluster: Cluster) -> None:
                 task, f"the last request of client {client} to kv-0 or kv-1, after the partition had ended,"
             )
         await service.check(ck, "q", "qq")
-    await service.check_any_majority()
 
 
-@graded(part="B", points=1, within=150.0)
+@graded(part="B", points=1.5, within=150.0, rules="B2 B8")
 async def test_many_clients_changing_partitions(cluster: Cluster) -> None:
     """Many clients, changing partitions.
 
@@ -335,4 +331,3 @@ async def test_many_clients_changing_partitions(cluster: Cluster) -> None:
         await service.finish(
             task, f"the last request of ck-{client}, after the last partition had ended,", 3 * ANSWER_WITHIN
         )
-    await service.check_any_majority()

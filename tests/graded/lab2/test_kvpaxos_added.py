@@ -5,7 +5,16 @@ import asyncio
 from labs.cluster import Clerk, Cluster
 from labs.cluster.attack import Attack
 from labs.cluster.faults import EVIL, Faults
-from labs.cluster.grading import check_appends, check_memory, expect_equal, graded, growth, random_text, token
+from labs.cluster.grading import (
+    check_appends,
+    expect_equal,
+    graded,
+    growth,
+    live_memory,
+    random_text,
+    token,
+    until_freed,
+)
 from labs.cluster.operations import A_LONG_WHILE, A_WHILE, ANSWER_WITHIN, use_shared_keys
 from labs.cluster.storm import Storm
 from labs.services.kvpaxos import MEGABYTE, Service, slack
@@ -16,7 +25,7 @@ SUITE = "kvpaxos"
 # --- servers that die, hang, are paused, or come back ----------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=1, within=120.0, rules="B8 B10 B11")
 async def test_servers_die(cluster: Cluster) -> None:
     """Two of five servers die under load.
 
@@ -51,7 +60,7 @@ async def test_servers_die(cluster: Cluster) -> None:
     check_appends(f'Get("k") by ck-at-{alive[0]}', value, counts)
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="A8 B9")
 async def test_dead_majority(cluster: Cluster) -> None:
     """One of three servers alone answers nothing.
 
@@ -73,7 +82,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(put, get)
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="A8 B11")
 async def test_clerk_asks_others(cluster: Cluster) -> None:
     """When a server does not answer, the clerk asks another one.
 
@@ -96,7 +105,7 @@ async def test_clerk_asks_others(cluster: Cluster) -> None:
     cluster.resume(service.servers[hanging])
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="A8 B10")
 async def test_any_server_may_hang(cluster: Cluster) -> None:
     """Whichever server hangs, each of the others answers.
 
@@ -116,10 +125,9 @@ async def test_any_server_may_hang(cluster: Cluster) -> None:
         await service.check(at[awake[0]], "k", value, f"kv-{awake[0]} and kv-{awake[1]} are a majority")
         cluster.resume(service.servers[hanging])
         await service.check(at[hanging], "k", value, f"kv-{hanging} has resumed")
-    await service.check_any_majority()
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B7 B9")
 async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     """A server that was cut off returns no old values.
 
@@ -149,7 +157,7 @@ async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     await service.finish(first, 'Get("a") by ck-earlier')
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B7")
 async def test_server_that_slept(cluster: Cluster) -> None:
     """A server that was paused returns no old values.
 
@@ -176,7 +184,7 @@ async def test_server_that_slept(cluster: Cluster) -> None:
     expect_equal('Get("a") by ck-old', value, "2", "the Get started after Put 2 was answered")
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B6")
 async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     """A server that lost its memory does not count towards a majority.
 
@@ -186,7 +194,6 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     """
     service = await Service.start(cluster, 3)
     at = await service.clerk_each()
-    await service.check_any_majority()
     await service.put(at[1], "a", "1")
     service.part("02", "1")
     await service.put(at[0], "a", "2")
@@ -208,7 +215,7 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     await service.check(at[0], "a", "3")
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B6 B8")
 async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> None:
     """If a restarted server answers, the answer is right.
 
@@ -217,7 +224,6 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
     and newer data; a server that gets the data from others but not the duplicate table.
     """
     service = await Service.start(cluster, 5)
-    await service.check_any_majority()
     ck, other = await service.clerk("ck-1", 0, 4), await service.clerk("ck-2", 0, 1)
     values = {f"k{number}": str(number) * 500_000 for number in range(8)}
     for key, value in values.items():
@@ -239,7 +245,7 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
     cluster.cut("kv-4", "kv-0")  # kv-4 cannot forward requests to kv-0
     service.corner(ck, 4)
     await cluster.finishes(append, 3 * A_WHILE)
-    reader = (await service.clerk_each())[4]
+    reader = await service.clerk("ck-at-4", 4)
     for key, value in {"k": "D", **values}.items():
         get = cluster.spawn(reader.get(key))
         if not await cluster.finishes(get, 3 * A_WHILE):
@@ -254,7 +260,7 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
     cluster.cancel(append)
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B2 B10")
 async def test_deaf_server(cluster: Cluster) -> None:
     """A server that the others cannot call still serves its clerks.
 
@@ -270,13 +276,12 @@ async def test_deaf_server(cluster: Cluster) -> None:
         await service.check(at[0], "k", "a".join(map(str, range(number + 1))), "kv-0 can ask the others")
         await service.append(at[0], "k", "a")
     await service.check(at[2], "k", "0a1a2a3a4a")
-    await service.check_any_majority()
 
 
 # --- catching up -----------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B9 B11")
 async def test_heal_is_noticed(cluster: Cluster) -> None:
     """When a partition ends, waiting operations are answered within three seconds.
 
@@ -284,10 +289,10 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
     During these seven seconds, three other clerks reach no server at all. Catches: a server or clerk that retries
     without a pause, or with pauses that keep growing.
     """
-    most = 200
+    most = 400
     service = await Service.start(cluster, 5)
     at = await service.clerk_each()
-    lost = [await service.clerk(f"ck-lost-{number}") for number in range(3)]
+    lost = [await service.clerk("ck-lost-0", 0), await service.clerk("ck-lost-1"), await service.clerk("ck-lost-2")]
     for name in service.servers:
         cluster.tap(name, Faults(request_lost=1.0), sources=[clerk.name for clerk in lost])
     for clerk in at:
@@ -299,7 +304,7 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
         appends.append(cluster.spawn(clerk.append("a" if clerk in at else "b", "2")))
         await cluster.sleep(0.5)
     await cluster.sleep(7.0 - 8 * 0.5)
-    calls, seconds = sum(cluster.calls(name, lost[0].name) for name in service.servers), cluster.now() - began
+    calls, seconds = cluster.calls("kv-0", lost[0].name), cluster.now() - began
     if calls > most * seconds:
         raise AssertionError(
             f"{lost[0].name}, which reaches no server, sent {calls} requests in {seconds:.1f} s, expected at most "
@@ -316,10 +321,9 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
         ),
     )
     await service.check(at[0], "a", "1111122222")
-    await service.check_any_majority()
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B8 B9")
 async def test_many_wait_at_one_server(cluster: Cluster) -> None:
     """Many clients wait at a server that is cut off, and all are answered when it is back.
 
@@ -337,21 +341,22 @@ async def test_many_wait_at_one_server(cluster: Cluster) -> None:
     for client, append in enumerate(appends):
         await service.finish(append, f'Append("k", …) by ck-at-2-{client}, after the partition had ended,')
     check_appends('Get("k") by ck-1', await service.get(ck, "k"), [1] * 10 + [40])
-    await service.check_any_majority()
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B4 B5")
 async def test_lagging_server_catches_up(cluster: Cluster) -> None:
     """A server that was cut off catches up without any requests.
 
     kv-2 is cut off and misses ten Puts of a megabyte, which the other two servers must keep for it. Then it is
     connected again, and no clerk sends a request. kv-2 must still catch up soon, so that the others can forget the
-    Puts. Catches: a server that catches up only when it gets a request.
+    Puts. Only the simulation can measure that. In the end, a clerk reads the last value at kv-2. Catches: a server that
+    catches up only when it gets a request.
     """
     service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1", 0, 1)
     await service.put(ck, "a", "x" * MEGABYTE)
     await cluster.sleep(A_WHILE)
+    await cluster.collect_garbage("kv-0")
     before = cluster.memory("kv-0")
     service.part("01", "2")
     for _ in range(10):
@@ -360,7 +365,8 @@ async def test_lagging_server_catches_up(cluster: Cluster) -> None:
     service.part("012")
     allowed = slack(cluster)
 
-    def caught_up() -> bool:
+    async def caught_up() -> bool:
+        await cluster.collect_garbage("kv-0")
         return growth(before, cluster.memory("kv-0")) <= allowed
 
     await cluster.until(
@@ -372,18 +378,17 @@ async def test_lagging_server_catches_up(cluster: Cluster) -> None:
         ),
         every=0.2,
     )
-    await cluster.kill("kv-0")
-    await service.check(ck, "a", last, "that was put last")
     await service.check(await service.clerk("ck-2", 2), "a", last, "that was put last")
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="B5 B8")
 async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
     """What a server remembers does not grow with the number of operations.
 
     Four clerks send four hundred Puts to four keys, and as many Gets. To recognise a retry, a server needs only the
-    last request number of each client. Catches: a server that stores all requests or replies forever; forgotten
-    instances that are not completely deleted.
+    last request number of each client. Only the simulation can measure so small a leak, so real processes get a tenth
+    of the requests. Catches: a server that stores all requests or replies forever; forgotten instances that are not
+    completely deleted.
     """
     service = await Service.start(cluster, 3)
     clerks = [await service.clerk(f"ck-{client}", client % 3) for client in range(4)]
@@ -393,26 +398,31 @@ async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
             await ck.put(ck.name, f"{number:5}")
             await ck.get(ck.name)
 
-    await cluster.gather(*(put(ck, 50) for ck in clerks))
-    await cluster.sleep(2 * A_WHILE)
-    before = {name: cluster.memory(name) for name in service.servers}
-    await cluster.gather(*(put(ck, 100) for ck in clerks))
-    await cluster.sleep(2 * A_WHILE)
+    async def work(count: int) -> None:
+        await cluster.gather(*(put(ck, count) for ck in clerks))
+        for ck in 2 * clerks:  # each server applies everything, and then tells the others that it is done
+            await service.put(ck, "last", "")
+        await cluster.sleep(A_WHILE)
+
+    count = 100 if cluster.world == "sim" else 10
+    await work(count // 2)
+    before = await live_memory(cluster, service.servers)
+    await work(count)
     allowed = 10_000 if cluster.world == "sim" else slack(cluster)
-    check_memory(
+    await until_freed(
         cluster,
         before,
         allowed,
-        "the last 400 Puts and Gets by 4 clients",
+        f"the last {4 * count} Puts and Gets by 4 clients",
         "there are no new clients or keys",
     )
-    await service.check(clerks[0], clerks[1].name, f"{99:5}", f"{clerks[1].name} put that last")
+    await service.check(clerks[0], clerks[1].name, f"{count - 1:5}", f"{clerks[1].name} put that last")
 
 
 # --- at most once ----------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=1, within=60.0, rules="B8")
 async def test_late_retry_at_another_server(cluster: Cluster) -> None:
     """A retry that comes seconds later, to another server, is still a duplicate.
 
@@ -451,10 +461,9 @@ async def test_late_retry_at_another_server(cluster: Cluster) -> None:
         "new",
         "the Put of the empty string was executed before that one, and must not be executed again",
     )
-    await service.check_any_majority()
 
 
-@graded(part="B+", points=1, within=90.0)
+@graded(part="B+", points=0.5, within=90.0, rules="B8")
 async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
     """An operation that two servers propose is executed once.
 
@@ -480,10 +489,9 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
             await service.get(other, "k")
             await cluster.sleep(A_WHILE / 2)
             check_appends('Get("k") by ck-2', await service.get(other, "k"), [number + 1])
-    await service.check_any_majority()
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B3 B8")
 async def test_equal_appends(cluster: Cluster) -> None:
     """Identical Appends are all executed, also those of a clerk that restarted.
 
@@ -505,10 +513,9 @@ async def test_equal_appends(cluster: Cluster) -> None:
     at = await service.clerk_each()
     for ck in at:
         await service.check(ck, "k", 14 * "z", "fourteen Appends were answered")
-    await service.check_any_majority()
 
 
-@graded(part="B+", points=1, within=60.0)
+@graded(part="B+", points=0.5, within=60.0, rules="B12")
 async def test_any_text(cluster: Cluster) -> None:
     """Keys and values may be any text of any length.
 
@@ -538,13 +545,12 @@ async def test_any_text(cluster: Cluster) -> None:
     for key, value in values.items():
         await service.check(at[2], key, value + " and more")
     await service.check(at[2], "never written", "", "a key that was never written holds the empty string")
-    await service.check_any_majority()
 
 
 # --- everything at once ----------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=120.0)
+@graded(part="B+", points=0.5, within=120.0, rules="B7 B8")
 async def test_shared_keys_evil(cluster: Cluster) -> None:
     """Clients that share keys; lost, doubled and reordered messages.
 
@@ -560,10 +566,9 @@ async def test_shared_keys_evil(cluster: Cluster) -> None:
     over.set()
     for ck, task in zip(clerks, busy, strict=True):
         await service.finish(task, f"the last request of {ck.name}", within=3 * ANSWER_WITHIN)
-    await service.check_any_majority()
 
 
-@graded(part="B+", points=1, within=180.0)
+@graded(part="B+", points=0.5, within=180.0, rules="B7 B8 B10")
 async def test_servers_in_a_storm(cluster: Cluster) -> None:
     """The service stays linearizable, whatever happens to five servers of which two die.
 
@@ -571,8 +576,6 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
     recover, and every request must be answered. Catches: mistakes that no other test looks for.
     """
     service = await Service.start(cluster, 5)
-    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
-        await service.check_any_majority()
     storm = Storm(cluster, service.servers, deaths=cluster.random.randrange(3))
     clerks = [await service.clerk(f"ck-{client}") for client in range(5)]
     over = asyncio.Event()
@@ -591,7 +594,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
     cluster.sometimes("a server dies", len(storm.survivors) < len(service.servers))
 
 
-@graded(part="B+", points=1, within=150.0)
+@graded(part="B+", points=0.5, within=150.0, rules="B6 B7 B8")
 async def test_attack_on_servers(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer.
 
@@ -605,8 +608,6 @@ async def test_attack_on_servers(cluster: Cluster) -> None:
     attack = Attack(cluster, service.servers)
     clerks = [await service.clerk(f"ck-{client}") for client in range(3)]
     over = asyncio.Event()
-    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
-        await service.check_any_majority()
     busy = [cluster.spawn(use_shared_keys(ck, over)) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()

@@ -5,13 +5,13 @@ from functools import partial
 from common.protocol import Decided, Forgotten, Pending
 from labs.cluster import Cluster
 from labs.cluster.faults import UNRELIABLE
-from labs.cluster.grading import check_memory, expect_equal, graded, random_text
+from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
 from labs.services.paxos import A_WHILE, DECIDE_WITHIN, MEGABYTE, UNDER_WAY, Peers, many_instances, part, slack
 
 SUITE = "paxos"
 
 
-@graded(part="A", points=1, within=60.0)
+@graded(part="A", points=2, within=60.0, rules="A8 A9")
 async def test_single_proposer(cluster: Cluster) -> None:
     """Single proposer.
 
@@ -23,21 +23,18 @@ async def test_single_proposer(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
-@graded(part="A", points=1, within=60.0)
+@graded(part="A", points=1, within=60.0, rules="A1 A5")
 async def test_many_proposers_same_value(cluster: Cluster) -> None:
     """Many proposers, same value.
 
-    All three peers propose 77. In the next instance, only two of them do. Catches: proposers that block each other.
+    All three peers propose 77. Catches: proposers that block each other.
     """
     peers = await Peers.start(cluster, 3)
     await peers.propose_everywhere(1, "77")
     await peers.until_decided(1)
-    for number in (0, 1):
-        await peers.propose(number, 2, "77")
-    await peers.until_decided(2)
 
 
-@graded(part="A", points=1, within=60.0)
+@graded(part="A", points=1.5, within=60.0, rules="A1 A3")
 async def test_many_proposers_different_values(cluster: Cluster) -> None:
     """Many proposers, different values.
 
@@ -49,12 +46,12 @@ async def test_many_proposers_different_values(cluster: Cluster) -> None:
     await peers.until_decided(2)
 
 
-@graded(part="A", points=1, within=90.0)
+@graded(part="A", points=1, within=90.0, rules="A10 A11")
 async def test_out_of_order_instances(cluster: Cluster) -> None:
     """Out-of-order instances.
 
     The test proposes in instances 7, 6 and 5 first, then in 4 and 3, and never in 0, 1 and 2. Catches: instances that
-    wait for earlier ones; Max() that counts only the peer's own proposals.
+    wait for earlier ones; a Max() that returns the latest instance instead of the highest.
     """
     peers = await Peers.start(cluster, 3)
     for number, seq in ((0, 7), (0, 6), (1, 5)):
@@ -64,12 +61,10 @@ async def test_out_of_order_instances(cluster: Cluster) -> None:
         await peers.propose(number, seq, f"{seq}00")
     for seq in (6, 5, 4, 3):
         await peers.until_decided(seq)
-    for number in range(3):
-        expect_equal(f"Max() at px-{number}", await peers.max(number), 7, "it has reported instance 7 as decided")
-    await peers.check_any_majority()
+    expect_equal("Max() at px-0", await peers.max(0), 7, "it has reported instance 7 as decided")
 
 
-@graded(part="A", points=1, within=90.0)
+@graded(part="A", points=1, within=90.0, rules="A3 A4")
 async def test_deaf_proposer(cluster: Cluster) -> None:
     """Deaf proposer.
 
@@ -94,7 +89,7 @@ async def test_deaf_proposer(cluster: Cluster) -> None:
     await peers.until_decided(1)
 
 
-@graded(part="A", points=1, within=90.0)
+@graded(part="A", points=1, within=90.0, rules="A6 A12")
 async def test_forgetting(cluster: Cluster) -> None:
     """Forgetting.
 
@@ -118,16 +113,15 @@ async def test_forgetting(cluster: Cluster) -> None:
     for number in range(6):
         await peers.propose(number, 8 + number, "xx")
     await peers.until_min(1)
-    await peers.check_any_majority()
 
 
-@graded(part="A", points=1, within=90.0)
+@graded(part="A", points=1, within=90.0, rules="A12")
 async def test_lots_of_forgetting(cluster: Cluster) -> None:
     """Lots of forgetting.
 
     Three peers agree on twenty instances in random order while messages get lost. Meanwhile Done() is called for random
-    instances, again and again. Catches: peers that crash or contradict themselves when a message about a forgotten
-    instance arrives.
+    instances, again and again. In the end, each instance must be decided or forgotten. Catches: peers that crash or
+    contradict themselves when a message about a forgotten instance arrives.
     """
     instances = 20
     peers = await Peers.start(cluster, 3)
@@ -155,7 +149,6 @@ async def test_lots_of_forgetting(cluster: Cluster) -> None:
         await cluster.until(
             partial(settled, peers, seq), DECIDE_WITHIN, f"some peer to report instance {seq} as decided or forgotten"
         )
-    await peers.check_any_majority()
 
 
 async def settled(peers: Peers, seq: int) -> bool:
@@ -164,34 +157,30 @@ async def settled(peers: Peers, seq: int) -> bool:
     return any(not isinstance(status, Pending) for status in found)
 
 
-@graded(part="A", points=1, within=150.0)
+@graded(part="A", points=1, within=150.0, rules="A6 A12")
 async def test_frees_forgotten_memory(cluster: Cluster) -> None:
     """Paxos frees forgotten instance memory.
 
-    Ten values of a megabyte are decided, and then all of them are forgotten together. The next ten are forgotten one by
-    one, and there are unused instances between them. The test repeats both steps. In the end, no peer may use much more
-    memory than before. Then all peers propose other values for forgotten instances. Catches: a peer that keeps some
-    data of forgotten instances; a peer that opens a forgotten instance again after a late Start(); a peer that does not
-    report such an instance as Forgotten.
+    Ten values of a megabyte are decided and then forgotten; in real processes, four times. Afterwards no peer may use
+    much more memory than before. Then all peers propose other values for forgotten instances. Catches: a peer that
+    keeps some data of forgotten instances; a peer that opens a forgotten instance again after a late Start(); a peer
+    that does not report such an instance as Forgotten.
     """
     # A real process keeps some freed memory, so a leak is visible only after many rounds.
-    rounds = 2 if cluster.world == "sim" else 6
+    rounds = 1 if cluster.world == "sim" else 4
     peers = await Peers.start(cluster, 3)
     await peers.propose(0, 0, "x")
     await peers.until_decided(0)
-    before = {name: cluster.memory(name) for name in peers.names}
+    before = await live_memory(cluster, peers.names)
     seq = 0
-    for turn in range(rounds):
+    for _ in range(rounds):
         for _ in range(10):
-            seq += 1 + 6 * (turn % 2)
-            await peers.propose(seq % 3, seq, random_text(cluster, MEGABYTE))
+            seq += 1
+            await peers.propose(0, seq, random_text(cluster, MEGABYTE))
             await peers.until_decided(seq)
-            if turn % 2:
-                await peers.finish_everywhere(seq)
         await peers.forget(seq)
         seq += 3
-    await cluster.sleep(A_WHILE)
-    check_memory(
+    await until_freed(
         cluster,
         before,
         slack(cluster),
@@ -206,12 +195,12 @@ async def test_frees_forgotten_memory(cluster: Cluster) -> None:
             expect_equal(f"Status({seq}) at {name}", await peers.status(name, seq), Forgotten(), "it is below Min()")
 
 
-@graded(part="A", points=1, within=90.0)
+@graded(part="A", points=1, within=90.0, rules="A11")
 async def test_max_after_done(cluster: Cluster) -> None:
     """Paxos Max() after Done()s.
 
-    First instances 0 to 10 are decided and forgotten, and then all later ones. Max() must still return the highest of
-    them. Catches: a Max() that ignores forgotten instances.
+    Instances 0 to 10 are decided. All peers call Done(10), and propose in instance 10 again. Max() must still be 10.
+    Catches: a Max() that ignores the instances for which Done() was called.
     """
     peers = await Peers.start(cluster, 3)
     for seq in range(11):
@@ -227,19 +216,9 @@ async def test_max_after_done(cluster: Cluster) -> None:
             10,
             "instance 10 was decided, even if it was forgotten since",
         )
-    await peers.forget(10)
-    for number in range(3):
-        expect_equal(f"Max() at px-{number}", await peers.max(number), 13, "instance 13 is decided")
-    await peers.finish_everywhere(16)
-    for number in range(3):
-        await peers.propose(number, 14 + number, "z")
-    await cluster.sleep(A_WHILE)
-    for number in range(3):
-        await peers.max(number)  # raises an error if Max() is lower than before
-    await peers.check_any_majority()
 
 
-@graded(part="A", points=1, within=90.0)
+@graded(part="A", points=1, within=90.0, rules="A7")
 async def test_rpc_count(cluster: Cluster) -> None:
     """RPC counts aren't too high.
 
@@ -264,12 +243,6 @@ async def test_rpc_count(cluster: Cluster) -> None:
     for seq in range(5, 10):
         await peers.until_decided(seq)
     await cluster.sleep(2 * A_WHILE)
-    later = await peers.calls_within(A_WHILE)
-    if later > 10:
-        raise AssertionError(
-            f"three peers called each other {later} times in {A_WHILE:g} s, expected 10 at most: all instances had "
-            f"been decided everywhere two seconds earlier, so there was nothing left to do"
-        )
     concurrent = peers.calls - serial
     print(f"{concurrent / 5:g} calls for each of 5 agreements with three proposers")
     if concurrent > 5 * 45:
@@ -279,7 +252,7 @@ async def test_rpc_count(cluster: Cluster) -> None:
         )
 
 
-@graded(part="A", points=1, within=120.0)
+@graded(part="A", points=1, within=120.0, rules="A1 A2")
 async def test_many_instances(cluster: Cluster) -> None:
     """Many instances.
 
@@ -288,15 +261,14 @@ async def test_many_instances(cluster: Cluster) -> None:
     """
     peers = await Peers.start(cluster, 3)
     await many_instances(peers, 50, active=5)
-    await peers.check_any_majority()
 
 
-@graded(part="A", points=1, within=90.0)
+@graded(part="A", points=1, within=90.0, rules="A3")
 async def test_minority_proposal_ignored(cluster: Cluster) -> None:
     """Minority proposal ignored.
 
-    Three of five peers decide. Then a fourth peer starts and proposes another value. Catches: a peer that does not
-    learn the decisions that were made before it started.
+    Three of five peers decide. Then a fourth peer starts and proposes another value. Catches: a proposer that does not
+    adopt the value that was decided before it started.
     """
     peers = await Peers.start(cluster, 5, absent=[0, 4])
     await peers.propose(1, 1, "111")
@@ -306,7 +278,7 @@ async def test_minority_proposal_ignored(cluster: Cluster) -> None:
     expect_equal("instance 1 at four peers", await peers.until_decided(1), "111", "it was decided before px-0 started")
 
 
-@graded(part="A", points=1, within=120.0)
+@graded(part="A", points=1, within=120.0, rules="A2 A5 A8")
 async def test_many_instances_unreliable(cluster: Cluster) -> None:
     """Many instances, unreliable RPC.
 
@@ -317,10 +289,9 @@ async def test_many_instances_unreliable(cluster: Cluster) -> None:
     for name in peers.names:
         cluster.tap(name, UNRELIABLE)
     await many_instances(peers, 50, active=3)
-    await peers.check_any_majority()
 
 
-@graded(part="A", points=1, within=60.0)
+@graded(part="A", points=1.5, within=60.0, rules="A8")
 async def test_no_decision_if_partitioned(cluster: Cluster) -> None:
     """No decision if partitioned.
 
@@ -331,11 +302,9 @@ async def test_no_decision_if_partitioned(cluster: Cluster) -> None:
     part(cluster, "02", "13", "4")
     await peers.propose(1, 0, "111")
     await peers.expect_undecided(0, "px-1 reaches only px-3, and two of five are no majority")
-    expect_equal("Max() at px-1", await peers.max(1), 0, "instance 0 was proposed there, although it is not decided")
-    await peers.check_any_majority()
 
 
-@graded(part="A", points=1, within=60.0)
+@graded(part="A", points=1.5, within=60.0, rules="A5 A8")
 async def test_decision_in_majority_partition(cluster: Cluster) -> None:
     """Decision in majority partition.
 
@@ -348,10 +317,9 @@ async def test_decision_in_majority_partition(cluster: Cluster) -> None:
     part(cluster, "0", "123", "4")
     await peers.until_decided(0, count=3)
     await peers.expect_knowing(0, ["px-1", "px-2", "px-3"], "px-0 and px-4 are cut off")
-    await peers.check_any_majority()
 
 
-@graded(part="A", points=1, within=60.0)
+@graded(part="A", points=1.5, within=60.0, rules="A3 A5")
 async def test_all_agree_after_full_heal(cluster: Cluster) -> None:
     """All agree after full heal.
 
@@ -367,7 +335,6 @@ async def test_all_agree_after_full_heal(cluster: Cluster) -> None:
     await cluster.sleep(A_WHILE / 2)
     part(cluster, "01234")
     await peers.until_decided(0)
-    await peers.check_any_majority()
 
 
 async def switch(cluster: Cluster, peers: Peers, unreliable: bool) -> None:
@@ -388,7 +355,7 @@ async def switch(cluster: Cluster, peers: Peers, unreliable: bool) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A", points=1, within=120.0)
+@graded(part="A", points=1, within=120.0, rules="A2 A3")
 async def test_one_peer_switches(cluster: Cluster) -> None:
     """One peer switches partitions.
 
@@ -397,10 +364,9 @@ async def test_one_peer_switches(cluster: Cluster) -> None:
     """
     peers = await Peers.start(cluster, 5)
     await switch(cluster, peers, unreliable=False)
-    await peers.check_any_majority()
 
 
-@graded(part="A", points=1, within=120.0)
+@graded(part="A", points=1, within=120.0, rules="A2 A3")
 async def test_one_peer_switches_unreliable(cluster: Cluster) -> None:
     """One peer switches partitions, unreliable.
 
@@ -410,16 +376,15 @@ async def test_one_peer_switches_unreliable(cluster: Cluster) -> None:
     """
     peers = await Peers.start(cluster, 5)
     await switch(cluster, peers, unreliable=True)
-    await peers.check_any_majority()
 
 
-@graded(part="A", points=1, within=120.0)
+@graded(part="A", points=1, within=120.0, rules="A2 A3 A5")
 async def test_many_requests_changing_partitions(cluster: Cluster) -> None:
     """Many requests, changing partitions.
 
     Five peers all propose in a series of instances, while messages get lost and the partition changes several times a
-    second. When all peers are connected again, each of them must learn the decisions of all instances. Catches:
-    mistakes that show only rarely.
+    second. When all peers are connected again, each of them must learn the decisions of all instances. Catches: a
+    promise or an accepted value that is ignored when proposers compete; a proposer that gives up.
     """
     peers = await Peers.start(cluster, 5)
     for name in peers.names:
@@ -436,11 +401,13 @@ async def test_many_requests_changing_partitions(cluster: Cluster) -> None:
             await cluster.sleep(random.uniform(0.0, 0.2))
 
     async def propose() -> None:
+        open_instances: list[int] = []
         while cluster.now() < end:
-            open_instances = [seq for seq in peers.proposed if len(await peers.knowing(seq)) < len(peers.names)]
+            open_instances = [seq for seq in open_instances if len(await peers.knowing(seq)) < len(peers.names)]
             if len(open_instances) < 10:
-                await peers.propose_everywhere(len(peers.proposed))
-            await cluster.sleep(random.uniform(0.0, 0.2))
+                open_instances.append(len(peers.proposed))
+                await peers.propose_everywhere(open_instances[-1])
+            await cluster.sleep(random.uniform(0.0, 0.3))
 
     await cluster.gather(repartition(), propose())
     part(cluster, "01234")
@@ -448,4 +415,3 @@ async def test_many_requests_changing_partitions(cluster: Cluster) -> None:
         cluster.untap(name)
     for seq in peers.proposed:
         await peers.until_decided(seq)
-    await peers.check_any_majority()

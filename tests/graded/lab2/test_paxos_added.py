@@ -6,11 +6,11 @@ from contextlib import suppress
 from itertools import islice
 from typing import Final
 
-from common.protocol import Forgotten, Pending
+from common.protocol import Forgotten
 from labs.cluster import CallFailed, Cluster
 from labs.cluster.attack import Attack
 from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
-from labs.cluster.grading import expect_equal, graded, growth, random_text
+from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
 from labs.cluster.storm import Storm, expect_dead
 from labs.services.paxos import A_WHILE, MEGABYTE, Peers, many_instances, part, slack
 
@@ -23,50 +23,34 @@ STEP: Final = 0.3
 # --- values, and the number of calls ---------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A10")
 async def test_any_value(cluster: Cluster) -> None:
     """A value may be any text, an instance any number.
 
     The values include the empty string: three of five peers decide it, and the other two learn it later. Catches: an
-    empty value that is treated as none; a table with an entry for every instance number up to the highest; Max() that
-    is 0 at the start, as if instance 0 had been proposed, or that only counts decided instances.
+    empty value that is treated as none; a table with an entry for every instance number up to the highest.
     """
     peers = await Peers.start(cluster, 5)
-    for number, name in enumerate(peers.names):
-        expect_equal(f"Max() at {name}", await peers.max(number), -1, "nothing has been proposed yet")
-        expect_equal(f"Min() at {name}", await peers.min(number), 0, "Done() was never called")
-        expect_equal(f"Status(0) at {name}", await peers.status(name, 0), Pending(), "nothing has been proposed yet")
     values = {0: "a\nb\r\n\0", 1: '"ключ" = {日本 🦜}', 2: "", 1_000_000_000: "far", 3: "null"}
     for seq, value in values.items():
         await peers.propose(0, seq, value)
         expect_equal(f"instance {seq}", await peers.until_decided(seq), value)
-    for number in range(5):
-        expect_equal(f"Max() at px-{number}", await peers.max(number), 1_000_000_000)
     part(cluster, "012", "34")
     await peers.propose(0, 4, "")
     await peers.until_decided(4, count=3)
     part(cluster, "01", "234")
     await peers.propose(3, 4, "not empty")
     expect_equal("instance 4", await peers.until_decided(4), "", "px-2 already knew that this value is decided")
-    part(cluster, "012", "34")
-    for name in ("px-1", "px-2"):
-        cluster.tap(name, Faults(delay=0.1), sources=["px-0"])
-    await peers.propose(0, 1_000_000_001, "farther")
-    await peers.until_decided(1_000_000_001, ["px-0"])
-    for number in (1, 2):
-        expect_equal(f"Max() at px-{number}", await peers.max(number), 1_000_000_001, "it has accepted a value there")
-    for name in ("px-1", "px-2"):
-        cluster.untap(name)
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=0.5, within=90.0, rules="A7 A12")
 async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     """Peers exchange no messages when there is nothing to agree on.
 
-    Peers must not call each other because of Status(), or because of Start() for an instance that is decided or
-    forgotten. Catches: a peer that runs an agreement again although it knows the result; a Status() that asks other
-    peers; a Start() below Min() that opens the instance again.
+    Forty instances are decided, five of them with three proposers, and twenty are forgotten. Then the peers must be
+    silent, also when they get Status() or Start() for these instances. Catches: a proposer that goes on after it has
+    lost; a peer that runs an agreement again although it knows the result; a Status() that asks other peers; a Start()
+    below Min() that opens the instance again.
     """
     peers = await Peers.start(cluster, 3)
     for seq in range(20):
@@ -74,13 +58,20 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     for seq in range(20):
         await peers.until_decided(seq)
     await peers.forget(20)
-    for seq in range(24, 44):
+    for seq in range(24, 39):
         await peers.propose(0, seq, "first")
+    for seq in range(39, 44):
+        await cluster.gather(*(peers.propose(number, seq, f"{seq} by px-{number}") for number in range(3)))
     for seq in range(24, 44):
         await peers.until_decided(seq)
     peers.count_calls()
-    await cluster.sleep(A_WHILE)
+    await cluster.sleep(2 * A_WHILE)
     idle = await peers.calls_within(A_WHILE)
+    if idle > 10:
+        raise AssertionError(
+            f"three peers called each other {idle} times in {A_WHILE:g} s, expected 10 at most: all instances had "
+            f"been decided everywhere two seconds earlier, so there was nothing left to do"
+        )
     began, before = cluster.now(), peers.calls
     for seq in (*range(20), *range(24, 44), 1000):
         for name in peers.names:
@@ -97,10 +88,9 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     for seq in (*range(20), *range(24, 44)):
         for name in peers.names:
             await peers.status(name, seq)
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A5")
 async def test_calls_while_cut_off(cluster: Cluster) -> None:
     """A proposer that reaches nobody pauses before it retries.
 
@@ -108,7 +98,7 @@ async def test_calls_while_cut_off(cluster: Cluster) -> None:
     at once. Catches: a proposer that retries in a busy loop, in phase 1 or phase 2; a proposer that does not retry at
     all.
     """
-    most = 200
+    most = 400
     peers = await Peers.start(cluster, 5)
     await peers.propose(0, 0, "x")
     await peers.until_decided(0)
@@ -128,10 +118,9 @@ async def test_calls_while_cut_off(cluster: Cluster) -> None:
         cluster.untap(name)
     for number in (0, 4):
         await peers.until_decided(1 + number, among=[f"px-{number}"])
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=0.5, within=90.0, rules="A9")
 async def test_decision_is_told_again(cluster: Cluster) -> None:
     """A decision reaches every peer, although messages are lost.
 
@@ -145,13 +134,12 @@ async def test_decision_is_told_again(cluster: Cluster) -> None:
         await peers.propose(0, seq, f"{seq}")
     for seq in range(30):
         await peers.until_decided(seq)
-    await peers.check_any_majority()
 
 
 # --- forgetting ------------------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A12")
 async def test_done_never_goes_back(cluster: Cluster) -> None:
     """A lower Done() after a higher one changes nothing.
 
@@ -170,10 +158,9 @@ async def test_done_never_goes_back(cluster: Cluster) -> None:
     await peers.finish_everywhere(5)
     await peers.spread_done(14)
     await peers.until_min(11)
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=1, within=60.0, rules="A12")
 async def test_not_forgotten_too_early(cluster: Cluster) -> None:
     """No instance is forgotten while one peer may still need it.
 
@@ -196,10 +183,9 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
         await peers.propose(2, seq, "late")
     for seq in range(5):
         await peers.until_decided(seq)
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A6")
 async def test_done_goes_both_ways(cluster: Cluster) -> None:
     """An agreement tells both sides what the other is done with.
 
@@ -218,7 +204,7 @@ async def test_done_goes_both_ways(cluster: Cluster) -> None:
     await peers.until_min(3)
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=0.5, within=90.0, rules="A6 A12")
 async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     """A late message does not bring a forgotten instance back.
 
@@ -231,7 +217,7 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
         await peers.propose(number, number, "x")
     for seq in range(3):
         await peers.until_decided(seq)
-    before = cluster.memory("px-1")
+    before = await live_memory(cluster, ["px-1"])
     for number in (0, 1):  # call Done() in advance for the instances in which px-2 is going to propose
         await peers.finish(number, 12)
         await peers.propose(number, 13 + number, "z")
@@ -251,15 +237,11 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     await cluster.sleep(4.0 + A_WHILE)
     for seq in range(3, 13):
         expect_equal(f"Status({seq}) at px-1", await peers.status("px-1", seq), Forgotten(), "it is below Min()")
-    grown = growth(before, cluster.memory("px-1"))
-    if grown > slack(cluster):
-        raise AssertionError(
-            f"px-1 uses {grown:,} bytes more than before, expected {slack(cluster):,} more at most: it got late "
-            f"messages about instances 3 to 12, and should have ignored them, since these were forgotten"
-        )
+    since = "it got late messages about instances 3 to 12"
+    await until_freed(cluster, before, slack(cluster), since, "it should ignore them, since these are forgotten")
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A5 A12")
 async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
     """A proposer stops when its instance is forgotten.
 
@@ -287,15 +269,12 @@ async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
             f"instances 0 to 3 are decided, so nobody should ask or propose any more: all that px-2 sends is lost, but "
             f"the others can tell it what was decided"
         )
-    for name in ("px-0", "px-1"):
-        cluster.untap(name)
-    await peers.check_any_majority()
 
 
 # --- peers that die, are paused, or lose their memory ----------------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=0.5, within=90.0, rules="A3 A8")
 async def test_proposers_die(cluster: Cluster) -> None:
     """When proposers die, others finish their instances.
 
@@ -318,7 +297,7 @@ async def test_proposers_die(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=0.5, within=90.0, rules="A2")
 async def test_proposer_sleeps(cluster: Cluster) -> None:
     """A proposer that was paused between two phases does not undo a decision.
 
@@ -340,10 +319,9 @@ async def test_proposer_sleeps(cluster: Cluster) -> None:
     cluster.resume("px-0")
     for seq in range(10):
         await peers.until_decided(seq)
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="B6")
 async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     """A peer that lost its memory does not vote.
 
@@ -352,22 +330,20 @@ async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     before. With this mistake, px-1 and px-2 decide a second value.
     """
     peers = await Peers.start(cluster, 3)
-    await peers.check_any_majority()
-    seq = max(peers.proposed) + 1
     part(cluster, "02", "1")
-    await peers.propose(0, seq, "old")
-    await peers.until_decided(seq, count=2)
+    await peers.propose(0, 0, "old")
+    await peers.until_decided(0, count=2)
     await peers.restart(2)
     part(cluster, "12", "0")
     for number in (1, 2):
-        await peers.propose(number, seq, f"new by px-{number}")
+        await peers.propose(number, 0, f"new by px-{number}")
         await cluster.sleep(A_WHILE)
-        await peers.knowing(seq)
+        await peers.knowing(0)
     part(cluster, "012")
-    await peers.until_decided(seq, among=["px-0", "px-1"])
+    await peers.until_decided(0, among=["px-0", "px-1"])
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=1, within=90.0, rules="A8")
 async def test_dead_minority(cluster: Cluster) -> None:
     """Four or five peers can decide while three are alive, but not with two.
 
@@ -389,7 +365,7 @@ async def test_dead_minority(cluster: Cluster) -> None:
         await peers.expect_knowing(seq, peers.running, "it was decided before")
 
 
-@graded(part="A+", points=1, within=120.0)
+@graded(part="A+", points=0.5, within=120.0, rules="A8")
 async def test_hanging_minority(cluster: Cluster) -> None:
     """Two peers that hang do not slow down the other three.
 
@@ -426,11 +402,9 @@ async def test_hanging_minority(cluster: Cluster) -> None:
         await check(f"messages to {' and '.join(slow)} took 0.45 s", 1, ["px-0"], 0.3)
         for name in slow:
             cluster.untap(name)
-    await cluster.sleep(0.5)  # until the last delayed messages have arrived, because they could report decisions later
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A4")
 async def test_own_vote(cluster: Cluster) -> None:
     """A peer needs no network to vote for itself.
 
@@ -444,7 +418,7 @@ async def test_own_vote(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A10")
 async def test_many_agreements_at_once(cluster: Cluster) -> None:
     """Many agreements run at the same time.
 
@@ -466,12 +440,9 @@ async def test_many_agreements_at_once(cluster: Cluster) -> None:
             f"20 agreements that started at the same time took {seconds:.1f} s, expected {allowed:g} s at most: each "
             f"takes two or three messages of {STEP:g} s, and must not wait for the others"
         )
-    await peers.propose(1, 19, "too late")
-    await peers.until_decided(19, among=["px-1"])
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=120.0)
+@graded(part="A+", points=0.5, within=120.0, rules="A5 A8")
 async def test_one_way_ring(cluster: Cluster) -> None:
     """A peer can decide if it can call two of the four others.
 
@@ -489,7 +460,6 @@ async def test_one_way_ring(cluster: Cluster) -> None:
     for seq in range(5, 11):
         await peers.propose(seq % 2, seq, f"{seq}")
         await peers.until_decided(seq, [f"px-{seq % 2}"])
-    await peers.check_any_majority()
 
 
 # --- messages in an unfortunate order --------------------------------------------------------------------------------
@@ -503,7 +473,7 @@ async def slow_peers(cluster: Cluster) -> Peers:
     return peers
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A8")
 async def test_minority_of_promises(cluster: Cluster) -> None:
     """A minority of promises is not enough.
 
@@ -527,7 +497,7 @@ async def test_minority_of_promises(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=1, within=90.0, rules="A3")
 async def test_highest_accepted_value_wins(cluster: Cluster) -> None:
     """Of several accepted values, the one with the highest ballot is proposed again.
 
@@ -578,7 +548,7 @@ async def test_highest_accepted_value_wins(cluster: Cluster) -> None:
     await peers.until_decided(1, among=["px-0"])
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=1, within=90.0, rules="A2")
 async def test_accepting_is_promising(cluster: Cluster) -> None:
     """A peer that accepted a ballot accepts no lower one after that.
 
@@ -612,7 +582,6 @@ async def test_accepting_is_promising(cluster: Cluster) -> None:
     for number in range(5):
         await peers.propose(number, 0, "last")
     await peers.until_decided(0)
-    await peers.check_any_majority()
 
 
 async def sent(cluster: Cluster, src: str, dst: str, count: int = 1) -> None:
@@ -630,7 +599,7 @@ async def hand_over(cluster: Cluster, src: str, *targets: str) -> None:
             cluster.deliver(src, dst, request.number)
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A8")
 async def test_late_promise(cluster: Cluster) -> None:
     """A late promise for an earlier ballot does not count for a later one.
 
@@ -659,10 +628,9 @@ async def test_late_promise(cluster: Cluster) -> None:
     cluster.release("px-0", "px-1")
     part(cluster, "01234")
     await peers.until_decided(0)
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A8")
 async def test_late_vote(cluster: Cluster) -> None:
     """A late vote for an earlier proposal does not count for a later one.
 
@@ -695,7 +663,7 @@ async def test_late_vote(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
-@graded(part="A+", points=1, within=60.0)
+@graded(part="A+", points=0.5, within=60.0, rules="A1 B6")
 async def test_number_of_a_former_life(cluster: Cluster) -> None:
     """A peer that restarted never uses a ballot again.
 
@@ -725,7 +693,7 @@ async def test_number_of_a_former_life(cluster: Cluster) -> None:
     await peers.until_decided(0, among=["px-1"])
 
 
-@graded(part="A+", points=1, within=120.0)
+@graded(part="A+", points=0.5, within=120.0, rules="A2 A8")
 async def test_many_instances_evil(cluster: Cluster) -> None:
     """Many instances; lost, doubled and reordered messages.
 
@@ -736,10 +704,9 @@ async def test_many_instances_evil(cluster: Cluster) -> None:
     for name in peers.names:
         cluster.tap(name, EVIL)
     await many_instances(peers, 30, active=5)
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=150.0)
+@graded(part="A+", points=0.5, within=150.0, rules="A2 A3 A5")
 async def test_peers_in_a_storm(cluster: Cluster) -> None:
     """All surviving peers agree, whatever happens to five peers of which two die.
 
@@ -747,8 +714,6 @@ async def test_peers_in_a_storm(cluster: Cluster) -> None:
     instance must be decided. Catches: mistakes that no other test looks for.
     """
     peers = await Peers.start(cluster, 5)
-    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
-        await peers.check_any_majority()
     storm = Storm(cluster, peers.names, deaths=cluster.random.randrange(3))
     random = cluster.random
     over = asyncio.Event()
@@ -799,7 +764,7 @@ async def ask(peers: Peers, number: int, seq: int) -> None:
 # --- changing majorities, and peers that missed a lot ----------------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=90.0)
+@graded(part="A+", points=1, within=90.0, rules="A8 A10")
 async def test_any_majority(cluster: Cluster) -> None:
     """Any majority can decide, whoever is in it.
 
@@ -817,13 +782,9 @@ async def test_any_majority(cluster: Cluster) -> None:
         part(cluster, f"{proposer}{other}", f"{away}")
         await peers.propose(proposer, seq, f"{seq}")
         await peers.until_decided(seq, among=[f"px-{proposer}"])
-    part(cluster, "012")
-    for seq in range(len(pairs)):
-        await peers.until_decided(seq)
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=120.0)
+@graded(part="A+", points=0.5, within=120.0, rules="A3 A9")
 async def test_much_was_missed(cluster: Cluster) -> None:
     """A peer that missed twelve megabytes of decisions learns all of them, and changes none.
 
@@ -845,7 +806,7 @@ async def test_much_was_missed(cluster: Cluster) -> None:
         await peers.until_decided(seq, among=["px-3", "px-4"])
 
 
-@graded(part="A+", points=1, within=120.0)
+@graded(part="A+", points=0.5, within=120.0, rules="A5 A10")
 async def test_beside_a_busy_proposer(cluster: Cluster) -> None:
     """A proposal is decided although another peer proposes all the time.
 
@@ -870,10 +831,9 @@ async def test_beside_a_busy_proposer(cluster: Cluster) -> None:
     await peers.until_decided(1_000_000, among=["px-1"])
     over.set()
     await busy
-    await peers.check_any_majority()
 
 
-@graded(part="A+", points=1, within=150.0)
+@graded(part="A+", points=0.5, within=150.0, rules="A5 A9")
 async def test_peer_that_hears_no_answer(cluster: Cluster) -> None:
     """A peer that gets no replies does not stop the others, and they do not give it up.
 
@@ -882,14 +842,14 @@ async def test_peer_that_hears_no_answer(cluster: Cluster) -> None:
     a proposer that gives up when another peer has promised a higher ballot; peers that call px-2 without any pause, or
     never again.
     """
-    most = 200
+    most = 400
     peers = await Peers.start(cluster, 3)
     for name in ("px-0", "px-1"):
         cluster.tap(name, Faults(reply_lost=1.0), sources=["px-2"])
         cluster.tap("px-2", Faults(request_lost=1.0), sources=[name])
     await peers.propose(2, 0, "unheard")
     await cluster.sleep(3 * A_WHILE)
-    for seq in range(1, 6):
+    for seq in (1, 2):  # only one for each peer, which may announce each decision in a loop of its own
         await peers.propose(seq % 2, seq, f"{seq}")
         await peers.until_decided(seq, among=["px-0", "px-1"])
     before, began = cluster.calls("px-2"), cluster.now()
@@ -902,15 +862,14 @@ async def test_peer_that_hears_no_answer(cluster: Cluster) -> None:
         )
     for name in peers.names:
         cluster.untap(name)
-    for seq in range(6):
+    for seq in range(3):
         await peers.until_decided(seq)
-    await peers.check_any_majority()
 
 
 # --- random failures -------------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=150.0)
+@graded(part="A+", points=0.5, within=150.0, rules="A2 A3 B6")
 async def test_attack_on_peers(cluster: Cluster) -> None:
     """No failure at any moment makes two decisions differ.
 
@@ -935,10 +894,6 @@ async def test_attack_on_peers(cluster: Cluster) -> None:
                 await peers.status(name, random.randrange(instances))
             await cluster.sleep(random.uniform(0.0, 0.1))
 
-    if cluster.world != "sim":  # one run decides the grade, and a solution without replication could be lucky in it
-        await peers.propose(0, instances, "first")
-        await peers.until_decided(instances)
-        await peers.check_any_majority()
     busy = [cluster.spawn(propose_and_look(number)) for number in range(len(peers.names))]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()

@@ -1,0 +1,53 @@
+"""An answered write is known to a majority of the servers. The scenarios are in labs/services/majorities.py."""
+
+from labs.cluster import Cluster
+from labs.cluster.grading import graded
+from labs.services.kvpaxos import Service
+
+SUITE = "kvpaxos"
+
+
+@graded(part="B+", points=2, within=90.0, rules="B10", essential=True)
+async def test_data_survives(cluster: Cluster) -> None:
+    """The data survives the loss of any one server.
+
+    Each of three servers in turn answers a Put, and is cut off a moment later. Another server must answer a new Put,
+    and then return the first value. Catches: data that only one server has; one server that executes the requests for
+    all.
+    """
+    service = await Service.start(cluster, 3)
+    at = await service.clerk_each()
+    for number, name in enumerate(service.servers):
+        other = at[(number + 1) % 3]
+        await service.put(at[number], f"at {name}", "1")
+        await cluster.sleep(0.2)  # late copies are a smaller mistake, which other tests look for
+        await cluster.cut_off(name, service.servers)
+        await service.put(other, f"without {name}", "2")
+        await service.check(other, f"at {name}", "1", f"{name} had answered that Put before it was cut off")
+        await cluster.reconnect(name, service.servers)
+
+
+@graded(part="B+", points=0.5, within=90.0, rules="B9 B10")
+async def test_cut_off_after_answering(cluster: Cluster) -> None:
+    """A write is answered only when a majority has it.
+
+    A server is cut off as soon as it has answered an Append, and its messages that are under way get lost. The others
+    must know this Append. The server may answer the next one only when it is back. Catches: a server that answers
+    first, and runs the agreement afterwards.
+    """
+    service = await Service.start(cluster, 3)
+    scenarios = await service.scenarios()
+    await scenarios.leader_is_cut_off()
+
+
+@graded(part="B+", points=0.5, within=90.0, rules="B1 B2")
+async def test_late_write(cluster: Cluster) -> None:
+    """A delayed write comes after the writes that were already read.
+
+    The last messages for one Append are held back until another Append was answered and read. Catches: servers that
+    order writes by time stamps or version numbers instead of a log; a write that is lost because another one took its
+    instance.
+    """
+    service = await Service.start(cluster, 3)
+    scenarios = await service.scenarios()
+    await scenarios.late_change()

@@ -1,0 +1,57 @@
+"""Which instances a Paxos peer counts in Max(), and which ones it frees."""
+
+from common.protocol import Pending
+from labs.cluster import Cluster
+from labs.cluster.faults import Faults
+from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
+from labs.services.paxos import A_WHILE, MEGABYTE, Peers, part, slack
+
+SUITE = "paxos"
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A11")
+async def test_max(cluster: Cluster) -> None:
+    """Max() counts every instance that a peer has heard of.
+
+    At first no peer knows an instance. Then three instances are decided and forgotten at once. Then px-2 is cut off and
+    proposes, and px-1 accepts a value of px-0. Catches: a Max() that is 0 at the start; a Max() that ignores forgotten
+    or undecided instances, or those of other proposers.
+    """
+    peers = await Peers.start(cluster, 3)
+    for number, name in enumerate(peers.names):
+        expect_equal(f"Max() at {name}", await peers.max(number), -1, "nothing has been proposed yet")
+        expect_equal(f"Min() at {name}", await peers.min(number), 0, "Done() was never called")
+        expect_equal(f"Status(0) at {name}", await peers.status(name, 0), Pending(), "nothing has been proposed yet")
+    await peers.finish_everywhere(2)
+    for number in range(3):
+        await peers.propose(number, number, "z")
+        await peers.max(number)
+    await cluster.sleep(A_WHILE)
+    for number in range(3):
+        await peers.max(number)  # raises an error if Max() is lower than before
+    part(cluster, "01", "2")
+    await peers.propose(2, 5, "alone")
+    cluster.tap("px-1", Faults(delay=0.1))  # so that px-1 learns the decision later than px-0
+    await peers.propose(0, 7, "x")
+    await peers.until_decided(7, ["px-0"])
+    expect_equal("Max() at px-1", await peers.max(1), 7, "it has accepted a value there")
+    expect_equal("Max() at px-2", await peers.max(2), 5, "instance 5 was proposed there, although it is not decided")
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A6 A12")
+async def test_forgetting_with_gaps(cluster: Cluster) -> None:
+    """Instances are forgotten one by one, with unused ones between them.
+
+    The peers take turns to propose five values of a megabyte, in every seventh instance. After each decision, all call
+    Done(). Only the simulation can measure a leak of this size. Catches: a peer that stops freeing memory, or crashes,
+    at an instance that it has never heard of.
+    """
+    peers = await Peers.start(cluster, 3)
+    before = await live_memory(cluster, peers.names)
+    for seq in range(7, 36, 7):
+        await peers.propose(seq % 3, seq, random_text(cluster, MEGABYTE))
+        await peers.until_decided(seq)
+        await peers.finish_everywhere(seq)
+    await peers.forget(35)
+    since = f"5 values of {MEGABYTE:,} bytes were decided"
+    await until_freed(cluster, before, slack(cluster), since, "Done() was called for all of them at every peer")

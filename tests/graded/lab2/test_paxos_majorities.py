@@ -1,0 +1,86 @@
+"""A decided value is known to a majority of the peers. The scenarios are in labs/services/majorities.py."""
+
+from labs.cluster import Cluster
+from labs.cluster.grading import expect_equal, graded
+from labs.services.paxos import Peers
+
+SUITE = "paxos"
+
+
+@graded(part="A+", points=2, within=90.0, rules="A3 A8", essential=True)
+async def test_decision_survives(cluster: Cluster) -> None:
+    """A decision survives the loss of any one peer.
+
+    Each of three peers in turn gets a value decided, and is cut off a moment later. Another peer proposes a different
+    value in the same instance, and then gets a new instance decided. Catches: decisions that only one peer knows; one
+    peer that decides for all.
+    """
+    peers = await Peers.start(cluster, 3)
+    for number, name in enumerate(peers.names):
+        seq, other = number, (number + 1) % 3
+        await peers.propose(number, seq, "first")
+        await peers.until_decided(seq, among=[name])
+        await cluster.sleep(0.2)  # late copies are a smaller mistake, which other tests look for
+        await cluster.cut_off(name, peers.names)
+        await peers.propose(other, seq, "second")
+        expect_equal(f"instance {seq}", await peers.until_decided(seq, among=[peers.names[other]]), "first")
+        await peers.propose(other, 3 + seq, f"without {name}")
+        await peers.until_decided(3 + seq, among=[peers.names[other]])
+        await cluster.reconnect(name, peers.names)
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A3 A8")
+async def test_proposer_is_cut_off(cluster: Cluster) -> None:
+    """A decision holds although its proposer could not announce it.
+
+    A proposer is cut off as soon as it reports a decision. Another peer proposes in the same instance. The first one
+    can decide nothing more until it is back. Catches: a value that is reported as decided before a majority has stored
+    it; a proposer that skips phase 1, or ignores the values in the promises.
+    """
+    peers = await Peers.start(cluster, 3)
+    await peers.scenarios().leader_is_cut_off()
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A3")
+async def test_minority_missed_a_decision(cluster: Cluster) -> None:
+    """Older proposals of a minority do not replace a decision.
+
+    Two of five peers propose while they are cut off, and the other three decide. Then the two return, and the proposer
+    that won is cut off before it can announce the decision. Catches: a proposer that keeps its own value, or adopts the
+    most common one instead of the one with the highest ballot.
+    """
+    peers = await Peers.start(cluster, 5)
+    await peers.scenarios().minority_missed_a_change()
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A8")
+async def test_silence_is_no_vote(cluster: Cluster) -> None:
+    """A peer that does not reply has not voted.
+
+    All three peers propose while all messages between them are held back for half a second. None may report a decision
+    before the messages arrive. Catches: a proposer that counts a timeout as a vote, or does not wait for the votes.
+    """
+    peers = await Peers.start(cluster, 3)
+    await peers.scenarios().silence()
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A2")
+async def test_late_accepts(cluster: Cluster) -> None:
+    """Late Accepts of an old proposer do not replace a decision.
+
+    The Accepts of one proposer are held back. A second proposer decides the same instance, and is cut off before it can
+    announce that. Then the old Accepts arrive. Catches: an acceptor that accepts a lower ballot than it has promised.
+    """
+    peers = await Peers.start(cluster, 3)
+    await peers.scenarios().old_leader()
+
+
+@graded(part="A+", points=0.5, within=90.0, rules="A1 A2")
+async def test_rivals(cluster: Cluster) -> None:
+    """Of two proposers that cannot reach each other, only one wins.
+
+    The requests of px-0 and px-1 reach px-2 in turns. Both hear that nothing was accepted yet, and then both ask for
+    its vote. Catches: an acceptor that does not keep its promise; two proposers with the same ballot.
+    """
+    peers = await Peers.start(cluster, 3)
+    await peers.scenarios().rivals()
