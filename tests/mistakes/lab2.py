@@ -1427,6 +1427,7 @@ SITUATIONS = [
                 "CARE_INTERVAL: Final = 0.2",
                 "CARE_INTERVAL: Final = 0.001",
             ),
+            Edit(RSM, "await self._catch_up(peer)", "self.host.spawn(self._catch_up(peer))"),
         ),
         ("test_rest",),
     ),

@@ -98,22 +98,24 @@ async def test_calls_while_cut_off(cluster: Cluster) -> None:
     at once. Catches: a proposer that retries in a busy loop, in phase 1 or phase 2; a proposer that does not retry at
     all.
     """
-    most = 400
+    most = 300
     peers = await Peers.start(cluster, 5)
     await peers.propose(0, 0, "x")
     await peers.until_decided(0)
     for name in peers.names:
         cluster.tap(name, Faults(request_lost=1.0), sources={"px-0", "px-4"} - {name})
+    began = cluster.now()
     for number in (0, 4):
         await peers.propose(number, 1 + number, "alone")
-    before, began = peers.calls, cluster.now()
     await cluster.sleep(2 * A_WHILE)
-    calls, seconds = peers.calls - before, cluster.now() - began
-    if calls > 2 * most * 4 * seconds:
-        raise AssertionError(
-            f"px-0 and px-4, which reach no other peer, made {calls} calls in {seconds:.1f} s for one proposal each, "
-            f"expected at most {most} a second to each of 4 peers: a proposer has to pause before it tries again"
-        )
+    seconds = cluster.now() - began
+    for proposer in ("px-0", "px-4"):
+        calls = sum(cluster.calls(name, proposer) for name in peers.names)
+        if calls > most * 4 * seconds:
+            raise AssertionError(
+                f"{proposer}, which reaches no other peer, made {calls} calls in {seconds:.1f} s for one proposal, "
+                f"expected at most {most} a second to each of 4 peers: a proposer has to pause before it tries again"
+            )
     for name in peers.names:
         cluster.untap(name)
     for number in (0, 4):

@@ -357,7 +357,7 @@ async def test_rest(cluster: Cluster) -> None:
     A replica must also answer GetApplied without calling the others. Catches: a replica that calls the others again and
     again without a pause, or before it answers GetApplied.
     """
-    most = 400
+    most = 300
     replicas = await Replicas.start(cluster, 3)
     await replicas.answer_all(0, 1, 2, count=2)
     await replicas.flush()
