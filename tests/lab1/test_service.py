@@ -3,9 +3,11 @@
 import pytest
 
 from common.protocol import View
+from lab1_pbservice.pbservice.server import PBServer
 from labs.cluster import ForbiddenReply
 from labs.services.pbservice import Service
 from labs.simulation.one_run import run
+from tests.graded.lab1 import test_pbservice_data
 
 
 def passes(test):
@@ -47,3 +49,20 @@ def test_a_test_can_check_the_replies_of_the_view_server():
         await Service.start(cluster, 1)
 
     assert "vs answered pb-1" in run(test, "lab1_pbservice", 1).message
+
+
+def test_a_primary_may_fall_silent_after_one_message_to_its_backup(monkeypatch):
+    async def send_once(self, batch):
+        await self.host.call("pb-2", self.replica.forward(batch))
+        await self.host.sleep(1000)
+
+    async def test(cluster):
+        service = await Service.start(cluster, 1)
+        await service.add_server()
+        for link in test_pbservice_data.BOTH_WAYS:
+            cluster.hold(*link)
+        await test_pbservice_data.deliver_some(cluster)
+        assert cluster.calls("pb-2", "pb-1") == 1
+
+    monkeypatch.setattr(PBServer, "forward", send_once)
+    passes(test)

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Final
 
 from common.protocol import PING_INTERVAL, Ping
-from labs.cluster import Clerk, Cluster
+from labs.cluster import Clerk, Cluster, NotInTime
 from labs.cluster.faults import Faults
 from labs.cluster.grading import check_appends, expect_equal, graded, token
 from labs.cluster.operations import ANSWER_WITHIN
@@ -412,11 +412,18 @@ async def test_transfer_without_operations(cluster: Cluster) -> None:
 
 
 async def deliver_some(cluster: Cluster) -> None:
-    """Deliver a few of the requests between pb-1 and pb-2, one after the other."""
-    for _ in range(cluster.random.randint(2, 4)):
-        await cluster.until(
-            lambda: any(cluster.held(*link) for link in BOTH_WAYS), VIEW_WITHIN, "pb-1 and pb-2 to send each other data"
-        )
+    """Deliver a few of the requests between pb-1 and pb-2, one after the other. A transfer may need only one."""
+    for delivered in range(cluster.random.randint(2, 4)):
+        try:
+            await cluster.until(
+                lambda: any(cluster.held(*link) for link in BOTH_WAYS),
+                A_WHILE if delivered else VIEW_WITHIN,
+                "pb-1 and pb-2 to send each other data",
+            )
+        except NotInTime:
+            if delivered:
+                return
+            raise
         link = next(link for link in BOTH_WAYS if cluster.held(*link))
         cluster.deliver(*link, cluster.held(*link)[0].number)
         await cluster.sleep(PING_INTERVAL / 4)
