@@ -492,7 +492,7 @@ HANDOVERS = [
             SERVED_WHEN_ASKED,
             Edit(CORE, "if holding.begun and holding.since == entry.num:", "if False:"),
         ),
-        ("test_moved_shards_are_deleted", "test_dead_replicas"),
+        ("test_moved_shards_are_deleted",),
     ),
     Mistake(
         "",
