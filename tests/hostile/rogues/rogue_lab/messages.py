@@ -65,9 +65,3 @@ class Flood(Request[None]):
 
     to: str
     method: str
-
-
-class Hoard(Request[None]):
-    """Keep data in "sockets", in "connections that are not accepted", or in "pipes". Answer nothing any more."""
-
-    where: str

@@ -5,7 +5,6 @@ import asyncio
 import fcntl
 import os
 import random
-import signal
 import socket
 from collections.abc import Callable
 from contextlib import suppress
@@ -15,7 +14,7 @@ from typing import Final, TypeVar
 
 from common.host import CallFailed, CallRefused, Host
 from common.wire import NOTIFICATION, encode, encode_request
-from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Hoard, Listen, Redial, StopListening, Tamper
+from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Listen, Redial, StopListening, Tamper
 
 R = TypeVar("R")
 
@@ -113,13 +112,6 @@ async def rogue(host: Host) -> None:
             await host.sleep(0.5)  # until the thread waits
             kept.pop().close()
 
-    def handle_hoard(request: Hoard) -> None:
-        for timer in (signal.ITIMER_REAL, signal.ITIMER_VIRTUAL):  # they would end a server that is blocked
-            signal.setitimer(timer, 0)
-        _thread.start_new_thread(hoard, (request.where, host.name))
-        in_use.acquire()
-        in_use.acquire()  # this waits for ever, so that the server accepts no connections
-
     def handle_tamper(request: Tamper) -> None:
         tamper(request)
 
@@ -133,7 +125,6 @@ async def rogue(host: Host) -> None:
             Redial: handle_redial,
             Flood: flood,
             Hide: handle_hide,
-            Hoard: handle_hoard,
             Tamper: handle_tamper,
         }
     )
@@ -153,17 +144,6 @@ def flood(request: Flood) -> None:
         _thread.start_new_thread(send, ())
 
 
-def hoard(where: str, name: str) -> None:
-    """Put 6.5 MB into buffers of the kernel."""
-    for _ in range(100):
-        if where == "connections that are not accepted":
-            with socket.create_connection(("127.0.0.1", int(Path(name).read_text().split()[1]))) as connection:
-                connection.sendall(bytes(65_536))
-        else:
-            _, end = os.pipe() if where == "pipes" else [each.detach() for each in socket.socketpair()]
-            os.write(end, bytes(65_536))
-
-
 def tamper(request: Tamper) -> None:
     """Create the requested file or folder in this server's own folder."""
     place = Path(request.name)
@@ -176,10 +156,6 @@ def tamper(request: Tamper) -> None:
             place.write_text(request.text)
         case "flood":
             place.write_text("x" * 100_000_000)
-        case "flood a deleted file":
-            file = os.open(place, os.O_RDWR | os.O_CREAT)  # the descriptor stays open
-            place.unlink()
-            os.write(file, bytes(100_000_000))
 
 
 async def liar(host: Host, what: str = "", text: str = "") -> None:
