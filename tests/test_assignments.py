@@ -9,8 +9,9 @@ import pytest
 
 from docs.pictures import PICTURES, draw
 from labs import starter
+from labs.runner.discovery import graded_items
 from labs.support import paths
-from labs.support.suites import EVERY_SUITE, TUTORIAL
+from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, TUTORIAL
 
 ROOT: Final = Path(__file__).parents[1]
 ASSIGNMENTS: Final = sorted(ROOT.glob("lab?_*/*.md"))
@@ -32,6 +33,17 @@ def test_an_assignment_names_tests_that_exist(assignment: Path) -> None:
     named = re.findall(r"^\| (.+?) \| ", table, re.MULTILINE)
     assert named
     assert not set(named) - titles(assignment.parent.name)
+
+
+@pytest.mark.parametrize("suite", [*SUITES, *OPTIONAL], ids=lambda suite: suite.name)
+def test_an_assignment_has_the_rules_of_its_tests_and_names_the_essential_ones(suite):
+    text = (ROOT / suite.package / ("DURABILITY.md" if suite in OPTIONAL else "README.md")).read_text()
+    rules = set(re.findall(r"\*\*([A-Z]\d+)\.", text))
+    grades = [item.grade for item in graded_items(suite).values()]
+    assert not [grade.title for grade in grades if not (grade.catches and grade.rules and rules >= {*grade.rules})]
+    essential = [grade.title for grade in grades if grade.essential]
+    assert len(essential) in ((0,) if suite.name == "viewservice" else (1, 2))
+    assert not [title for title in essential if title not in text]
 
 
 @pytest.mark.parametrize(
