@@ -1,4 +1,4 @@
-# The roles of labs 2 and 3 without replication. The first server keeps all data, and the others pass requests on to it.
+"""Labs 2 and 3 without replication. The first server keeps all data, and the others pass requests on to it."""
 
 from contextlib import suppress
 
