@@ -62,6 +62,12 @@ class StudentEntry:
     """Why it is not graded, although something was handed in."""
     trusted: Path | None = None
     """The beginning of `source` that the staff have made, so that it may contain links."""
+    team: str = ""
+    """The student's team, or "". All members of a team have the same `source` and `only`."""
+    remark: str = ""
+    """A text for the note of the grade, such as which of several attempts counts."""
+    unmatched: bool = False
+    """Whether this work has no row in the class list, or it is not clear which work is this student's."""
 
     @property
     def folder(self) -> str:
