@@ -86,7 +86,11 @@ class Grade(msgspec.Struct, kw_only=True):
     note: str = ""
     """An explanation, if the outcome alone does not say everything."""
     late: bool = False
-    """Whether it was handed in late. Only Canvas says so."""
+    """Whether it was handed in late, according to the download or the class list."""
+    team: str = ""
+    """The name of the student's team, or "". All members have the same results, but their own corrections."""
+    unmatched: bool = False
+    """Whether the work has no row in the class list, or it is unclear which work belongs to the student."""
     points: Points
     """The points of all tests, plus the corrections."""
     corrections: list[Correction] = []
