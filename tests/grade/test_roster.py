@@ -7,7 +7,7 @@ from typing import Final
 
 import pytest
 
-from labs.course.grade import intake, roster
+from labs.course.grade import export, intake, roster
 from labs.course.grade.grades import VERSION, ClassResult, Grade
 from labs.support.usage import BadUsage
 
@@ -50,6 +50,10 @@ def result(**points: float) -> ClassResult:
         for name, each in points.items()
     ]
     return ClassResult(VERSION, "lab1", 0, 100, "all", [], grades)
+
+
+def with_points(table, grades):
+    return export.plan(table, grades).content
 
 
 def rows(content: bytes, separator: str = ",", encoding: str = "utf-8-sig") -> list[list[str]]:
@@ -102,7 +106,7 @@ def test_submissions_may_be_named_by_any_column(
     assert sum(entry.source is not None for entry in found) == len(submissions)
 
 
-def test_an_excel_workbook_is_refused_with_the_way_out(tmp_path: Path) -> None:
+def test_a_damaged_workbook_is_refused_with_the_way_out(tmp_path: Path) -> None:
     (tmp_path / "class.xlsx").write_bytes(b"PK\x03\x04")
     with pytest.raises(BadUsage, match="save it as CSV"):
         roster.read(tmp_path / "class.xlsx")
@@ -113,13 +117,13 @@ def test_an_excel_workbook_is_refused_with_the_way_out(tmp_path: Path) -> None:
 
 def test_an_old_submission_with_a_similar_id_does_not_replace_a_grade(tmp_path: Path) -> None:
     table = roster.read(written(tmp_path / "class.csv", CANVAS))
-    found = rows(roster.with_points(table, result(**{"101": 90, "copy 101": 0})))
+    found = rows(with_points(table, result(**{"101": 90, "copy 101": 0})))
     assert ["Lee, Ann", "101", "u0101", "alee", "CS 240", "90"] in found
 
 
 def test_canvas_gets_its_own_rows_and_no_other_grades(tmp_path: Path) -> None:
     table = roster.read(written(tmp_path / "class.csv", CANVAS))
-    assert rows(roster.with_points(table, result(**{"101": 90, "102": 87.5, "103": 0}))) == [
+    assert rows(with_points(table, result(**{"101": 90, "102": 87.5, "103": 0}))) == [
         ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", "Lab 1 (4711)"],
         ["", "", "", "", "", "Manual Posting"],
         ["    Points Possible", "", "", "", "", "100.00"],
@@ -132,18 +136,18 @@ def test_canvas_gets_its_own_rows_and_no_other_grades(tmp_path: Path) -> None:
 
 def test_canvas_gets_a_new_column_if_it_is_not_clear_which_one_is_meant(tmp_path: Path) -> None:
     text = CANVAS.replace("Lab 2 (4712)", "Lab 1 report (4712)")
-    found = rows(roster.with_points(roster.read(written(tmp_path / "class.csv", text)), result(alee=90)))
+    found = rows(with_points(roster.read(written(tmp_path / "class.csv", text)), result(alee=90)))
     assert [row[5] for row in found] == ["lab1", "", "100", "90", "", "", ""]
 
 
 def test_lab_1_is_not_lab_10(tmp_path: Path) -> None:
     text = CANVAS.replace("Lab 2 (4712)", "Lab 10 (4712)")
-    found = rows(roster.with_points(roster.read(written(tmp_path / "class.csv", text)), result(alee=90)))
+    found = rows(with_points(roster.read(written(tmp_path / "class.csv", text)), result(alee=90)))
     assert found[0][5] == "Lab 1 (4711)"
 
 
 def test_moodle_gets_its_worksheet_with_the_grades(tmp_path: Path) -> None:
-    found = rows(roster.with_points(roster.read(written(tmp_path / "class.csv", WORKSHEET)), result(**{"102": 87.5})))
+    found = rows(with_points(roster.read(written(tmp_path / "class.csv", WORKSHEET)), result(**{"102": 87.5})))
     before = list(csv.reader(io.StringIO(WORKSHEET)))
     before[2][4] = "87.5"
     assert found == before
@@ -151,10 +155,10 @@ def test_moodle_gets_its_worksheet_with_the_grades(tmp_path: Path) -> None:
 
 def test_a_spreadsheet_gets_back_its_separator_encoding_and_decimal_comma(tmp_path: Path) -> None:
     table = roster.read(written(tmp_path / "class.csv", PLAIN, ";", "cp1252"))
-    found = rows(roster.with_points(table, result(**{"102": 87.5})), ";")
+    found = rows(with_points(table, result(**{"102": 87.5})), ";")
     assert found[:3] == [["id", "name", "lab1"], ["101", "Ann Lee", ""], ["102", "Bo Müller", "87,5"]]
     table = roster.read(written(tmp_path / "class.txt", PLAIN, "\t", "utf-16"))
-    assert rows(roster.with_points(table, result()), "\t", "utf-16")[2] == ["102", "Bo Müller", ""]
+    assert rows(with_points(table, result()), "\t", "utf-16")[2] == ["102", "Bo Müller", ""]
 
 
 @pytest.mark.parametrize("name", ["Bo Müller_999_assignsubmission_ X", "Eve_\uff11\uff10\uff11_assignsubmission_ X"])
@@ -182,7 +186,7 @@ def test_a_long_cell_is_not_normalized() -> None:
 def test_a_cell_that_a_student_has_written_changes_nothing(tmp_path: Path, cell: str) -> None:
     (tmp_path / "class.csv").write_text(f"name,id\nAnn,101\n{cell},102\n")
     table = roster.read(tmp_path / "class.csv")
-    assert rows(roster.with_points(table, result(**{"101": 90, "102": 0})))[1:] == [
+    assert rows(with_points(table, result(**{"101": 90, "102": 0})))[1:] == [
         ["Ann", "101", "90"],
         [cell, "102", "0"],
     ]

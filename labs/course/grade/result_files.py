@@ -9,15 +9,17 @@ from xml.etree import ElementTree
 
 import msgspec
 
-from labs.course.grade import classpage, gradescope, roster, studentpage
+from labs.course.grade import classpage, export, gradescope, roster, spreadsheet, studentpage
 from labs.course.grade.grades import ClassResult, Grade, TestGrade
 
 RESULTS: Final = "results.json"
 GRADES: Final = "grades.csv"
 ROSTER: Final = "roster.csv"
-"""A copy of the class list, as it was given to `lab grade`."""
+"""A copy of the class list, as it was given to `lab grade`. A workbook gets this name, too."""
 IMPORT: Final = "import.csv"
 """The class list with the points, to be imported into the program that it came from."""
+IMPORT_WORKBOOK: Final = "import.xlsx"
+"""The same as a workbook, if the class list is one."""
 JUNIT: Final = "junit.xml"
 CLASS_PAGE: Final = "index.html"
 STUDENTS: Final = "students"
@@ -25,7 +27,6 @@ GRADESCOPE: Final = "gradescope"
 RUNS: Final = "runs"
 SUBMISSIONS: Final = "submissions"
 
-_SEPARATORS: Final = str.maketrans(";\t\r\n", ",   ")
 _NOT_IN_XML: Final = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
@@ -34,14 +35,21 @@ def write_roster(out: Path, file: Path) -> None:
     _write(out / ROSTER, file.read_bytes())
 
 
-def write_class(out: Path, result: ClassResult) -> None:
-    """Write the files about the whole class."""
+def write_class(out: Path, result: ClassResult, column: str | None = None) -> export.Plan | None:
+    """Write the files about the whole class. Return the export into `column`, or None if there is no class list."""
     _write(out / RESULTS, _json(result))
     _write(out / GRADES, grade_book(result).encode())
-    if (out / ROSTER).is_file():
-        _write(out / IMPORT, roster.with_points(roster.read(out / ROSTER), result))
     _write(out / JUNIT, junit(result))
     _write(out / CLASS_PAGE, classpage.page(result, STUDENTS).encode())
+    if not (out / ROSTER).is_file():
+        return None
+    plan = export.plan(roster.read(out / ROSTER), result, column)
+    _write(out / IMPORT, plan.content)
+    if plan.workbook:
+        _write(out / IMPORT_WORKBOOK, plan.workbook)
+    elif (out / IMPORT_WORKBOOK).exists():
+        plan.lines.append(f"{IMPORT_WORKBOOK} is not kept up to date, as the class list is no workbook. Use {IMPORT}.")
+    return plan
 
 
 def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None) -> None:
@@ -87,18 +95,8 @@ def grade_book(result: ClassResult) -> str:
         before = "" if grade.before is None else f"{grade.before:g}"
         row = [grade.id, grade.name, f"{grade.points:g}", str(grade.max_points), percent, grade.outcome]
         row += [str(len(grade.unclear)), before, grade.version, " ".join(grade.remarks.split())]
-        table.writerow([_cell(value) for value in row])
+        table.writerow([spreadsheet.as_text(value) for value in row])
     return text.getvalue()
-
-
-def _cell(value: str) -> str:
-    """Escape a cell that a spreadsheet could take for a formula. Names and notes come from submissions.
-
-    In some countries, Excel separates cells by semicolons, even inside quotes. The text after a separator could then be
-    a formula, too. So commas are the only separators that a cell may contain.
-    """
-    value = value.translate(_SEPARATORS)
-    return f"'{value}" if value.lstrip().startswith(("=", "+", "-", "@")) else value
 
 
 # --- junit.xml -------------------------------------------------------------------------------------------------------

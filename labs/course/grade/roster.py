@@ -1,57 +1,88 @@
-"""Read class lists from Canvas, Moodle and Excel, and add the points, so that the lists can be imported there again."""
+"""Read a class list: the students, with their ids, names and teams. `export` writes it again with the points."""
 
-import codecs
 import csv
-import io
-import math
 import re
 import unicodedata
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
-from itertools import chain
+from functools import cached_property
+from itertools import compress
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
-from labs.course.grade.grades import ClassResult
+from labs.course.grade import headings, spreadsheet
+from labs.course.grade.headings import FIRST_AND_LAST, IDS, NAMES, TEAMS, key
+from labs.course.grade.spreadsheet import Row, Sheet
 from labs.support.usage import BadUsage
 
-IDS: Final = (
-    *("id", "identifier", "sis login id", "sis user id", "username", "id number", "student id", "student number"),
-    *("email address", "email"),
-)
-"""The columns that may identify a student: our own, and those of Canvas and Moodle."""
-NAMES: Final = ("name", "full name", "student", "student name")
-FIRST_AND_LAST: Final = (("first name", "last name"), ("firstname", "lastname"))
+__all__ = ["IDS", "Index", "Roster", "Row", "loose", "plain", "read", "same"]
+
 LONGEST_ID: Final = 500
 """Longer cells are not converted. Students write some of them, and the time for this can grow quadratically."""
 POINTS_POSSIBLE: Final = "Points Possible"
 """In a class list from Canvas, the row below the column names begins with this text."""
-TEST_STUDENT: Final = "Student, Test"
+TEST_STUDENT: Final = ("Student, Test", "Test Student")
 """Canvas adds this test student if staff have used the student view.
 
 The row is ignored unless there is a submission for it.
 """
+_SUMMARY: Final = re.compile(
+    r"((grand |sub|class |overall )?(totals?|average)|sum|mean|median|count|summe|gesamt|mittelwert|moyenne)"
+    r"( ?[:(].*)?",
+    re.IGNORECASE,
+)
+_LATE: Final = re.compile(r"\b(late|später|zu spät|verspätet|retard|tarde?|ritardo|laat|atrasado)\b", re.IGNORECASE)
+_NO_TEAM: Final = (
+    *("", "none", "n/a", "no team", "solo", "default group", "default team", "standard-gruppe", "groupe par défaut"),
+    *("grupo por defecto", "grupo predefinido", "grupo padrão", "gruppo di default", "standaardgroep", "standardgrupp"),
+    *("grup per defecte", "grup bawaan", "группа по умолчанию", "デフォルトグループ"),
+)
+"""Moodle puts all students without a team into a default group."""
 
 
-class Row(NamedTuple):
-    """One line of a class list below the names of its columns."""
+class Index:
+    """Finds the line of an id in constant time, however the id is spelled."""
 
-    line: int
-    cells: list[str]
+    def __init__(self, ids: Iterable[tuple[str, int]]) -> None:
+        self._exact: dict[str, set[int]] = defaultdict(set)
+        self._loose: dict[str, set[int]] = defaultdict(set)
+        for name, line in ids:
+            if loose(name):
+                self._exact[plain(name)].add(line)
+                self._loose[loose(name)].add(line)
+
+    def find(self, spelling: str) -> int | None:
+        """Return the only line with this id, or None. The exact spelling wins."""
+        lines = self._exact.get(plain(spelling)) or self._loose.get(loose(spelling), set())
+        return next(iter(lines)) if len(lines) == 1 else None
 
 
-class Roster(NamedTuple):
+class Roster:
     """A class list."""
 
-    head: list[str]
-    """The names of the columns."""
-    rows: list[Row]
-    separator: str
-    encoding: str
+    def __init__(self, sheet: Sheet) -> None:
+        self.sheet = sheet
+        self.head = sheet.rows[0].cells
+        width = len(self.head)
+        self.rows = [Row(line, (cells + [""] * width)[:width]) for line, cells in sheet.rows[1:]]
+        self._columns = {key(name): number for number, name in reversed(list(enumerate(self.head)))}
+        # Lists with English headings need no guessing.
+        is_english = any(name.strip().lower() in (*IDS[1:], *NAMES, *FIRST_AND_LAST) for name in self.head)
+        has_maximum = self.column("maximum grade") is not None
+        maximum = headings.worksheet_maximum(self.rows) if has_maximum or not is_english else None
+        if maximum:
+            by_position = {"identifier": 0, "grade": maximum - 1, "maximum grade": maximum}
+            if maximum > 3 and self.column("status") != 1:  # anonymous grading leaves out the names
+                by_position["full name"] = 1
+            self._columns = {key(name): number for name, number in by_position.items()} | self._columns
+        is_translated = "bewertung" in map(str.lower, self.head) and has_maximum  # its identifier is called "ID"
+        self.is_worksheet = is_translated or None not in (self.column("identifier"), self.column("grade"))
+        self.name_columns = {self.column(name) for name in (*NAMES, *FIRST_AND_LAST)} - {None}
+        self._team_column = self.column(*TEAMS, *["group"] * self.is_worksheet)
 
     def column(self, *names: str) -> int | None:
-        """Return the number of the first column with one of these names (in upper or lower case), or None."""
-        heads = [head.strip().lower() for head in self.head]
-        return next((heads.index(name) for name in names if name in heads), None)
+        """Return the number of the first column with one of these names (in any spelling), or None."""
+        return next((self._columns[name] for name in map(key, names) if name in self._columns), None)
 
     def cell(self, row: Row, *names: str) -> str:
         """Return the cell of a row in the column with one of these names, or "" if there is no such column."""
@@ -60,8 +91,31 @@ class Roster(NamedTuple):
 
     def name(self, row: Row) -> str:
         """Return the name of a student, or "" if the list has no names."""
-        parts = (" ".join(self.cell(row, part) for part in both).strip() for both in FIRST_AND_LAST)
-        return self.cell(row, *NAMES) or next(filter(None, parts), "")
+        return self.cell(row, *NAMES) or " ".join(self.cell(row, part) for part in FIRST_AND_LAST).strip()
+
+    def ids(self, row: Row) -> list[str]:
+        """Return all ids of a student, such as number, login and email address."""
+        columns = (column for name in IDS if (column := self.column(name)) is not None)
+        return [name for column in columns for name in self._ids([row], column) if name]
+
+    def team(self, row: Row) -> str:
+        """Return the team of a student, or ""."""
+        team = "" if self._team_column is None else plain(row.cells[self._team_column])
+        return "" if key(team) in map(key, _NO_TEAM) else team
+
+    def late(self, row: Row) -> bool:
+        """Whether Moodle or Gradescope marked the student's work as late."""
+        return bool(_LATE.search(self.cell(row, "status")) or re.search("[1-9]", self.cell(row, "lateness (h:m:s)")))
+
+    @cached_property
+    def student_rows(self) -> list[Row]:
+        """The rows about students, without those about the assignments or the whole class."""
+        return [row for row in self.rows if self._is_student(row)]
+
+    @cached_property
+    def points_possible(self) -> Row | None:
+        """The row with the maxima in a list from Canvas. A student with the same name would also have an id."""
+        return next((row for row in self.rows if self._labels(row) == [POINTS_POSSIBLE]), None)
 
     def students(self, known: Iterable[Iterable[str]]) -> Iterator[tuple[Row, str]]:
         """Yield the row and the id of each student. `known` has the names of each submission, such as id and full name.
@@ -72,22 +126,24 @@ class Roster(NamedTuple):
         A column with empty or equal cells stops the grading. A student must not be able to choose it with the names of
         a few files. So it must contain more than half of the class, and its submissions count only half.
         """
-        rows = [row for row in self.rows if self._is_student(row)]
-        submissions = [set(map(same, names)) - {""} for names in known]
+        rows = self.student_rows
+        submissions = [{loose(same(name)) for name in names} - {""} for names in known]
         preferred = [column for name in IDS if (column := self.column(name)) is not None]
-        columns = [self._ids(rows, number) for number in [*preferred, *range(len(self.head)), None]]
+        others = [number for number in range(len(self.head)) if number not in (*preferred, self._team_column)]
+        columns = [self._ids(rows, number) for number in [*preferred, *others, None]]
+        is_real = [self.name(row) not in TEST_STUDENT for row in rows]
 
         def rating(column: list[str]) -> float:
-            everybody = set(column)
+            everybody = set(map(loose, column))
             found = sum(not names.isdisjoint(everybody) for names in submissions)
-            cells = [cell for row, cell in zip(rows, column, strict=True) if self.name(row) != TEST_STUDENT]
+            cells = list(compress(column, is_real))
             if column is columns[0] or len(set(cells) - {""}) == len(cells):
                 return found
             return found / 2 if 2 * found > len(cells) else 0
 
         ids = max(columns, key=rating)
         for row, name in zip(rows, ids, strict=True):
-            if self.name(row) != TEST_STUDENT or any(name in names for names in submissions):
+            if self.name(row) not in TEST_STUDENT or any(loose(name) in names for names in submissions):
                 yield row, name
 
     def ids_like(self, earlier: Collection[str]) -> dict[int, str]:
@@ -97,6 +153,10 @@ class Roster(NamedTuple):
         Otherwise, each of them would get a second grade, for a missing submission.
         """
         ids = {row.line: name for row, name in self.students([name] for name in earlier)}
+        # A spreadsheet may have dropped the leading zeros since then.
+        listed = Index((name, line) for line, name in ids.items())
+        taken = set(earlier)
+        ids |= {line: name for name in earlier if (line := listed.find(name)) and ids[line] not in taken}
         names = set(ids.values()) - {""}
         return ids if len(names) == len(ids) and not names.isdisjoint(earlier) else {}
 
@@ -114,21 +174,23 @@ class Roster(NamedTuple):
         unless most of the names are numbers.
         """
         ids = [same(self.name(row) if column is None else row.cells[column]) for row in rows]
-        if column is not None and self.head[column].strip().lower() not in (*NAMES, *chain(*FIRST_AND_LAST)):
+        if self.is_worksheet and column == self.column("identifier", "id"):
+            return [re.sub(r"^\D+(?=\d+$)", "", cell) for cell in ids]  # translations have no space: Deelnemer101
+        if column is not None and column not in self.name_columns:
             return ids
         ids = [self.name(row) if cell.isdigit() else cell for row, cell in zip(rows, ids, strict=True)]
         are_numbers = 2 * sum(map(str.isdigit, ids)) > len(ids)
         return [f"{name} (name)" if name.isdigit() and not are_numbers else name for name in ids]
 
+    def _labels(self, row: Row) -> list[str]:
+        """Return the cells that say whom a row is about."""
+        columns = {self.column(name) for name in (*IDS, "path")} | self.name_columns
+        return [cell for column in columns if column is not None and (cell := plain(row.cells[column]))]
+
     def _is_student(self, row: Row) -> bool:
-        """Whether a row is about a student, and not about the assignments."""
-        told = [self.cell(row, name) for name in (*IDS, "path")] + [self.name(row)]
-        return any(told) and not _has_points_possible(row)
-
-
-def _has_points_possible(row: Row) -> bool:
-    """Whether this is the row that Canvas adds. A student could choose the same name, but would also have an id."""
-    return row.cells[0].strip() == POINTS_POSSIBLE and not any(cell.strip() for cell in row.cells[1:2])
+        labels = self._labels(row)
+        is_summary = len(labels) == 1 and (labels[0] == POINTS_POSSIBLE or _SUMMARY.fullmatch(labels[0]))
+        return bool(labels) and not is_summary and row.cells != self.head
 
 
 def same(name: str) -> str:
@@ -144,88 +206,24 @@ def plain(name: str) -> str:
     return (name if len(name) > LONGEST_ID else unicodedata.normalize("NFKC", name)).strip()
 
 
+def loose(name: str) -> str:
+    """Remove the differences in letter case, leading zeros, and the "#" that Brightspace puts before ids."""
+    name = plain(name).lstrip("#'").casefold()
+    return (name.lstrip("0") or "0") if name.isdigit() else name
+
+
 def read(file: Path) -> Roster:
-    """Read a class list. Its encoding, its separator and the line with the columns are detected. Raises `BadUsage`."""
+    """Read a class list. Its format and the line with the columns are detected. Raises `BadUsage`."""
     try:
-        text, encoding = _decoded(file.read_bytes())
-        told = re.match(r"sep=(.)\r?\n", text)  # Excel names the separator in the first line
-        separator = max(told[1] if told else ",;\t", key=lambda each: _fit(_table(text, each, strict=False)[0]))
-        head, *rows = _table(text, separator, strict=True)
-    except (OSError, csv.Error) as error:
+        sheet = spreadsheet.read(file.read_bytes(), headings.from_headings)
+    except (OSError, ValueError, csv.Error) as error:
         raise BadUsage(f"cannot read the roster {file}: {error}") from None
-    if not head.cells:
+    if not sheet.rows:
         raise BadUsage(f"expected the columns id, name and path (at least id) in the roster {file}, but it has no id")
-    for line, cells in rows:
-        if len(cells) != len(head.cells):
-            columns = ", ".join(head.cells)
-            raise BadUsage(f"{file}, line {line}: expected {len(head.cells)} cells ({columns}), got {len(cells)}")
-    return Roster(head.cells, rows, separator, encoding)
-
-
-def _fit(head: Row) -> tuple[float, int]:
-    """Rate a separator by the column names that it leads to. Students write later lines, so the earliest wins."""
-    return -(head.line or math.inf), len(head.cells)
-
-
-def _decoded(raw: bytes) -> tuple[str, str]:
-    if raw.startswith(b"PK"):
-        raise BadUsage("the roster is an Excel workbook: save it as CSV, and pass that file")
-    if raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return raw.decode("utf-16"), "utf-16"
-    try:
-        return raw.decode("utf-8-sig"), "utf-8-sig" if raw.startswith(codecs.BOM_UTF8) else "utf-8"
-    except UnicodeDecodeError:  # Excel's older format
-        return raw.decode("cp1252", errors="replace"), "utf-8-sig"
-
-
-def _table(text: str, separator: str, strict: bool) -> list[Row]:
-    """Return the line with the column names, and all lines below it. If there is no such line, return an empty one."""
-    csv.field_size_limit(max(csv.field_size_limit(), len(text)))  # Moodle adds texts that students have written
-    reader = csv.reader(io.StringIO(text, newline=""), delimiter=separator, strict=strict)
-    rows = [Row(reader.line_num, cells) for cells in reader if any(cell.strip() for cell in cells)]
-    for number, row in enumerate(rows):
-        if {cell.strip().lower() for cell in row.cells} & {*IDS, "first name"}:
-            return rows[number:]
-    return [Row(0, [])]
-
-
-# --- back to where it came from --------------------------------------------------------------------------------------
-
-
-def with_points(roster: Roster, result: ClassResult) -> bytes:
-    """Return the class list with the points of each student, for the program that it came from.
-
-    The list may also contain other grades. Canvas would import them, too, although they may be out of date. So they are
-    left out.
-    """
-    is_canvas = any(map(_has_points_possible, roster.rows))
-    separator = "," if is_canvas and roster.separator == "\t" else roster.separator  # Canvas cannot read tabs
-    # There may be a student 101 and an old submission "copy 101". The exact ids come last, and so replace the others.
-    grades = sorted(result.submissions, key=lambda grade: grade.id == same(grade.id))
-    graded = {same(grade.id): f"{grade.points:g}" for grade in grades}
-    points = {row.line: graded[name] for row, name in roster.students([name] for name in graded) if name in graded}
-    column = _points_column(roster.head, result.lab)
-    shown = range((roster.column("section") or 0) + 1) if is_canvas else range(len(roster.head))
-    text = io.StringIO()
-    table = csv.writer(text, delimiter=separator, lineterminator="\r\n")
-    for row in [Row(0, roster.head), *roster.rows]:
-        line, cells = row
-        if column is not None:
-            cell = cells[column]
-        elif line == 0:
-            cell = result.lab
-        else:
-            cell = str(result.max_points) if _has_points_possible(row) else ""
-        if line in points:
-            cell = points[line].replace(".", "," if separator == ";" else ".")  # files with ";" use decimal commas
-        written = [cell if number == column else cells[number] for number in shown]
-        table.writerow(written if column in shown else [*written, cell])
-    return text.getvalue().encode("utf-16" if roster.encoding == "utf-16" and not is_canvas else "utf-8-sig")
-
-
-def _points_column(head: list[str], lab: str) -> int | None:
-    """Return the number of the column for the points of a lab, such as "Lab 1 (4711)", or None if it is unclear."""
-    pattern = re.sub(r"(\d+)$", r"\\W*\1(?!\\d)", re.escape(lab))
-    found = [number for number, name in enumerate(head) if name.strip().lower() == "grade"]
-    found = found or [number for number, name in enumerate(head) if re.search(pattern, name, re.IGNORECASE)]
-    return found[0] if len(found) == 1 else None
+    table = Roster(sheet)
+    width = len(table.head)
+    for line, cells in sheet.rows:
+        is_short = any(table.head[len(cells) :]) and not _SUMMARY.fullmatch(cells[0].strip())
+        if is_short or any(map(str.strip, cells[width:])):
+            raise BadUsage(f"{file}, line {line}: expected {width} cells ({', '.join(table.head)}), got {len(cells)}")
+    return table

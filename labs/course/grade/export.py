@@ -1,0 +1,207 @@
+"""Write the points into the class list, so that the gradebook can import it. Every changed grade is announced."""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+from enum import Enum
+from typing import Final, NamedTuple
+
+from labs.course.grade import spreadsheet
+from labs.course.grade.columns import AWAITS_GRADE, END_OF_LINE, Column, column, is_blank, new_column
+from labs.course.grade.grades import ClassResult, Grade
+from labs.course.grade.roster import Index, Roster, same
+from labs.course.grade.spreadsheet import Row, number
+from labs.support.usage import BadUsage
+
+__all__ = ["Change", "Column", "Plan", "column", "plan"]
+
+_CANVAS: Final = (
+    *("student", "last name", "first name", "id", "sis user id", "sis login id", "integration id", "root account"),
+    "section",
+)
+"""The columns about the student, in the order that Canvas requires."""
+_BLACKBOARD_GRADES: Final = re.compile(r"\|\d+$")
+
+
+class Change(NamedTuple):
+    """A cell that gets a new grade."""
+
+    line: int
+    student: str
+    old: str
+    new: str
+
+
+class Plan(NamedTuple):
+    """An export, and what staff must know about it."""
+
+    column: Column
+    content: bytes
+    """The CSV file."""
+    workbook: bytes
+    """Empty unless the class list is a workbook."""
+    changes: list[Change]
+    lines: list[str]
+    """Plain text for the terminal."""
+    needs_attention: bool
+
+
+class Kept(Enum):
+    """Why a cell stays as it is."""
+
+    EXCUSED = "excused"
+    NO_WORK = "there is no work to grade"
+    NO_NUMBER = "the cell has a text or formula. Empty it to get the points"
+    AMBIGUOUS = "it is unclear which work is theirs"
+    NOT_GRADED = "the grading gave no reliable result. Grade them again"
+    MAYBE_THEIRS = "the work without a row may be theirs"
+    NOT_DOWNLOADED = "the list says that work was handed in, but none was found"
+
+
+def plan(table: Roster, result: ClassResult, wanted: str | None = None) -> Plan:
+    """Return the class list with the points in the column `wanted`, or else in the lab's column.
+
+    If the column is unclear, a new one is added. The tests have run by now, so it is too late to refuse.
+    """
+    problems = []
+    try:
+        target = column(table, result.lab, wanted)
+    except BadUsage as error:
+        target = new_column(table, result.lab)
+        problems.append(f"No existing column is written, because {error}")
+    grades, strays = _by_line(table, result.submissions)
+    if strays:
+        problems.append(f"Not exported, as the class list has no row for it: {', '.join(map(_named, strays))}")
+    changes, kept = _changes(table, target, grades, bool(strays))
+    lines = [_summary(target, result, changes)]
+    lines += [f"Replaced for {each.student}: {each.old} -> {each.new}" for each in changes if not is_blank(each.old)]
+    for why, students in kept.items():
+        told = lines if why in (Kept.EXCUSED, Kept.NO_WORK) else problems
+        told.append(f"Left unchanged ({why.value}): {'; '.join(students)}")
+    if unsure := [_named(grade) for grade in grades.values() if grade.unclear and grade.points]:
+        problems.append(f"May be too low, as some tests were inconclusive: {'; '.join(unsure)}")
+    cells = {each.line: each.new for each in changes}
+    return Plan(target, *_files(table, target, cells, result), changes, lines + problems, bool(problems))
+
+
+def _named(grade: Grade) -> str:
+    return grade.id if grade.name in ("", grade.id) else f"{grade.name} ({grade.id})"
+
+
+def _summary(target: Column, result: ClassResult, changes: list[Change]) -> str:
+    scale = f"out of {result.max_points:g}"
+    if target.maximum not in (None, result.max_points):
+        scale = f"scaled from {result.max_points:g} to {target.maximum:g} points"
+    elif target.maximum is None and target.position is not None:
+        scale += " (not scaled: the list has no maximum)"
+    count = "1 grade goes" if len(changes) == 1 else f"{len(changes)} grades go"
+    return f"{count} into the {'new ' * (target.position is None)}column {target.name!r}, {scale}."
+
+
+def _by_line(table: Roster, grades: list[Grade]) -> tuple[dict[int, Grade], list[Grade]]:
+    """Return the grade for each line of the list, and the work that belongs to no line."""
+    ids = {row.line: name for row, name in table.students([grade.id] for grade in grades)}
+    index, exact = Index((name, line) for line, name in ids.items()), set(ids.values())
+    found: dict[int, Grade] = {}
+    strays = []
+    # There may be a student 101 and an old submission "copy 101". The exact ids go first.
+    for grade in sorted(grades, key=lambda each: each.id not in exact):
+        line = index.find(grade.id if grade.outcome == "refused" else same(grade.id))
+        if line is not None and line not in found:
+            found[line] = grade
+        elif grade.outcome != "missing":
+            strays.append(grade)
+    return found, strays
+
+
+def _changes(
+    table: Roster, target: Column, grades: dict[int, Grade], has_strays: bool
+) -> tuple[list[Change], dict[Kept, list[str]]]:
+    """Return the cells that change, and the students whose points are not written."""
+    changes = []
+    kept = defaultdict(list)
+    mark = _decimal_mark(table, target)
+    for row in table.student_rows:
+        if (grade := grades.get(row.line)) is None:
+            continue
+        old = "" if target.position is None else row.cells[target.position].strip()
+        old = "a formula" if (row.line, target.position) in table.sheet.formulas else old
+        factor = target.maximum / grade.max_points if target.maximum and grade.max_points else 1
+        new = f"{round(grade.points * factor, 2):.10g}".replace(".", mark)
+        handed_in = old.lower() == AWAITS_GRADE or table.cell(row, "status").startswith(("Submitted", "Ungraded"))
+        if why := _why_kept(grade, old, handed_in, has_strays):
+            kept[why].append(_named(grade) + ("" if is_blank(old) else f" keeps {old}"))
+        elif number(old) != number(new):
+            changes.append(Change(row.line, _named(grade), old, new))
+    return changes, kept
+
+
+def _why_kept(grade: Grade, old: str, handed_in: bool, has_strays: bool) -> Kept | None:
+    """Return why the cell `old` must not get the points of a grade, or None if it gets them."""
+    no_work = grade.outcome in ("missing", "refused") and not grade.points  # staff may have given points by hand
+    reasons = {
+        Kept.EXCUSED: old.lower() in ("ex", "excused", "exempt"),
+        Kept.NOT_GRADED: grade.harness_failed or (grade.unclear and not grade.points),
+        Kept.AMBIGUOUS: no_work and (grade.unmatched or (grade.outcome == "refused" and not grade.source)),
+        Kept.NO_WORK: no_work and not is_blank(old),
+        Kept.MAYBE_THEIRS: no_work and grade.outcome == "missing" and has_strays,
+        Kept.NOT_DOWNLOADED: no_work and grade.outcome == "missing" and handed_in,
+        Kept.NO_NUMBER: not is_blank(old) and number(old) is None,
+    }
+    return next((why for why, applies in reasons.items() if applies), None)
+
+
+def _decimal_mark(table: Roster, target: Column) -> str:
+    """Return the mark in the list's own grades and maxima. Without any, files with ";" get decimal commas."""
+    positions = [each for each in (target.position, table.column("maximum grade")) if each is not None]
+    numbers = (re.fullmatch(r"\d+([.,])\d\d?", row.cells[each].strip()) for row in table.rows for each in positions)
+    return next((found[1] for found in numbers if found), "," if table.sheet.separator == ";" else ".")
+
+
+# --- the files -------------------------------------------------------------------------------------------------------
+
+
+def _files(table: Roster, target: Column, cells: dict[int, str], result: ClassResult) -> tuple[bytes, bytes]:
+    """Return the CSV file and the workbook, with these cells (by line) in the column."""
+    sheet, position = table.sheet, target.position
+    if position is None:
+        position = len(table.head)
+        cells = cells | {sheet.rows[0].line: target.name}
+        if table.points_possible:
+            cells[table.points_possible.line] = f"{result.max_points:g}"
+    separator, encoding = sheet.separator, sheet.encoding
+    if table.points_possible:  # Canvas can read neither tabs nor UTF-16
+        separator, encoding = separator.replace("\t", ","), "utf-8-sig"
+    content = spreadsheet.as_csv(_rows(table, position, cells), separator, encoding)
+    return content, spreadsheet.as_workbook(sheet, position, cells) if sheet.workbook else b""
+
+
+def _rows(table: Roster, position: int, cells: dict[int, str]) -> Iterator[list[str]]:
+    shown = _shown(table, position)
+    for row in [table.sheet.rows[0], *table.rows]:
+        written = [*_with_names_as_text(table, row), ""]
+        written[position] = cells.get(row.line, written[position])
+        yield [written[each] for each in shown]
+
+
+def _with_names_as_text(table: Roster, row: Row) -> Iterator[str]:
+    for position, cell in enumerate(row.cells):
+        is_formula = position in table.name_columns and re.search(r"(^|[;\t\r\n]) *[=+@-].", cell)
+        yield spreadsheet.as_text(cell) if is_formula else cell
+
+
+def _shown(table: Roster, position: int) -> list[int]:
+    """Return the columns of the CSV file.
+
+    Canvas, Brightspace and Blackboard would import the other grades, too, although these may be out of date by then.
+    So they are left out.
+    """
+    shown: list[int | None]
+    if table.points_possible and None not in (table.column("id"), table.column("section")):
+        shown = [*map(table.column, _CANVAS), position]
+    elif (end := table.column(END_OF_LINE)) is not None:
+        shown = [table.column("org defined id"), table.column("username"), position, end]
+    else:
+        others = {each for each, name in enumerate(table.head) if not _BLACKBOARD_GRADES.search(name)}
+        return sorted({*others, position})
+    return [each for each in shown if each is not None]

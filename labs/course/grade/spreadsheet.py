@@ -1,0 +1,142 @@
+"""Read and write tables as CSV files and Excel workbooks. `roster` knows what their cells mean."""
+
+import codecs
+import csv
+import io
+import math
+import re
+import warnings
+from collections.abc import Callable, Iterable, Mapping
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from openpyxl import Workbook
+
+_OLD_WORKBOOK: Final = b"\xd0\xcf\x11\xe0"
+_SEPARATORS: Final = str.maketrans(";\t\r\n", ",   ")
+
+
+class Row(NamedTuple):
+    """A row of a table. Lines count from 1."""
+
+    line: int
+    cells: list[str]
+
+
+class Sheet(NamedTuple):
+    """A table, and how it was saved."""
+
+    rows: list[Row]
+    """The column names, and the rows below them that are not empty."""
+    separator: str = ","
+    encoding: str = "utf-8-sig"
+    workbook: bytes = b""
+    """The whole file, if it is a workbook."""
+    title: str = ""
+    """The name of the sheet in the workbook."""
+    formulas: frozenset[tuple[int, int]] = frozenset()
+    """The line and column of each formula in the sheet."""
+
+
+Trim = Callable[[list[Row]], list[Row]]
+"""Removes the rows above the column names. Returns [] if there are no column names."""
+
+
+def read(raw: bytes, trim: Trim) -> Sheet:
+    """Read a table. Its format, encoding and separator are detected. Raises `ValueError` or `csv.Error`."""
+    if raw.startswith((b"PK\x03\x04", _OLD_WORKBOOK)):
+        return _sheet(raw, trim)
+    text, encoding = _decoded(raw)
+
+    def fit(separator: str) -> tuple[float, int]:
+        rows = trim(_rows(text, separator, strict=False))  # students write later lines, so the earliest names win
+        return (-rows[0].line, len(rows[0].cells)) if rows else (-math.inf, 0)
+
+    told = re.match(r"sep=(.)\r?\n", text)  # Excel names the separator in the first line
+    separator = max(told[1] if told else ",;\t", key=fit)
+    return Sheet(trim(_rows(text, separator, strict=True)), separator, encoding)
+
+
+def _decoded(raw: bytes) -> tuple[str, str]:
+    """Return the text, and the encoding in which to write it again."""
+    if raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return raw.decode("utf-16"), "utf-16"
+    try:
+        return raw.decode("utf-8-sig"), "utf-8-sig"
+    except UnicodeDecodeError:  # Excel's older format
+        return raw.decode("cp1252", errors="replace"), "utf-8-sig"
+
+
+def _rows(text: str, separator: str, strict: bool) -> list[Row]:
+    csv.field_size_limit(max(csv.field_size_limit(), len(text)))  # Moodle adds texts that students have written
+    reader = csv.reader(io.StringIO(text, newline=""), delimiter=separator, strict=strict)
+    return [Row(reader.line_num, cells) for cells in reader if any(map(str.strip, cells))]
+
+
+def _workbook(raw: bytes, values: bool) -> "Workbook":
+    """Open a workbook. If `values` is true, formulas are replaced by their saved results."""
+    try:
+        import openpyxl  # students do not have it
+    except ImportError:
+        raise ValueError("a workbook needs openpyxl. Run `pip install openpyxl`, or save it as CSV") from None
+    try:
+        with warnings.catch_warnings(action="ignore"):  # about styles and extensions
+            return openpyxl.load_workbook(io.BytesIO(raw), data_only=values)
+    except Exception as error:  # openpyxl passes on the errors of its ZIP and XML readers
+        raise ValueError("it is no readable .xlsx workbook: save it as CSV, and pass that file") from error
+
+
+def _sheet(raw: bytes, trim: Trim) -> Sheet:
+    """Return the sheet that was open when the workbook was saved, or else the first one with column names."""
+    book = _workbook(raw, values=True)
+    for sheet in sorted(book.worksheets, key=lambda each: each is not book.active):
+        texts = ([_shown(cell.value, cell.number_format) for cell in cells] for cells in sheet.iter_rows())
+        if rows := trim([Row(line, cells) for line, cells in enumerate(texts, 1) if any(map(str.strip, cells))]):
+            formulas = frozenset(
+                (line, column)
+                for line, cells in enumerate(_workbook(raw, values=False)[sheet.title].iter_rows(), 1)
+                for column, cell in enumerate(cells)
+                if cell.data_type == "f"
+            )
+            return Sheet(rows, workbook=raw, title=sheet.title, formulas=formulas)
+    return Sheet([])
+
+
+def _shown(value: object, number_format: str) -> str:
+    """Return a cell as text. The format 00000 shows the id 503 as 00503."""
+    if isinstance(value, int) and set(number_format) == {"0"}:
+        return str(value).zfill(len(number_format))
+    return "" if value is None else str(value)
+
+
+def number(cell: str) -> float | None:
+    """Return the number in a cell, with a decimal point or comma, or None. 1,000.00 and 1.000,00 are a thousand."""
+    found = re.fullmatch(r"(-?\d+(?:[.,\s]\d{3})*?)(?:[.,](\d+))?", cell.strip())
+    return float(re.sub(r"[.,\s]", "", found[1]) + "." + (found[2] or "0")) if found else None
+
+
+def as_text(value: str) -> str:
+    """Escape a cell that a spreadsheet could take for a formula. Names and notes come from students.
+
+    In some countries, Excel separates cells by semicolons, even inside quotes. The text after a separator could then be
+    a formula, too. So commas are the only separators that a cell may contain.
+    """
+    value = value.translate(_SEPARATORS)
+    return f"'{value}" if value.lstrip().startswith(("=", "+", "-", "@")) else value
+
+
+def as_csv(rows: Iterable[list[str]], separator: str, encoding: str) -> bytes:
+    """Return a CSV file with these rows."""
+    text = io.StringIO()
+    csv.writer(text, delimiter=separator, lineterminator="\r\n").writerows(rows)
+    return text.getvalue().encode(encoding)
+
+
+def as_workbook(sheet: Sheet, column: int, cells: Mapping[int, str]) -> bytes:
+    """Return the workbook of a sheet with new cells, given by line, in one column."""
+    book = _workbook(sheet.workbook, values=False)
+    for line, cell in cells.items():
+        book[sheet.title].cell(line, column + 1, cell if number(cell) is None else number(cell))
+    content = io.BytesIO()
+    book.save(content)
+    return content.getvalue()
