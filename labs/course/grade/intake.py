@@ -1,85 +1,37 @@
 """Find the submissions to grade.
 
-Each is a folder or an archive. They can be named one by one, or be in a common folder, in a download from Moodle or
-Canvas, or in the rows of a roster.
+Each is a folder or an archive. They can be named one by one, or be in a common folder, in a download from a
+platform, or in the rows of a roster.
 
 Paths are checked with `os.path`, because the methods of `Path` raise errors for some links that a student can make.
 """
 
-import hashlib
 import re
 import sys
 import tempfile
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
-from os.path import abspath, commonpath, exists, isdir, isfile, islink, lexists, realpath, relpath
+from dataclasses import replace
+from os.path import abspath, commonpath, isdir, isfile, islink, lexists, realpath, relpath
 from pathlib import Path
 from typing import Final
 
-from labs.course.grade import roster, unpacking
+from labs.course.grade import matching, unpacking
 from labs.course.grade.apart import SubmissionRefused, apart
+from labs.course.grade.downloads import Download
+from labs.course.grade.entry import StudentEntry
 from labs.starter.update import HARNESS, LIST
 from labs.support.paths import root
 from labs.support.submission import FILE, PACKAGES
 from labs.support.text import readable, visible
 from labs.support.usage import BadUsage
 
-LONGEST: Final = 80
-"""A folder's name contains at most this many characters of the id."""
+__all__ = ["StudentEntry", "find", "real_paths", "repositories"]
+
 SIGNS: Final = (FILE, "roles.py", LIST, *(f"{package}/roles.py" for package in PACKAGES))
 """A folder that contains one of these files has a lab directly in it."""
 PARTS: Final = {*HARNESS, *PACKAGES, "examples", "mine", "runs"}
 """The files and folders of one submission that may contain labs."""
-DOWNLOADED: Final = re.compile(
-    r"(?P<path>([^/]+/)??(?P<name>[^/]*?)_(?P<late>LATE_)?(?P<id>\d+)_"
-    r"((?P<moodle>assignsubmission_)[^/]*"  # Moodle: Ann Lee_123_assignsubmission_file_
-    r"|\d{5,}_[^/]*|text\.html|link\.html))(/|$)",  # Canvas: leeann_LATE_123_45678_lab1.zip
-    re.ASCII,
-)
-"""The names that Moodle and Canvas give to students' files when all submissions are downloaded together."""
-_REST: Final = r"_(\d{5,}_|assignsubmission_|text\.html|link\.html)"
-UNCLEAR: Final = re.compile(rf"_\d+(?={_REST})[^/]*_\d+{_REST}", re.ASCII)
-"""Matches a name from Moodle or Canvas in which the student's number could be at two places.
-
-Students can choose the beginning and the end of these names.
-"""
-
-
-@dataclass(frozen=True, slots=True)
-class StudentEntry:
-    """A student or submission to grade."""
-
-    id: str
-    name: str
-    source: Path | None
-    """The folder or archive, or None if nothing was handed in."""
-    only: tuple[str, ...] = ()
-    """The files and folders in `source` that belong to this student, or () if all of them do."""
-    late: bool = False
-    """Whether Canvas marks any file of the submission as late."""
-    refused: str = ""
-    """Why it is not graded, although something was handed in."""
-    trusted: Path | None = None
-    """The beginning of `source` that the staff have made, so that it may contain links."""
-    team: str = ""
-    """The student's team, or "". All members of a team have the same `source` and `only`."""
-    remark: str = ""
-    """A text for the note of the grade, such as which of several attempts counts."""
-    unmatched: bool = False
-    """Whether this work has no row in the class list, or it is not clear which work is this student's."""
-
-    @property
-    def folder(self) -> str:
-        """A unique folder name for this id. It is valid on every file system.
-
-        If the id cannot be the name, a hash is added. The hash is long, and the character before it occurs in no plain
-        name. So students cannot choose an id that leads to the folder of another student.
-        """
-        plain = re.sub(r"[^A-Za-z0-9._-]", "_", self.id)[:LONGEST].lstrip(".-").rstrip(".")  # FAT ignores a last dot
-        if plain and plain == self.id:
-            return plain
-        return f"{plain or '_'}~{hashlib.sha256(self.id.encode()).hexdigest()[:16]}"
 
 
 def find(
@@ -94,13 +46,15 @@ def find(
         raise BadUsage(f"expected a single submission, got {'a roster' if class_list else len(sources)}")
     entries = list(_found(sources, single or len(sources) > 1))
     if class_list is not None:
-        entries = _listed(class_list, entries, earlier)
+        entries = matching.listed(class_list, entries, earlier)
     elif not entries:
         raise BadUsage("expected submissions: folders, archives, a folder that holds them, or --roster FILE")
     entries = sorted(_without_links([*_unique(entries)]), key=lambda entry: entry.id)
     for entry in entries:
         if entry.refused:  # staff can correct this before the tests run
             print(f"{visible(entry.id)} is not graded: {entry.refused}")
+        elif entry.remark:
+            print(visible(f"{entry.id}: {entry.remark}"))
     return entries
 
 
@@ -157,18 +111,23 @@ def _in_folder(folder: Path) -> list[StudentEntry]:
     """Return the submissions in a folder, or [] if the folder itself is one. Print what was found."""
     if _is_submission(folder):
         return []
-    entries, downloaded, left_out = [], [], []
-    for path in sorted(folder.iterdir()):
-        name = readable(path.name)
-        if _is_ignored(name):
-            continue
-        if match := DOWNLOADED.match(name):
-            downloaded.append(match)
-        elif isfile(path) and not unpacking.is_archive(path):
+    paths = [path for path in sorted(folder.iterdir()) if not _is_ignored(readable(path.name))]
+    names = [readable(path.name) for path in paths]
+    if (
+        len(paths) == 1
+        and re.fullmatch(r"assignment_\d+_export", names[0])
+        and isdir(paths[0])
+        and not islink(paths[0])
+    ):
+        return _in_folder(paths[0])  # Gradescope puts everything into this folder
+    named = dict(zip(names, paths, strict=True))
+    entries, others = Download(folder, names, lambda name: _has_lab(named[name])).read()
+    left_out = []
+    for name, path in zip(names, paths, strict=True):
+        if name in others and isfile(path) and not unpacking.is_archive(path):
             left_out.append(name)
-        else:
+        elif name in others:
             entries.append(_entry(path))
-    entries += _without_look_alikes(_by_student(folder, downloaded), downloaded)
     if entries:
         _report(folder, "a folder", entries)
     if entries and left_out:
@@ -176,18 +135,6 @@ def _in_folder(folder: Path) -> list[StudentEntry]:
         told = ", ".join(left_out[: unpacking.MOST_SHOWN]) + (f" and {more} more" if more > 0 else "")
         print(f"Left out, because a submission is a folder or an archive: {told}")
     return entries
-
-
-def _without_look_alikes(entries: list[StudentEntry], matches: list[re.Match[str]]) -> Iterator[StudentEntry]:
-    """Refuse a student of an unpacked download if the names of two files or folders differ only in unusual characters.
-
-    Both would be copied to the same place. So another student could overwrite this student's files.
-    """
-    counted = Counter(f"{match['path']}/" for match in matches)
-    for entry in entries:
-        twice = next((part[:-1] for part in entry.only if counted[part] > 1), None)
-        reason = f"several files or folders have a name like {twice}. Staff can remove all but one"
-        yield entry if twice is None else replace(entry, refused=reason)
 
 
 def _is_submission(folder: Path) -> bool:
@@ -206,14 +153,18 @@ def _has_lab(path: Path) -> bool:
     """Whether this is an archive, or a folder that contains an archive or a lab at any depth."""
     if not isdir(path):
         return unpacking.is_archive(path)
+    return any(map(_may_be_lab, _files_in(path)))
+
+
+def _may_be_lab(name: str) -> bool:
     endings = (*unpacking.ENDINGS, *unpacking.OTHER_ENDINGS)
-    return any(Path(name).name in (FILE, "roles.py") or name.lower().endswith(endings) for name in _files_in(path))
+    return name.rpartition("/")[2] in (FILE, "roles.py") or name.lower().endswith(endings)
 
 
 def _in_download(archive: Path) -> list[StudentEntry]:
-    """Return the submissions in an archive from Moodle or Canvas, or [] for any other archive. Print what was found.
+    """Return the submissions in an archive from a platform, or [] for any other archive. Print what was found.
 
-    All files must have names that Moodle or Canvas make. Otherwise, the archive is one submission.
+    All files must have names that the platform makes. Otherwise, the archive is one submission.
     """
     names = [name for name in _files_in(archive) if not _is_ignored(name)]
     if not names:
@@ -221,46 +172,38 @@ def _in_download(archive: Path) -> list[StudentEntry]:
             f"{readable(archive.name)} is empty or cannot be read. If it is a download of the whole class, unpack it "
             "with another program and name the folder"
         )
-    matches = {name: match for name in names if (match := DOWNLOADED.match(name))}
-    if not matches:
         return []
-    if other := next((name for name in names if name not in matches), None):
+    above = ""
+    entries, others = _download(archive, names, above).read()
+    if not entries and len(others) == 1 and all("/" in name for name in names):  # everything is in one folder
+        above = f"{others.pop()}/"
+        entries, others = _download(archive, names, above).read()
+    if not entries:
+        return []
+    if other := next((name for name in names if _top(name, above) in others), None):
         print(
-            f"{readable(archive.name)} counts as one submission, because the name of {other} is not from Moodle or "
-            "Canvas. If it is a download of the whole class, unpack it and name the folder"
+            f"{readable(archive.name)} counts as one submission, because the name of {other} is not from "
+            f"{entries[0].platform}. If it is a download of the whole class, unpack it and name the folder"
         )
         return []
-    entries = _by_student(archive, matches.values())
-    is_moodle = any(match["moodle"] for match in matches.values())
-    _report(archive, f"a download from {'Moodle' if is_moodle else 'Canvas'}", entries)
+    unpacking.remember(archive)
+    _report(archive, f"a download from {entries[0].platform}", entries)
     return entries
 
 
-def _by_student(source: Path, matches: Iterable[re.Match[str]]) -> list[StudentEntry]:
-    """Return an entry for each student in a download. `matches` are its file names, matched by `DOWNLOADED`."""
-    students: dict[tuple[str, str], StudentEntry] = {}
-    clear: set[str] = set()  # the ids that have a file with a clear name
-    for match in sorted(matches, key=lambda match: UNCLEAR.search(match["path"]) is not None):
-        is_unclear = UNCLEAR.search(match["path"]) is not None
-        name = "" if is_unclear else match["name"]  # it could be the name of another student in the roster
-        key, part = (match["id"], name or match["id"]), f"{match['path']}/"
-        if is_unclear and match["id"] in clear:
-            print(f"Left out, because it is not clear whose file this is: {visible(match.string)}")
-            continue
-        if not is_unclear:
-            clear.add(match["id"])
-        is_late = bool(match["late"]) or (is_unclear and "_LATE_" in match["path"])
-        entry = students.setdefault(key, StudentEntry(*key, source))
-        if is_unclear and entry.only and part not in entry.only:
-            entry = replace(entry, refused=f"it is not clear whose files {entry.only[0][:-1]} and {part[:-1]} are")
-        if part not in entry.only:
-            students[key] = replace(entry, only=(*entry.only, part), late=entry.late or is_late)
-    return list(students.values())
+def _download(archive: Path, names: list[str], above: str) -> Download:
+    with_lab = {_top(name, above) for name in names if _may_be_lab(name)}
+    return Download(archive, sorted({_top(name, above) for name in names}), with_lab.__contains__, above)
+
+
+def _top(name: str, above: str) -> str:
+    return name.removeprefix(above).partition("/")[0]
 
 
 def _report(source: Path, kind: str, entries: list[StudentEntry]) -> None:
     """Print how a source was understood, so that staff notice if a single submission poses as a class."""
-    print(f"{readable(source.absolute().name)}: {kind} with {len(entries)} submission{'s' * (len(entries) != 1)}")
+    count = len({(entry.source, entry.only) for entry in entries})
+    print(f"{readable(source.absolute().name)}: {kind} with {count} submission{'s' * (count != 1)}")
 
 
 def _is_ignored(name: str) -> bool:
@@ -306,7 +249,7 @@ def _unique(entries: Iterable[StudentEntry]) -> Iterator[StudentEntry]:
             number += 1
             name = f"{first} ({number})"
         seen.add(name.casefold())
-        yield replace(entry, id=name, name=readable(str(entry.source)))
+        yield replace(entry, id=name, name=entry.name if entry.only else readable(str(entry.source)))
 
 
 def _without_links(entries: list[StudentEntry]) -> Iterator[StudentEntry]:
@@ -338,89 +281,3 @@ def _link_in(path: Path, trusted: Path) -> Path | None:
     """Return a part of this path that is a symbolic link and lies below `trusted`, or None."""
     path = Path(abspath(path))
     return next((each for each in (path, *path.parents) if trusted in each.parents and islink(each)), None)
-
-
-# --- the roster ------------------------------------------------------------------------------------------------------
-
-
-def _listed(file: Path, handed_in: list[StudentEntry], earlier: Collection[str]) -> list[StudentEntry]:
-    """Return an entry for each row of a roster, and for each submission without a row. Raises `BadUsage`.
-
-    A submission belongs to the row with its id, or else to the row with its name. If several submissions belong to one
-    row, none of them is graded. Otherwise, a student who names an archive `4711.tar` could replace the work in
-    `4711.zip`.
-    """
-    rows: dict[str, StudentEntry] = {}
-    owners: dict[str, str] = {}
-    for name, spellings, row in _rows(file, handed_in, earlier):
-        rows[name] = row
-        if not row.source:
-            owners |= dict.fromkeys(spellings, name)
-    with_path = {abspath(entry.source) for entry in rows.values() if entry.source}
-    found: dict[str, list[StudentEntry]] = defaultdict(list)
-    unknown = []
-    for entry in handed_in:
-        if not entry.only and entry.source and abspath(entry.source) in with_path:
-            continue
-        names = [owners[name] for name in map(roster.plain, (entry.id, entry.name)) if name in owners]
-        if names:
-            found[names[0]].append(entry)
-        else:
-            unknown.append(entry)
-    if unknown and len(unknown) == len(handed_in):
-        raise BadUsage(f"{file} has no row for these submissions: {', '.join(entry.id for entry in unknown)}")
-    reason = f"{file.name} has no row for this submission. Staff can add its id there and run the same command again"
-    listed = [_matched(row, found[name]) for name, row in rows.items()]
-    return listed + [replace(each, refused=reason) for each in unknown]
-
-
-def _rows(
-    file: Path, handed_in: Iterable[StudentEntry], earlier: Collection[str]
-) -> Iterator[tuple[str, set[str], StudentEntry]]:
-    """Yield the rows of a roster, each with its id and the names that the student's submission may have.
-
-    A row may contain the path of the submission, relative to the roster's folder. If there is no submission at a path,
-    only this student is refused, because the student may have deleted it. If there is none at any path, the roster is
-    wrong.
-    """
-    table = roster.read(file)
-    kept = table.ids_like(earlier)
-    lines: dict[str, int] = {}
-    mistakes, found = [], 0
-    for row, name in table.students((entry.id, entry.name) for entry in handed_in):
-        where = f"{file}, line {row.line}"
-        if not name:
-            raise BadUsage(f"{where}: expected an id, got none")
-        if name in lines:
-            raise BadUsage(f"{where}: the id {name!r} is there already, in line {lines[name]}")
-        lines[name] = row.line
-        entry = StudentEntry(kept.get(row.line, name), table.name(row), None)
-        path = table.cell(row, "path")
-        source = file.parent / path if path else None
-        if source is not None and not isdir(source) and not unpacking.is_archive(source):
-            there = "no archive that can be unpacked" if exists(source) else "not there"
-            mistakes.append(f"{where}: expected a folder or an archive, but {source} is {there}")
-            yield name, table.spellings(row, name), replace(entry, refused=f"{readable(path)} is {there}")
-        else:
-            found += source is not None
-            yield name, table.spellings(row, name), replace(entry, source=source)
-    if mistakes and not found:
-        raise BadUsage(mistakes[0])
-
-
-def _matched(row: StudentEntry, theirs: list[StudentEntry]) -> StudentEntry:
-    """Combine a student's row in the roster with the submissions of this student. Return one entry."""
-    if len(theirs) > 1:
-        reason = (
-            f"there are {len(theirs)} submissions for this student: {', '.join(map(_place, theirs))}. Staff can remove "
-            "all but one and run the same command again, which then grades only this student"
-        )
-        return replace(row, name=row.name or row.id, refused=reason)
-    entry = theirs[0] if theirs else row
-    return replace(entry, id=row.id, name=row.name or entry.name or row.id)
-
-
-def _place(entry: StudentEntry) -> str:
-    """Return the last two parts of the path of a submission's folder or archive."""
-    parts = entry.only[:1] or (entry.source.parts[-2:] if entry.source else ())
-    return readable("/".join(parts).strip("/"))

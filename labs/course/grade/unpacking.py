@@ -11,6 +11,7 @@ import re
 import stat
 import tarfile
 import zipfile
+from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
@@ -20,7 +21,7 @@ from typing import IO, Final, NamedTuple, NoReturn
 
 from common import platforms
 from labs.course.grade.apart import SubmissionRefused, is_fault_of_machine
-from labs.starter.update import LIST
+from labs.starter.update import HARNESS, LIST
 from labs.support.submission import FILE, PACKAGES
 from labs.support.text import readable, shown_part
 
@@ -74,7 +75,7 @@ def take(source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path |
 
     The staff have made the path `trusted`, which is by default the folder of `source`. Links below it are refused.
 
-    Return a text about files that were left out. It is empty if there were none. Raises `SubmissionRefused`.
+    Return a text about files that were left out and other copies of a lab, or "". Raises `SubmissionRefused`.
     """
     with _opened(source, source if only else trusted or source.parent) as opened:
         tree = _Tree(target.with_name(f"{target.name}.tree"))
@@ -87,11 +88,21 @@ def take(source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path |
             tree.unpack(archive)
     labs = _labs_in(tree.folder)
     _check_unused(tree, only, [folder for folder, _ in labs])
+    copies = _other_copies(tree.folder, labs)
     for folder, name in labs or [(tree.folder, "")]:
         (target / name).parent.mkdir(parents=True, exist_ok=True)
         folder.rename(target / name)
     discard(tree.folder)
-    return tree.remark()
+    return "; ".join(filter(None, (tree.remark(), copies)))
+
+
+def read_file(source: Path, name: str) -> bytes:
+    """Return the content of one file in a download."""
+    for item in items(source, (f"{name}/",)):
+        if file := item.open():
+            with file:
+                return file.read()
+    raise SubmissionRefused(f"{name} is missing")
 
 
 def extract(archive: Path, target: Path) -> None:
@@ -152,7 +163,7 @@ def items(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
     if not is_tar and not zipfile.is_zipfile(source):
         raise SubmissionRefused("the archive is damaged, or of a kind that cannot be unpacked: hand in a new .zip")
     separator = "/" if only else "\\"
-    found = _in_tar(source, separator) if is_tar else _in_zip(source, separator)
+    found = _in_tar(source, separator) if is_tar else _in_zip(source, separator, only)
     return (item for item in found if _is_wanted(item.name, only))
 
 
@@ -191,16 +202,24 @@ def _in_folder(path: str, only: tuple[str, ...], above: str = "", parent: int | 
         yield Item(above or Path(path).name, stat.S_IFREG, partial(_fail, error))
         return
     try:
-        for entry in sorted(os.scandir(folder), key=lambda entry: entry.name):
-            name = above + readable(entry.name)
+        for entry in _names_in(folder, () if above else only):
+            name = above + readable(entry)
             if not _is_wanted(name, only):
                 continue
-            if entry.is_dir(follow_symlinks=False) and not _is_too_long(name):
-                yield from _in_folder(entry.name, only, f"{name}/", folder)
+            mode = os.lstat(entry, dir_fd=folder).st_mode
+            if stat.S_ISDIR(mode) and not _is_too_long(name):
+                yield from _in_folder(entry, only, f"{name}/", folder)
             else:
-                yield Item(name, entry.stat(follow_symlinks=False).st_mode, partial(_read, entry.name, folder))
+                yield Item(name, mode, partial(_read, entry, folder))
     finally:
         os.close(folder)
+
+
+def _names_in(folder: int, only: tuple[str, ...]) -> list[str]:
+    """Return the names in an open folder. Avoid listing a whole class to find the parts of one student."""
+    wanted = {part.partition("/")[0] for part in only}
+    are_there = wanted and all(os.access(name, os.F_OK, dir_fd=folder) for name in wanted)
+    return sorted(wanted if are_there else os.listdir(folder))  # `readable` may have changed a name
 
 
 def _read(name: str, folder: int) -> IO[bytes]:
@@ -227,9 +246,49 @@ def _in_tar(file: Path, separator: str) -> Iterator[Item]:
             pass
 
 
-def _in_zip(file: Path, separator: str) -> Iterator[Item]:
-    with zipfile.ZipFile(file) as archive:
-        for info in archive.infolist():
+class _ZipIndex:
+    """The table of contents of the download of a class, sorted by name."""
+
+    def __init__(self, file: Path) -> None:
+        with file.open("rb") as opened:
+            self.archive = zipfile.ZipFile(opened)
+        self._infos = sorted(self.archive.infolist(), key=self._key)
+
+    @staticmethod
+    def _key(info: zipfile.ZipInfo) -> str:
+        return f"{_safe_name(_name_of(info))}/"
+
+    def below(self, parts: Iterable[str]) -> Iterator[zipfile.ZipInfo]:
+        """Yield the members in these parts."""
+        for part in parts:
+            start, end = (bisect_left(self._infos, each, key=self._key) for each in (part, part + "\U0010ffff"))
+            yield from self._infos[start:end]
+
+
+_indexes: Final[dict[tuple[int, ...], _ZipIndex]] = {}
+
+
+def remember(download: Path) -> None:
+    """Keep the table of contents of a zip file, so that `take` does not read it again for each student.
+
+    The processes of `apart` inherit it. Call this only after one of them has read the file within its limits.
+    """
+    _indexes.clear()
+    if _begins_like_zip(download):
+        _indexes[_identity(download)] = _ZipIndex(download)
+
+
+def _identity(file: Path) -> tuple[int, ...]:
+    status = file.stat()
+    return status.st_dev, status.st_ino, status.st_size, status.st_ctime_ns
+
+
+def _in_zip(file: Path, separator: str, only: tuple[str, ...]) -> Iterator[Item]:
+    index = _indexes.get(_identity(file)) if only and only != EVERY_PART else None
+    with file.open("rb") as opened:
+        archive = index.archive if index else zipfile.ZipFile(opened)
+        archive.fp = opened  # processes must not share a position in the file
+        for info in index.below(only) if index else archive.infolist():
             if info.flag_bits & 1:
                 raise SubmissionRefused("the archive needs a password: hand in one without")
             name = _name_of(info).replace(separator, "/")
@@ -339,6 +398,25 @@ def _labs_in(tree: Path) -> list[tuple[Path, str]]:
         told = ", ".join(shown_part(str(folder.relative_to(tree))) for folder, _ in nearest[:MOST_SHOWN])
         raise SubmissionRefused(f"it has labs in several folders ({told}): hand in one of them")
     return nearest
+
+
+def _other_copies(tree: Path, labs: list[tuple[Path, str]]) -> str:
+    """Name the folders that have a lab but are not graded, or return "". The student may have meant one of them."""
+    used = {folder for folder, _ in labs}
+    found = sorted(file.parent for file in tree.rglob("roles.py") if file.is_file())
+    graded = [folder for folder in found if folder in used or (folder.parent in used and folder.name in PACKAGES)]
+    packages = {folder.name for folder in graded} | {name for _, name in labs if name}
+    handouts = [folder for file in tree.rglob(str(LIST)) for folder in file.parents if folder / LIST == file]
+    official = [handout / name for handout in handouts for name in (*HARNESS, *PACKAGES, "examples", "runs")]
+    others = [
+        folder
+        for folder in found
+        if folder not in graded
+        and (folder.name in packages or _own_package(folder / "roles.py") in packages)
+        and not any(map(folder.is_relative_to, official))
+    ]
+    told = ", ".join(shown_part(str(folder.relative_to(tree))) for folder in others[:MOST_SHOWN])
+    return told and f"a second copy of a lab was not graded: {told}"
 
 
 def _check_unused(tree: _Tree, parts: Iterable[str], used: list[Path]) -> None:

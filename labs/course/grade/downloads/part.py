@@ -1,0 +1,29 @@
+"""The interface between the readers of the platforms and the rest of the grader."""
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import NamedTuple
+
+
+class Part(NamedTuple):
+    """A file or folder at the top of a download, and its owner."""
+
+    path: str
+    id: str
+    """The platform's id of the student or group, or "" for a file that the platform itself has added."""
+    name: str = ""
+    late: bool = False
+    attempt: int | None = None
+    """Greater for a later attempt. None if the platform does not tell."""
+    series: str = ""
+    """An attempt replaces only the earlier ones of the same series."""
+    aliases: tuple[str, ...] = ()
+    """As in `StudentEntry`."""
+    team: str = ""
+    unclear: bool = False
+    """Whether the id could also be at another place in the path. Students choose its beginning and its end."""
+
+
+Content = Callable[[str], bytes]
+"""Returns the content of a file at the top of the download."""
+Reader = Callable[[Sequence[str], Content], Iterable[Part]]
+"""Gets the names at the top of a download. Returns a part for each owner of each name that it recognises."""

@@ -1,0 +1,50 @@
+"""A student of the class, and the place of this student's work."""
+
+import hashlib
+import re
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+LONGEST: Final = 80
+"""A folder's name contains at most this many characters of the id."""
+
+
+@dataclass(frozen=True, slots=True)
+class StudentEntry:
+    """A student or submission to grade."""
+
+    id: str
+    name: str
+    source: Path | None
+    """The folder or archive, or None if nothing was handed in."""
+    only: tuple[str, ...] = ()
+    """The files and folders in `source` that belong to this student, or () if all of them do."""
+    late: bool = False
+    """Whether the download or the class list marks the submission as late."""
+    refused: str = ""
+    """Why it is not graded, although something was handed in."""
+    trusted: Path | None = None
+    """The beginning of `source` that the staff have made, so that it may contain links."""
+    team: str = ""
+    """The student's team, or "". All members of a team have the same `source` and `only`."""
+    remark: str = ""
+    """A text for the note of the grade, such as which of several attempts counts."""
+    unmatched: bool = False
+    """Whether this work has no row in the class list, or it is not clear which work is this student's."""
+    platform: str = ""
+    """The platform whose download contains this work, or ""."""
+    aliases: tuple[str, ...] = ()
+    """Logins, addresses or student numbers to look for in the class list in place of `id`. The best comes first."""
+
+    @property
+    def folder(self) -> str:
+        """A unique folder name for this id. It is valid on every file system.
+
+        If the id cannot be the name, a hash is added. The hash is long, and the character before it occurs in no plain
+        name. So students cannot choose an id that leads to the folder of another student.
+        """
+        plain = re.sub(r"[^A-Za-z0-9._-]", "_", self.id)[:LONGEST].lstrip(".-").rstrip(".")  # FAT ignores a last dot
+        if plain and plain == self.id:
+            return plain
+        return f"{plain or '_'}~{hashlib.sha256(self.id.encode()).hexdigest()[:16]}"
