@@ -27,7 +27,7 @@ def titles(package: str) -> set[str]:
     return {title for file in files for title in TITLE.findall(file.read_text())}
 
 
-@pytest.mark.parametrize("assignment", ASSIGNMENTS, ids=lambda file: str(file.parent.name))
+@pytest.mark.parametrize("assignment", sorted(ROOT.glob("lab?_*/README.md")), ids=lambda file: str(file.parent.name))
 def test_an_assignment_names_tests_that_exist(assignment: Path) -> None:
     _, _, table = assignment.read_text().partition("| when this fails | look at |\n|---|---|\n")
     named = re.findall(r"^\| (.+?) \| ", table, re.MULTILINE)

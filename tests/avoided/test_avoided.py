@@ -21,7 +21,7 @@ BASIC = {
     "pbservice": "test_single_primary",
     "paxos": "test_single_proposer",
     "paxosrsm": "test_places",
-    "kvpaxos": "test_memory_grows_with_clients_only",
+    "kvpaxos": "test_clerk_asks_others",
     "shardmaster": "test_basic",
     "shardkv": "test_basic_join_leave",
     "durability": "test_server_alone",
@@ -35,7 +35,7 @@ NOTICED = [
     ("backup_has_the_only_copy", "pbservice", "test_data_survives_the_backup"),
     ("living_peer_decides", "paxos", "test_proposer_is_cut_off"),
     ("no_first_phase", "paxos", "test_proposer_is_cut_off"),
-    ("no_promises", "paxos", "test_late_promise"),
+    ("no_promises", "paxos", "test_rivals"),
     ("votes_without_values", "paxos", "test_proposer_is_cut_off"),
     ("first_value_wins", "paxos", "test_minority_missed_a_decision"),
     ("most_common_value_wins", "paxos", "test_late_accepts"),
@@ -68,14 +68,12 @@ def statuses(design, suite, tests, folder):
     shutil.copy(DESIGNS / f"{design}.py", package / "design.py")
     with (package / "roles.py").open("a") as roles:
         roles.write(f"\nfrom {suite.package} import design\nROLES = ROLES | getattr(design, 'ROLES', {{}})\n")
-    items = graded_items(suite)
+    items = [graded_items(suite)[test] for test in tests]
     with SimWorker() as worker:
         return [
             outcome.status
-            for test in tests
-            for outcome in worker.run(
-                items[test].file, test, suite.package, [1], [folder], PATIENCE, failed_twice=False
-            )
+            for item in items
+            for outcome in worker.run(item.file, item.name, suite.package, [1], [folder], PATIENCE, failed_twice=False)
         ]
 
 

@@ -66,6 +66,7 @@ class Data:
             case p.Move(shard, gid) if gid in newest.groups and newest.shards[shard] != gid:
                 shards = [*newest.shards[:shard], gid, *newest.shards[shard + 1 :]]
                 self.configs.append(p.Config(newest.num + 1, shards, newest.groups))
+        return None
 
     def balance(self, groups):
         shards = [gid if gid in groups else p.NOBODY for gid in self.configs[-1].shards]

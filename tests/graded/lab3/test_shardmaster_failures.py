@@ -470,6 +470,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     few = random.sample(masters.names, len(masters.names) // 2)
     attack = Attack(cluster, masters.names if random.random() < 0.3 else few)
     clerks = (await five_clerks(masters))[:3]
+    await clerks[0].query()  # after the failures, there may be no more answers
     turns, over = Turns(masters), asyncio.Event()
     busy = [cluster.spawn(turns.go_on(ck, over)) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
