@@ -211,3 +211,47 @@ def test_a_column_of_names_may_contain_numbers_instead(tmp_path: Path) -> None:
     (tmp_path / "class/Ann Lee_101_assignsubmission_file_").mkdir(parents=True)
     found = intake.find([tmp_path / "class"], written(tmp_path / "class.csv", "Email,Student\na@x,101\nb@x,102\n"))
     assert [entry.id for entry in found if entry.source and not entry.refused] == ["101"]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "id, last_name, first_name\n7, Lee, Ann\n",
+        "Nachname;Vorname;Matrikelnummer\nLee;Ann;7\n",
+        "Email,staff@example.org\n\nname,id\nAnn Lee,7\n",
+        "id,name,quiz\n7,Ann Lee,3\nTotal,,3\n,Average,3\nTotal: 1 student\n",
+        "id,name\n7,Ann Lee,,\nid,name\n",
+    ],
+)
+def test_only_students_are_read_from_a_list_made_by_hand(tmp_path, text):
+    (tmp_path / "class.csv").write_text(text)
+    table = roster.read(tmp_path / "class.csv")
+    assert [(name, table.name(row)) for row, name in table.students([])] == [("7", "Ann Lee")]
+
+
+@pytest.mark.parametrize(
+    ("text", "team", "late"),
+    [
+        ("id,Team\n7,Red", "Red", False),
+        ("id,Team\n7,-", "", False),
+        ("id,Group,Team (70)\n7,Monday,5", "", False),
+        ("Identifier,Status,Group,Grade\n7,Submitted for grading - 3 hours late,Red,", "Red", True),
+        ("Identifier,Status,Group,Grade\n7,Submitted for grading,Default group,", "", False),
+        ("ID,Status,Gruppe,Bewertung,Bestwertung\n7,Abgegeben - 2 Tage später,Rot,,10", "Rot", True),
+        ("SID,Lateness (H:M:S)\n7,00:00:00", "", False),
+        ("SID,Lateness (H:M:S)\n7,00:10:00", "", True),
+    ],
+)
+def test_teams_and_late_marks_are_read(tmp_path, text, team, late):
+    table = roster.read(written(tmp_path / "class.csv", text))
+    assert [(table.team(row), table.late(row)) for row in table.rows] == [(team, late)]
+
+
+def test_another_spelling_of_an_id_matches_only_if_it_is_unambiguous():
+    index = roster.Index([("#ALee", 1), ("0042", 2), ("07", 3), ("007", 4), ("", 5)])
+    assert list(map(index.find, ("alee", "42", "07", "7", ""))) == [1, 2, 3, None, None]
+
+
+def test_students_keep_their_ids_after_a_spreadsheet_dropped_the_zeros(tmp_path):
+    table = roster.read(written(tmp_path / "class.csv", "id\n42\n43"))
+    assert table.ids_like(["0042"]) == {2: "0042", 3: "43"}

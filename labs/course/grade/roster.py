@@ -72,7 +72,7 @@ class Roster:
         maximum = headings.worksheet_maximum(self.rows) if has_maximum or not is_english else None
         if maximum:
             by_position = {"identifier": 0, "grade": maximum - 1, "maximum grade": maximum}
-            if maximum > 3 and self.column("status") != 1:  # anonymous grading leaves out the names
+            if maximum > 3 and 1 not in map(self.column, ("status", *IDS)):  # anonymous grading leaves out the names
                 by_position["full name"] = 1
             self._columns = {key(name): number for name, number in by_position.items()} | self._columns
         is_translated = "bewertung" in map(str.lower, self.head) and has_maximum  # its identifier is called "ID"

@@ -111,7 +111,7 @@ def _shown(value: object, number_format: str) -> str:
 
 def number(cell: str) -> float | None:
     """Return the number in a cell, with a decimal point or comma, or None. 1,000.00 and 1.000,00 are a thousand."""
-    found = re.fullmatch(r"(-?\d+(?:[.,\s]\d{3})*?)(?:[.,](\d+))?", cell.strip())
+    found = re.fullmatch(r"(-?\d+(?:[.,\s]\d{3})*?)(?:[.,](\d+(?:[eE][+-]?\d\d?)?))?", cell.strip())
     return float(re.sub(r"[.,\s]", "", found[1]) + "." + (found[2] or "0")) if found else None
 
 

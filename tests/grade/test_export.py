@@ -1,0 +1,211 @@
+"""The grades that reach the gradebook: the column, the scale, and the cells that must stay as they are."""
+
+import csv
+import io
+import random
+
+import openpyxl
+import pytest
+
+from labs.course.grade import export, result_files, roster
+from labs.course.grade.grades import VERSION, ClassResult, Grade
+from labs.support.usage import BadUsage
+
+
+@pytest.fixture
+def read(tmp_path):
+    def read(text):
+        (tmp_path / "class.csv").write_text(text)
+        return roster.read(tmp_path / "class.csv")
+
+    return read
+
+
+def grade(name, points=0, outcome="graded", **more):
+    more = {"source": "" if outcome == "missing" else "work.zip", "max_points": 8} | more
+    return Grade(id=name, name=name, folder=name, outcome=outcome, points=points, tests=[], **more)
+
+
+def result(*grades):
+    return ClassResult(VERSION, "lab1", 0, 8, "all", [], list(grades))
+
+
+def canvas(cells="", heads="Lab 1 (70)"):
+    maxima = ",20.00" * len(heads.split(","))
+    return f"Student,ID,Section,{heads}\n  Points Possible,,{maxima}\nAnn Lee,11,A,{cells}\n"
+
+
+def lines(plan):
+    return plan.content.decode("utf-8-sig").splitlines()
+
+
+@pytest.mark.parametrize(
+    ("old", "given", "new", "attention"),
+    [
+        ("", grade("11", 8), "20", False),
+        ("", grade("11", 1, max_points=3), "6.67", False),
+        ("", grade("11", 0, "missing"), "0", False),
+        ("", grade("11", 0, "refused"), "0", False),
+        ("3", grade("11", 4, "missing"), "10", False),  # a correction by staff
+        ("20.00", grade("11", 8), "20.00", False),
+        ("EX", grade("11", 0, "missing"), "EX", False),
+        ("EX", grade("11", 8), "EX", False),
+        ("17.00", grade("11", 0, "missing"), "17.00", False),
+        ("17.00", grade("11", 0, "refused"), "17.00", False),
+        ("B+", grade("11", 8), "B+", True),
+        ("", grade("11", 0, "broken"), "", True),
+        ("", grade("11", 0, "refused", unmatched=True), "", True),
+        ("", grade("11", 0, "refused", source=""), "", True),
+        ("Needs Grading", grade("11", 0, "missing"), "Needs Grading", True),
+    ],
+)
+def test_a_cell_changes_only_for_a_reliable_grade(read, old, given, new, attention):
+    plan = export.plan(read(canvas(old)), result(given))
+    assert (lines(plan)[-1], plan.needs_attention) == (f"Ann Lee,11,A,{new}", attention)
+
+
+def test_the_column_the_scale_and_replaced_grades_are_announced(read):
+    assert export.plan(read(canvas("17.00")), result(grade("11", 6))).lines == [
+        "1 grade goes into the column 'Lab 1 (70)', scaled from 8 to 20 points.",
+        "Replaced for 11: 17.00 -> 15",
+    ]
+
+
+def test_nobody_gets_0_for_missing_work_while_other_work_has_no_row(read):
+    plan = export.plan(read(canvas()), result(grade("11", 0, "missing"), grade("annie", 0, "refused", unmatched=True)))
+    assert (plan.changes, plan.needs_attention) == ([], True)
+    assert "annie" in plan.lines[1]
+
+
+@pytest.mark.parametrize(
+    ("heads", "cells", "wanted"),
+    [
+        ("Lab 1 Checkpoint (70),Replication (71)", ",", None),
+        ("Lab 1 warm-up (70),Replication (71)", "5,", None),
+        ("Lab 1 (70),Lab 1 (71)", ",", None),
+        ("Lab 1 (70),Lab 1 (71)", ",", "Lab 1"),
+        ("Lab 1 (70)", "", "Lab 1 (71)"),
+        ("Lab 1 (70)", "", "ID"),
+    ],
+)
+def test_a_column_is_not_guessed(read, heads, cells, wanted):
+    table = read(canvas(cells, heads))
+    with pytest.raises(BadUsage, match=r"Choose one with --column: 'Lab 1"):
+        export.column(table, "lab1", wanted)
+    plan = export.plan(table, result(grade("11", 8)), wanted)
+    assert (plan.column.position, plan.needs_attention) == (None, True)
+
+
+@pytest.mark.parametrize(
+    ("heads", "wanted", "name"),
+    [
+        ("Lab 1 Checkpoint (70),Replication (71)", "replication", "Replication (71)"),
+        ("Lab 1 Checkpoint (70),Replication (71)", "lab1", "lab1"),
+        ("Matlab 1 (70),Lab 01: Replication (71)", None, "Lab 01: Replication (71)"),
+        ("Lab (1),Grade (71)", None, "lab1"),
+    ],
+)
+def test_the_name_of_a_chosen_column_finds_it_again(read, heads, wanted, name):
+    table = read(canvas(",", heads))
+    assert export.column(table, "lab1", wanted) == export.column(table, "lab1", name)
+    assert export.column(table, "lab1", wanted).name == name
+
+
+PLATFORMS = {
+    "canvas reordered": (
+        "Lab 1 (70),Section,Quiz (71),ID,Student\n20,,5,,Points Possible\n,A,4,11,Ann\n",
+        "Student,ID,Section,Lab 1 (70)\nPoints Possible,,,20\nAnn,11,A,12.5",
+    ),
+    "blackboard": (
+        "Username,Quiz [Total Pts: 5 Score] |8,Lab 1 [Total Pts: 20 Score] |9\n11,4,Needs Grading\n",
+        "Username,Lab 1 [Total Pts: 20 Score] |9\n11,12.5",
+    ),
+    "brightspace": (
+        "OrgDefinedId,Email,Lab 1 Points Grade <Numeric MaxPoints:20 Weight:5>,End-of-Line Indicator\n#011,a@x,,#\n",
+        "OrgDefinedId,Lab 1 Points Grade <Numeric MaxPoints:20 Weight:5>,End-of-Line Indicator\n#011,12.5,#",
+    ),
+    "brightspace new": (
+        "Username,End-of-Line Indicator\n#11,#\n",
+        "Username,lab1 Points Grade,End-of-Line Indicator\n#11,5,#",
+    ),
+    "gradescope": ("SID,Total Score,Max Points\n11,,20.0\n", "SID,Total Score,Max Points\n11,12.5,20.0"),
+    "gradescope course": ("SID,Lab 1,Lab 1 - Max Points\n11,,20\n", "SID,Lab 1,Lab 1 - Max Points\n11,12.5,20"),
+    "exponent": ("id,Grade,Max Points\n11,,2.0E+01\n", "id,Grade,Max Points\n11,12.5,2.0E+01"),
+    "formula": ("id,name\n11,=2*3\n", "id,name,lab1\n11,'=2*3,5"),
+}
+
+
+@pytest.mark.parametrize("platform", PLATFORMS)
+def test_each_platform_gets_its_own_format(read, platform):
+    before, after = PLATFORMS[platform]
+    assert lines(export.plan(read(before), result(grade("11", 5)))) == after.splitlines()
+
+
+@pytest.mark.parametrize(
+    ("head", "participant"),
+    [
+        ("Identifier,Full name,Status,Grade,Maximum Grade,Last modified (grade)", "Participant 11"),
+        ("ID,Vollständiger Name,Status,Bewertung,Bestwertung,Zuletzt geändert", "Teilnehmer/in11"),
+        ("Identifiant,Nom complet,Statut,Note,Note maximale,Dernière modification", "Participant11"),
+        ("Tunniste,Koko nimi,Tila,Arviointi,Maksimi,Muokattu", "Osallistuja11"),
+    ],
+)
+def test_moodles_worksheet_may_have_any_language(read, head, participant):
+    table = read(f'{head}\n{participant},Ann Lee,x,"4,00","20,00",-\n')
+    assert [(name, table.name(row)) for row, name in table.students([])] == [("11", "Ann Lee")]
+    assert lines(export.plan(table, result(grade("11", 5))))[1] == f'{participant},Ann Lee,x,"12,5","20,00",-'
+
+
+def test_a_workbook_keeps_its_title_formulas_and_texts(tmp_path):
+    book = openpyxl.Workbook()
+    sheet = book.create_sheet("Class")
+    rows = [["Spring", None, None], ["id", "name", "Lab 1"], [11, "=2*3", None], [12, "Bo", "=3+4"]]
+    for row in rows:
+        sheet.append(row)
+    sheet["A3"].number_format, sheet["B3"].data_type = "0000", "s"
+    book.save(tmp_path / "class.xlsx")
+    result_files.write_roster(tmp_path, tmp_path / "class.xlsx")
+    plan = result_files.write_class(tmp_path, result(grade("0011", 5.5), grade("12", 1)))
+    written = openpyxl.load_workbook(tmp_path / "import.xlsx")["Class"]
+    rows[2][2] = 5.5
+    assert (list(map(list, written.values)), written["B3"].data_type) == (rows, "s")
+    assert (lines(plan)[1], plan.needs_attention) == ("0011,'=2*3,5.5", True)
+
+
+@pytest.mark.parametrize("seed", range(100))
+def test_an_export_changes_only_the_grades_that_it_announces(read, seed):
+    rng = random.Random(seed)
+    key, lab, other, maximum = rng.choice(
+        [
+            ("id", "Lab 1", "Lab 10", 8),
+            ("ID", "Lab 1 (70)", "Lab 2 (71)", 20),
+            ("Identifier", "Grade", "Feedback comments", 20),
+            ("Username", "Lab 1 [Total Pts: 40 Score] |9", "Quiz [Total Pts: 5 Score] |8", 40),
+            ("OrgDefinedId", "Lab 1 Points Grade <Numeric MaxPoints:4>", "End-of-Line Indicator", 4),
+        ]
+    )
+    head = rng.sample([key, lab, other, "Student", "Section", "Maximum Grade"], 6)
+    before = [dict.fromkeys(head, "") | {"Student": "Points Possible", lab: "20"}] * (key == "ID")
+    grades = {}
+    for number in rng.sample(range(100, 999), 12):
+        row = {name: rng.choice(["", "-", "EX", "3.50", "0", 'a "b";\nc,', "Zoé", "007"]) for name in head}
+        before.append(row | {key: f"0{number}", "Student": rng.choice(["Lee, Ann", "Total"]), "Maximum Grade": "20"})
+        outcome = rng.choice(["graded", "graded", "missing", "refused", "broken"])
+        grades[f"0{number}"] = grade(f"0{number}", rng.randrange(17) / 2 * (outcome == "graded"), outcome)
+    text, separator = io.StringIO(), rng.choice(",;")
+    csv.writer(text, delimiter=separator).writerows([head, *([row[name] for name in head] for row in before)])
+
+    plan = export.plan(read(text.getvalue()), result(*grades.values()))
+
+    changes = {change.student: change for change in plan.changes}
+    after = csv.DictReader(io.StringIO(plan.content.decode("utf-8-sig"), newline=""), delimiter=separator)
+    for old, new in zip(before, after, strict=True):
+        given, change = grades.get(old[key]), changes.pop(old[key], None)
+        assert new.items() <= (old | ({lab: change.new} if change else {})).items()
+        if given and given.outcome == "graded" and old[lab] in ("", "-", "3.50", "0", "007"):
+            assert float(new[lab].replace(",", ".")) == given.points * maximum / 8
+        elif change:
+            assert (given.outcome in ("missing", "refused"), old[lab].strip("-"), new[lab]) == (True, "", "0")
+        if change and old[lab].strip("-"):
+            assert f"Replaced for {old[key]}: {old[lab]} -> {new[lab]}" in plan.lines
+    assert not changes
