@@ -212,7 +212,9 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
     metavar="DIR",
     help="Also use the tests in DIR, which students do not have. They only see the titles.",
 )
-@click.option("--roster", type=EXISTING_FILE, metavar="CSV", help="Class list, as Canvas, Moodle or Excel save it.")
+@click.option("--roster", type=EXISTING_FILE, metavar="FILE", help="Class list or gradebook, as CSV or .xlsx.")
+@click.option("--column", metavar="NAME", help="Column of the class list for the points.  [default: that of the lab]")
+@click.option("--dry-run", is_flag=True, help="Only show who is matched to what, the column, and a rough time.")
 @with_options("keyword", "repeat", "until_confident", "policy", "patience", "reference")
 @by_these_means
 @click.option("--gradescope", type=NEW_FILE, metavar="FILE", help="Save the results of one submission for Gradescope.")
@@ -226,8 +228,8 @@ def grade(**options: Any) -> int:
     lab grade --roster class.csv --out grades --lab lab1
 
     If grading was interrupted, the same command continues it. Submissions that have changed are graded again. Exit
-    status: 0 all are graded, 2 bad usage, 3 some tests were inconclusive, 130 interrupted. docs/grading.md describes
-    the files.
+    status: 0 all are graded, 2 bad usage or a full disk, 3 something needs your attention, 130 interrupted.
+    docs/grading.md describes the files.
     """
     from labs.course.grade import grading_run
     from labs.course.grade.grader import GradingResources
@@ -259,7 +261,8 @@ def grade(**options: Any) -> int:
 def regrade(**options: Any) -> int:
     """Grade some submissions or tests again.
 
-    DIR is the folder with the results of `lab grade`. The new files also show the old points.
+    DIR is the folder with the results of `lab grade`. The new files also show the old points. Without --student, -k
+    and --only, the class gets today's tests and points.
 
     \b
     lab regrade grades --student alice

@@ -1,7 +1,6 @@
 """Run one graded test in one world, and collect its result and, if it fails, its logs, trace and history."""
 
 import asyncio
-import errno
 import inspect
 import math
 import re
@@ -29,6 +28,7 @@ from labs.scoring.confidence import MOST_RUNS, Decision, RunCounts, decide
 from labs.scoring.results import REMARK, Failure, Status, worst
 from labs.simulation.one_run import NOT_IMPORTED, NOT_REPEATABLE, Outcome
 from labs.simulation.workers import MANY_SEEDS, SimWorker
+from labs.support import space
 from labs.support.paths import command, short, tests_of
 from labs.support.runfolders import RunLock
 from labs.support.submission import check_offered, commands, module_path
@@ -334,6 +334,8 @@ class Runner:
                     watch.stop()  # the servers could delay what follows
                     _forget_tasks()
                     cluster.stop_recording()
+                    if space.is_full(folder):  # ask now, because closing the cluster frees the space of its logs
+                        raise Inconclusive("the disk with the run's folder is full. Free some space.") from error
                     failure.where = _where(item, list(_frames(error)))
                     if not isinstance(error, ServerStopped):  # this error already shows the log of its server
                         failure.logs = _tails({name: cluster.log(name) for name in cluster.names})
@@ -354,8 +356,9 @@ class Runner:
             complaint = watch.complaint()
         except Exception as error:
             failure.message = "".join([f"{HARNESS_FAILED}\n", *traceback.format_exception(error)])
-            is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
-            is_excused = (is_full and self._shares_disk) or (watch.complaint() and not isinstance(error, MemoryError))
+            lacks_space = isinstance(error, OSError) and error.errno in space.FULL
+            is_full = lacks_space and (self._shares_disk or space.is_full(folder))
+            is_excused = is_full or (watch.complaint() and not isinstance(error, MemoryError))
             return "inconclusive" if is_excused else "error"
         else:
             return "passed"

@@ -71,9 +71,9 @@ def test_a_folder_of_a_release_can_be_regraded(release, tmp_path):
     done = lab("regrade", out)
     assert done.returncode == 0, done.stdout + done.stderr
     new = results(out)["solved"]
-    assert [(test["status"], test["before"]) for test in new["tests"]] == [
-        ("passed", test["points"]) for test in old["tests"]
-    ]
+    assert {test["id"].split("::")[1]: (test["status"], test["before"]) for test in new["tests"]} == {
+        test["id"].split("::")[1]: ("passed", test["points"]) for test in old["tests"]
+    }
     assert (new["before"], new["points"]) == (old["points"], new["max_points"])
 
 
@@ -376,9 +376,10 @@ def test_students_do_not_see_how_long_a_hidden_test_took() -> None:
 
 
 def new_grader(out: Path) -> Grader:
-    """Make a grader that has no tests, and 100 seconds for each submission."""
+    """Make a grader that has one test, and 100 seconds for each submission."""
     settings = Settings((), None, until_confident=False, policy="all", patience=1.0)
-    return Grader(out, Journal(out), JournalHeader(settings, [], 0.0), GradingResources(seconds=100.0))
+    tests = [Attempt("a", "a", "A", "viewservice", "lab1", "process", 2)]
+    return Grader(out, Journal(out), JournalHeader(settings, tests, 0.0), GradingResources(seconds=100.0))
 
 
 def test_a_changed_submission_keeps_its_correction(tmp_path: Path) -> None:

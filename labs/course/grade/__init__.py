@@ -2,6 +2,8 @@
 
 * `grading_run`: The command `lab grade`. `regrade` is the command `lab regrade`.
 * `intake`: Finds the submissions. `unpacking` copies them safely. `roster` reads class lists.
+* `submissions`: The copies in the output folder, and the teams that share a run. `dry_run` only shows them.
+* `scale`: The tests and points that all grades of a folder use.
 * `grader`: Starts the jobs and saves the grades.
 * `job`: Grades one submission: it starts `lab test` as a process, watches it, and reads its results.
 * `local`: Runs jobs on this machine. `budget` decides how many at once.
@@ -9,7 +11,7 @@
 * `grades`: The grades, as they are written to `results.json`.
 * `journal`: Records what has happened in an output folder so far.
 * `result_files`: Writes the results, with `classpage`, `studentpage`, `gradescope` and `classroom`.
-* `progress`: Shows the progress in the terminal.
+* `progress`: Shows the progress in the terminal, and `summary` the end.
 
 How it works, and why:
 

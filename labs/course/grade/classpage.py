@@ -38,7 +38,7 @@ def page(result: ClassResult, students: str) -> str:
 
 def _tiles(result: ClassResult) -> list[tuple[str, str]]:
     """Return the most important figures, each with its caption."""
-    there = [grade.points for grade in result.submissions if grade.outcome != "missing"]
+    there = result.handed_in_points
     tiles = []
     if there:
         tiles = [

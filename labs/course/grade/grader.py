@@ -1,5 +1,7 @@
 """Run the jobs of one `lab grade` or `lab regrade`, and save the grades."""
 
+import errno
+import shutil
 import site
 import sys
 import tempfile
@@ -12,25 +14,26 @@ from types import ModuleType
 from typing import Any, Final, Self
 
 import psutil
-from rich.console import Console
+from msgspec.structs import replace
 from rich.text import Text
 
-from labs.course.grade import budget, local, result_files
+from labs.course.grade import budget, local, result_files, scale, summary
 from labs.course.grade.grades import (
     VERSION,
     ClassResult,
     Effort,
     Grade,
-    Outcome,
     corrected,
     is_hidden,
     merged,
+    reweighted,
     test_grades,
 )
 from labs.course.grade.intake import StudentEntry
 from labs.course.grade.job import GradingJob, GradingResult, Running
-from labs.course.grade.journal import Graded, GradingStarted, GradingTime, Journal, JournalHeader, now
+from labs.course.grade.journal import Graded, GradingStarted, GradingTime, Journal, JournalHeader, Rescaled, now
 from labs.course.grade.progress import ProgressTable
+from labs.course.grade.submissions import Submission, files_of, joined, teams
 from labs.course.version import version
 from labs.processes.sandbox import layers
 from labs.processes.sandbox.limits import Limits
@@ -38,11 +41,11 @@ from labs.processes.sandbox.plan import Sandbox
 from labs.runner.display import Terminal
 from labs.runner.one_test import PROOF
 from labs.scoring.points import max_points
-from labs.scoring.results import Attempt, rounded
-from labs.support.paths import command, short
+from labs.scoring.results import Attempt
+from labs.support import space
 from labs.support.submission import PACKAGES, packages
 from labs.support.suites import find_suites
-from labs.support.text import printable, readable, shortened
+from labs.support.text import printable, readable
 from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible
 
 WIDTH: Final = 120
@@ -83,19 +86,6 @@ class GradingResources:
         given = Limits.parse(limits or "")
         rest = {name: options.pop(name) for name in ("at_once", "workers", "cluster")}
         return cls(limits=given if sandbox else None, seconds=seconds or given.seconds, **rest)
-
-
-@dataclass(slots=True)
-class Submission:
-    """A submission that has no files, or whose files are in the output folder."""
-
-    entry: StudentEntry
-    digest: str = ""
-    """The hash of its files, or "" if there are none."""
-    refused: str = ""
-    """Why it cannot be graded, or "" if it can."""
-    remark: str = ""
-    """The files that were left out of it, in words."""
 
 
 class Grader:
@@ -143,6 +133,10 @@ class Grader:
         self._layers: list[layers.Layer] | None = None
         """The layers of the sandbox, tested before any submission ran. None if the jobs have to test them."""
         self._submissions: dict[str, Submission] = {}
+        self._partners: dict[str, list[Submission]] = {}
+        """For each submission that runs, the other members of its team."""
+        self._open_runs: dict[str, Path] = {}
+        """The folders of the runs that have begun in this call, and have not finished."""
         self._began: dict[str, float] = {}
         self._failed_once: set[str] = set()
         self.done: dict[str, Grade] = {}
@@ -150,33 +144,28 @@ class Grader:
         self._reported = 0.0
         self._board: ProgressTable
 
-    def wants(self, submission: Submission) -> bool:
-        """Whether a submission must be graded: it has no grade, it has changed, or the harness failed."""
-        grade = self._journal.grades.get(submission.entry.id)
-        if grade is None or grade.digest != submission.digest or grade.outcome == "broken":
-            return True
-        return not submission.digest and (grade.outcome, grade.note) != _without_files(submission)
-
     def run(self, todo: list[Submission], kept: int) -> int:
         """Grade these submissions, and write all files.
 
         `kept` is the number of submissions that are graded already. Return the exit status.
         """
         self._submissions = {each.entry.id: each for each in todo}
-        runnable = [each for each in todo if each.digest]
+        self._partners = {first.entry.id: others for first, *others in teams(todo) if first.digest}
+        runnable = [self._submissions[name] for name in self._partners]
         console = Terminal(width=None if sys.stdout.isatty() else WIDTH)
         shared = budget.share(len(runnable), self._plan.at_once, self._plan.workers)
         if runnable and (why := self._why_one_by_one()) and shared.at_once > 1:
             shared = budget.share(1, 1, self._plan.workers)
             console.print(why, highlight=False, soft_wrap=True)
-        labs = _labs(self._opened.catalogue)
+        labs = scale.lab_name(self._opened.catalogue)
         heading = f"{labs}, {shared.at_once} at once" + (f" with {shared.workers} workers" * (shared.workers > 1))
         if kept:
             console.print(f"{kept} of {kept + len(todo)} submissions have their grade already", highlight=False)
-        self._board = ProgressTable(console, heading, len(todo), len(self._opened.catalogue))
+        tests = {name: len(self._meant(name)) for name in self._partners}
+        self._board = ProgressTable(console, heading, len(todo), tests)
         for each in todo:
             if not each.digest:
-                outcome, note = _without_files(each)
+                outcome, note = each.without_files()
                 came = GradingResult(outcome, note, test_grades(self._opened.catalogue, [], {}, note), 0.0)
                 self._board.finish(self._put_down(each, came, 0))
         interrupted, earlier = False, len(self._journal.efforts)
@@ -188,12 +177,13 @@ class Grader:
                 interrupted = True
             if self._regrades and not interrupted:
                 self._save()
-            result = self.result()
             if not (self._regrades and (interrupted or self._dry_run)):
+                self._keep_one_scale()
+                result = self.result()
                 for grade in result.submissions:
                     result_files.write_student(self._out, grade, self._gradescope)
                 result_files.write_class(self._out, result)
-                _show(console, result, self._out, result.efforts[earlier:])
+                summary.show(console, result, self._out, result.efforts[earlier:])
         if interrupted:
             unchanged = ". Until it has finished, no grade changes" if self._regrades else ""
             console.print(Text(f"interrupted: the same command goes on from here{unchanged}", "red"))
@@ -204,8 +194,30 @@ class Grader:
 
     def _save(self) -> None:
         """Save the new grades. After a dry run, save the old grades again, so that the next run starts afresh."""
+        if self._opened is not self._journal.opened and not self._dry_run:
+            grades = {**self._journal.grades, **self.done}.values()
+            self._journal.add(Rescaled(self._opened, [self._on_scale(grade) for grade in grades]))
+            return
         for name, grade in self.done.items():
             self._journal.add(Graded(self._journal.grades[name] if self._dry_run else grade, now()))
+
+    def _on_scale(self, grade: Grade) -> Grade:
+        return reweighted(grade, self._opened.catalogue, self._opened.settings.policy)
+
+    def _keep_one_scale(self) -> None:
+        """Reweight the grades to which a release has given other points than those of the folder."""
+        for old in list(self._journal.grades.values()):
+            if (new := self._on_scale(old)) != old:
+                self._journal.add(Graded(replace(new, before=old.points), now()))
+                self._board.say(
+                    f"{printable(old.id)} had {old.points:g} of {old.max_points} points. "
+                    f"With the points of this folder's tests, these are {new.points:g} of {new.max_points}"
+                )
+
+    def _check_space(self) -> None:
+        """Raise `OSError` if the disk is full. A server that cannot write its log may fail a test."""
+        if space.is_full(self._out):
+            raise OSError(errno.ENOSPC, "No space left on device")
 
     def _why_one_by_one(self) -> str:
         """Prepare the sandbox. Return why submissions must not run at the same time, or "" if they may."""
@@ -251,7 +263,13 @@ class Grader:
                     self._clear_up()
                 else:
                     shared = _machines().run(cluster, jobs, self)
+        except OSError as error:
+            if error.errno in space.FULL:  # the next call must not take over results that the full disk has caused
+                for folder in self._open_runs.values():
+                    shutil.rmtree(folder, ignore_errors=True)
+            raise
         finally:
+            ran = [grade for name, grade in self.done.items() if name in self._partners]
             seconds = time.monotonic() - clock
             busy = None if cluster else min(1.0, (_busy_seconds() - used) / (seconds * (psutil.cpu_count() or 1)))
             effort = Effort(
@@ -262,7 +280,7 @@ class Grader:
                 workers=shared.workers,
                 where=cluster or "this machine",
                 busy=busy,
-                limit=budget.limit(seconds, shared, busy, [*self.done.values()]),
+                limit=budget.limit(seconds, shared, busy, ran),
             )
             self._journal.add(GradingTime(effort, now()))
 
@@ -277,8 +295,9 @@ class Grader:
             return
         self._clearing_up = True
         self._wanted = {grade.id: {test.id for test in grade.unclear} for grade in unclear}
-        there = [(self._submissions[each.id], each.seconds) for each in unclear]
-        local.run([(each.entry, self._job(each, 1, spent)) for each, spent in there], 1, self)
+        spent = {grade.id: grade.seconds for grade in unclear}
+        there = [team[0] for team in teams(self._submissions[name] for name in spent)]
+        local.run([(each.entry, self._job(each, 1, spent[each.entry.id])) for each in there], 1, self)
 
     def _meant(self, name: str) -> list[Attempt]:
         """Return the tests to run for a submission."""
@@ -348,7 +367,9 @@ class Grader:
         """Start a job on this machine. If it was interrupted or has crashed before, it continues where it stopped."""
         earlier = [] if self._clearing_up else self._earlier_runs(self._submissions[entry.id])
         run = f"{result_files.RUNS}/{entry.folder}/{self._journal.runs.get(entry.id, 0) + 1}"
+        self._check_space()
         self.begun(entry, run)
+        self._open_runs[entry.id] = self._out / run
         return Running(job, self.folder(entry), self._out / run, earlier)
 
     def begun(self, entry: StudentEntry, run: str) -> None:
@@ -359,6 +380,7 @@ class Grader:
 
     def progress(self, entry: StudentEntry, attempts: list[Attempt]) -> None:
         """Receive the results so far. Gradescope's file is updated too, in case run_autograder stops us."""
+        self._check_space()
         self._board.progress(entry, attempts)
         if self._wanted is None and attempts:
             tests = test_grades(self._opened.catalogue, attempts, {}, "not run yet")
@@ -368,6 +390,8 @@ class Grader:
 
     def finish(self, entry: StudentEntry, came: GradingResult, slot: int) -> bool:
         """Save the result of a job. Return True to run it again, after the first failure of the harness."""
+        self._check_space()
+        self._open_runs.pop(entry.id, None)
         if came.outcome == "broken" and entry.id not in self._failed_once:
             self._failed_once.add(entry.id)
             return True
@@ -380,12 +404,13 @@ class Grader:
                 [test for test in self._meant(entry.id) if is_hidden(test.test)], [], {}, came.note
             )
         came.seconds += self._spent.pop(entry.id, 0.0)
-        grade = self._put_down(self._submissions[entry.id], came, slot)
-        self._board.finish(grade)
-        if self._regrades:
-            return False
-        result_files.write_student(self._out, grade, self._gradescope)
-        if time.monotonic() - self._reported > REPORT_EVERY:
+        for member in (self._submissions[entry.id], *self._partners.get(entry.id, ())):
+            self._began[member.entry.id] = self._began.get(entry.id, now())
+            grade = self._put_down(member, came, slot)
+            self._board.finish(grade)
+            if not self._regrades:
+                result_files.write_student(self._out, grade, self._gradescope)
+        if not self._regrades and time.monotonic() - self._reported > REPORT_EVERY:
             self._reported = time.monotonic()
             result_files.write_class(self._out, self.result())
         return False
@@ -399,7 +424,11 @@ class Grader:
         grade = self._grade(submission, came, slot)
         old = self.done.get(grade.id) or self._journal.grades.get(grade.id)
         if self._wanted is not None and old is not None:
-            grade = merged(old, grade, self._best, note_before=not self._clearing_up)
+            grade = merged(self._on_scale(old), grade, self._best, note_before=not self._clearing_up)
+            if not self._clearing_up:  # show the points that the student really had, and not the reweighted ones
+                grade.before, had = old.points, {test.id: test.points for test in old.tests}
+                for test in grade.tests:
+                    test.before = None if test.before is None else had.get(test.id)
         elif old is not None:
             grade = corrected(grade, old.corrections)
         if not self._regrades:
@@ -409,15 +438,18 @@ class Grader:
 
     def _grade(self, submission: Submission, came: GradingResult, slot: int) -> Grade:
         entry = submission.entry
-        return Grade(
+        grade = Grade(
             id=entry.id,
             name=entry.name,
             folder=entry.folder,
             source=readable(str(entry.source or "")),
             digest=submission.digest,
             outcome=came.outcome,
-            note=printable(shortened("; ".join(filter(None, (came.note, submission.remark))))),
+            note=joined(came.note, submission.remarks),
+            remark=submission.remarks,
             late=entry.late,
+            team=entry.team,
+            unmatched=entry.unmatched,
             points=came.points,
             max_points=max_points(came.tests),
             version=version(),
@@ -427,15 +459,16 @@ class Grader:
             missing_layers=came.missing_layers,
             tests=came.tests,
         )
+        return reweighted(grade, self._meant(entry.id), self._opened.settings.policy)  # a run has today's points
 
     def result(self) -> ClassResult:
         """Collect all grades in the journal."""
         tests = self._opened.catalogue
         return ClassResult(
             version=VERSION,
-            lab=_labs(tests),
+            lab=scale.lab_name(tests),
             tests=len(tests),
-            max_points=rounded(sum(test.points for test in tests)),
+            max_points=scale.maximum(tests),
             policy=self._opened.settings.policy,
             efforts=self._journal.efforts,
             submissions=[self._journal.grades[name] for name in sorted(self._journal.grades)],
@@ -448,16 +481,6 @@ def _installed_solutions() -> list[Path]:
     return [folder / package for folder in folders for package in PACKAGES if exists(folder / package)]
 
 
-def _labs(tests: list[Attempt]) -> str:
-    """Return the names of the graded labs.
-
-    If only a part of a lab was graded, return the names of its graded suites instead.
-    """
-    suites = {test.suite for test in tests}
-    complete = {test.lab for test in tests if suites.issuperset(suite.name for suite in find_suites(test.lab))}
-    return " ".join(dict.fromkeys(test.lab if test.lab in complete else test.suite for test in tests))
-
-
 def _machines() -> ModuleType:
     """Import the module that grades on a cluster. Raises `BadUsage` if Dask is not installed."""
     try:
@@ -467,55 +490,7 @@ def _machines() -> ModuleType:
     return dask_cluster
 
 
-def _without_files(submission: Submission) -> tuple[Outcome, str]:
-    return ("refused", submission.refused) if submission.refused else ("missing", "nothing was handed in")
-
-
 def _busy_seconds() -> float:
     """Return the busy time of all processors since the machine was started, in seconds."""
     times = psutil.cpu_times()
     return float(sum(times[:3]) + sum(getattr(times, name, 0.0) for name in ("irq", "softirq", "steal")))
-
-
-def files_of(submission: StudentEntry | Grade, out: Path) -> Path:
-    """Return the folder of a submission's files in an output folder."""
-    return out.absolute() / result_files.SUBMISSIONS / submission.folder
-
-
-def _show(console: Console, result: ClassResult, out: Path, efforts: list[Effort]) -> None:
-    """Print a summary in a few lines. `efforts` is empty if this call of the command has run no tests."""
-    all_points = sorted(grade.points for grade in result.submissions)
-    if all_points:
-        middle = all_points[len(all_points) // 2]
-        told = f"{len(all_points)} submissions, {result.tests} tests: {all_points[0]:g} to {all_points[-1]:g} of"
-        console.print(f"{told} {result.max_points} points, median {middle:g}", highlight=False, soft_wrap=True)
-    for effort in efforts:
-        console.print(Text(f"took {effort.seconds:.0f} s. {effort.limit}"), soft_wrap=True)
-    missing = sorted({layer for grade in result.submissions for layer in grade.missing_layers})
-    if missing:
-        named = ", ".join(f"{layer} ({layers.MEANING[layer]})" for layer in missing)
-        told = f"the sandbox of this machine lacks {named}: {layers.consequence(missing)}. See docs/sandbox.md"
-        console.print(told, style="yellow", soft_wrap=True)
-    older = sum(bool(grade.digest) and not grade.version.endswith(version()) for grade in result.submissions)
-    if older:
-        again = f"{command()} regrade {short(out)} --dry-run"
-        told = f"{older} of {len(all_points)} grades are from an older version. To see whose would change: {again}"
-        console.print(told, soft_wrap=True)
-    unclear = sum(bool(grade.unclear) for grade in result.submissions)
-    if unclear:
-        again = f"{command()} regrade {short(out)} --only inconclusive"
-        console.print(
-            f"{unclear} submissions have inconclusive tests. To run these again: {again}",
-            style="yellow",
-            soft_wrap=True,
-        )
-    if failed := [grade.id for grade in result.submissions if grade.harness_failed]:
-        told = (
-            f"The harness failed for {shortened(', '.join(failed))}, so their points may be too low. The errors are in "
-            f"their results. To grade again: {command()} regrade {short(out)}"
-        )
-        console.print(Text(printable(told), "red"), soft_wrap=True)
-    files = {"grades": result_files.GRADES, "import": result_files.IMPORT, "page": result_files.CLASS_PAGE}
-    for what, name in files.items():
-        if (out / name).is_file():
-            console.print(f"{what:<8}{short(out / name)}", soft_wrap=True)

@@ -85,6 +85,8 @@ class Grade(msgspec.Struct, kw_only=True):
     outcome: Outcome
     note: str = ""
     """An explanation, if the outcome alone does not say everything."""
+    remark: str = ""
+    """The end of the note that is about what was handed in, and not about a run. It stays after a regrade."""
     late: bool = False
     """Whether it was handed in late, according to the download or the class list."""
     team: str = ""
@@ -180,6 +182,11 @@ class ClassResult(msgspec.Struct):
         """The total time of all calls of the command."""
         return sum(effort.seconds for effort in self.efforts)
 
+    @property
+    def handed_in_points(self) -> list[Points]:
+        """The points from which statistics are made. Students who have handed in nothing are left out."""
+        return [grade.points for grade in self.submissions if grade.outcome != "missing"]
+
 
 def is_hidden(test: str) -> bool:
     """Whether the test with this id is hidden from students. Such an id contains the whole path of the test's file."""
@@ -227,6 +234,23 @@ def points(tests: Iterable[TestGrade], corrections: Iterable[Correction] = ()) -
 def corrected(grade: Grade, corrections: list[Correction]) -> Grade:
     """Return a copy of a grade in which these corrections replace the old ones."""
     return msgspec.structs.replace(grade, corrections=corrections, points=points(grade.tests, corrections))
+
+
+def reweighted(grade: Grade, catalogue: Iterable[Attempt], policy: Policy) -> Grade:
+    """Return a grade with the tests, points and essential marks of `catalogue`. No test has to run for this.
+
+    Results of other tests are dropped, and tests without a result count as not run. Corrections stay as they are.
+    """
+    results = {test.id: test for test in grade.tests}
+    tests = []
+    for blank in catalogue:
+        test = results.get(blank.test) or _did_not_run(blank, "it did not run")
+        if test.max_points != blank.points:
+            is_partial = policy == "weighted" and test.status in ("failed", "error")
+            share = (test.pass_rate or 0.0) if is_partial else test.status == "passed"
+            test = msgspec.structs.replace(test, points=rounded(share * blank.points), max_points=blank.points)
+        tests.append(msgspec.structs.replace(test, essential=blank.essential))
+    return corrected(msgspec.structs.replace(grade, tests=tests, max_points=max_points(tests)), grade.corrections)
 
 
 def merged(old: Grade, new: Grade, best: bool = False, note_before: bool = True) -> Grade:

@@ -1,25 +1,32 @@
 """`lab grade`: grade submissions, and write all results to an output folder."""
 
 import os
-import re
 import sys
-from collections import Counter
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from labs.course.grade import classroom, intake, result_files, unpacking
-from labs.course.grade.apart import SubmissionRefused, apart
-from labs.course.grade.grader import Grader, GradingResources, Submission, files_of
+from labs.course.grade import classroom, dry_run, intake, result_files, scale
+from labs.course.grade.grader import Grader, GradingResources
+from labs.course.grade.grades import Grade
 from labs.course.grade.intake import StudentEntry
-from labs.course.grade.journal import FILE, Journal, JournalHeader, Settings, locked, now
-from labs.runner.suites_run import catalogue
+from labs.course.grade.journal import (
+    FILE,
+    ColumnChosen,
+    Graded,
+    Journal,
+    JournalHeader,
+    Selection,
+    Settings,
+    Withdrawn,
+    locked,
+    now,
+)
+from labs.course.grade.submissions import Submission, still_valid, take_in
 from labs.scoring.confidence import Policy
-from labs.support.paths import root
-from labs.support.submission import packages
+from labs.support.paths import command, short
 from labs.support.suites import SUITES
-from labs.support.text import readable, shown_part, visible
-from labs.support.usage import BadUsage
+from labs.support.text import readable, visible
+from labs.support.usage import INCONCLUSIVE, PASSED, BadUsage
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +51,9 @@ class GradeOptions:
     """The file in which Gradescope expects the results of a single submission."""
     github: bool = False
     """Whether to grade a single submission for GitHub Actions, as a step of a workflow."""
+    column: str | None = None
+    """The column of the class list that gets the points. None means the one of earlier calls, or else the lab's."""
+    dry_run: bool = False
 
 
 def grade(request: GradeOptions) -> int:
@@ -57,34 +67,59 @@ def grade(request: GradeOptions) -> int:
     earlier = list(Journal(request.out).grades) if request.roster and (request.out / FILE).is_file() else []
     entries = intake.find(request.sources, request.roster, single, earlier)
     handed_in = list(intake.real_paths(request.sources, entries))
+    if request.dry_run:
+        _check_folder(request.out, handed_in)
+        return _preview(request, entries)
     _make_folder(request.out, handed_in)
     with locked(request.out):
         journal = Journal(request.out)
         entries = [entry for entry in entries if not _was_handed_in_elsewhere(entry, journal, request.sources)]
-        there = [_take_in(entry, request.out) for entry in entries]
-        opened = open_folder(journal, request, there)
+        there = [take_in(entry, request.out) for entry in entries]
+        opened = _header(journal, request, there)
+        if journal.opened is None:
+            journal.add(opened)
+        if request.column and request.column != journal.column:
+            journal.add(ColumnChosen(request.column, now()))
         journal.add_sources([*handed_in, *intake.repositories(entries)])
         if request.roster is not None:
             journal.add_sources([request.roster.resolve()])  # it may contain other grades
             result_files.write_roster(request.out, request.roster)
         grader = Grader(request.out, journal, opened, request.plan, request.gradescope)
-        todo = [each for each in there if grader.wants(each)]
-        if journal.removed and any(each.digest for each in todo):
-            raise BadUsage(
-                f"{request.out} was graded with tests that no longer exist, such as {min(journal.removed)}. "
-                "Grade the whole class into another --out, or use the release that made this folder"
-            )
-        _report_replaced(todo, journal)
+        valid = still_valid(there, journal.grades)
+        todo = [each for each in there if each.entry.id not in valid]
+        _check_removed(todo, journal, request.out)
+        _report_replaced(there, journal)
+        if request.roster or not (request.out / result_files.ROSTER).is_file():  # names and teams come from the list
+            _withdraw_unmatched(there, journal, request)
+        else:
+            valid = {name: new for name, new in valid.items() if _digest(name, journal) != new.digest}
+        for name, new in valid.items():
+            if new != journal.grades.get(name):
+                journal.add(Graded(new, now()))
         status = grader.run(todo, len(there) - len(todo))
     if request.github and entries[0].id in journal.grades:
         classroom.write(journal.grades[entries[0].id].for_student())
     return status
 
 
+def _preview(request: GradeOptions, entries: list[StudentEntry]) -> int:
+    """Show what `grade` would do, and leave the output folder alone. Return the exit status."""
+    journal = Journal(request.out)
+    there = dry_run.inspect(each for each in entries if not _was_handed_in_elsewhere(each, journal, request.sources))
+    valid = still_valid(there, journal.grades)
+    todo = [each for each in there if each.entry.id not in valid]
+    dry_run.show_matches(there, valid)
+    _report_replaced(there, journal)
+    opened = _header(journal, request, there)
+    _check_removed(todo, journal, request.out)
+    dry_run.show_effort(todo, opened, journal, request.plan)
+    return INCONCLUSIVE if any(each.entry.unmatched for each in there) else PASSED
+
+
 # --- preparation -----------------------------------------------------------------------------------------------------
 
 
-def _make_folder(out: Path, handed_in: list[Path]) -> None:
+def _check_folder(out: Path, handed_in: list[Path]) -> None:
     if out.exists() and (not out.is_dir() or (any(out.iterdir()) and not (out / FILE).is_file())):
         raise BadUsage(
             f"expected a new or empty folder for --out, or one of an earlier lab grade, but {out} is neither"
@@ -94,6 +129,10 @@ def _make_folder(out: Path, handed_in: list[Path]) -> None:
         raise BadUsage(
             f"--out {out} is among the submissions, so a student could have put grades into it. Choose another folder"
         )
+
+
+def _make_folder(out: Path, handed_in: list[Path]) -> None:
+    _check_folder(out, handed_in)
     try:
         out.mkdir(parents=True, exist_ok=True)
         (out / FILE).open("ab").close()  # the next call accepts a folder with this file
@@ -111,14 +150,41 @@ def _was_handed_in_elsewhere(entry: StudentEntry, journal: Journal, sources: tup
     grade = journal.grades.get(entry.id)
     if entry.source is not None or entry.refused or grade is None or not grade.digest or not sources:
         return False
-    return not any(Path(grade.source).is_relative_to(readable(str(each.absolute()))) for each in sources)
+    return not _is_from(grade, sources)
 
 
-def _report_replaced(todo: list[Submission], journal: Journal) -> None:
+def _is_from(grade: Grade, sources: tuple[Path, ...]) -> bool:
+    return any(Path(grade.source).is_relative_to(readable(str(each.absolute()))) for each in sources)
+
+
+def _digest(name: str, journal: Journal) -> str | None:
+    return journal.grades[name].digest if name in journal.grades else None
+
+
+def _withdraw_unmatched(there: list[Submission], journal: Journal, request: GradeOptions) -> None:
+    """Drop the grades of unmatched work that staff have since renamed, removed, or added to the class list."""
+    ids, digests = {each.entry.id for each in there}, {each.digest for each in there if each.digest}
+    for old in list(journal.grades.values()):
+        if old.unmatched and old.id not in ids and (old.digest in digests or _is_from(old, request.sources)):
+            print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
+            journal.add(Withdrawn(old.id, now()))
+            (request.out / result_files.STUDENTS / f"{old.folder}.html").unlink(missing_ok=True)
+            (request.out / result_files.GRADESCOPE / f"{old.folder}.json").unlink(missing_ok=True)
+
+
+def _check_removed(todo: list[Submission], journal: Journal, out: Path) -> None:
+    if journal.removed and any(each.digest for each in todo):
+        raise BadUsage(
+            f"{out} was graded with tests that no longer exist, such as {min(journal.removed)}. "
+            f"First bring the class to today's tests: {command()} regrade {short(out)}"
+        )
+
+
+def _report_replaced(there: list[Submission], journal: Journal) -> None:
     """Name each submission that replaces an earlier one. Late work could have the name of another student."""
-    for each in todo:
+    for each in there:
         grade, source = journal.grades.get(each.entry.id), readable(str(each.entry.source or ""))
-        if grade is None or not grade.digest:
+        if grade is None or not grade.digest or each.is_graded_by(grade):
             continue
         if source not in ("", grade.source):
             print(visible(f"{each.entry.id}: {source} replaces {grade.source}, which got {grade.points:g} points"))
@@ -127,38 +193,15 @@ def _report_replaced(todo: list[Submission], journal: Journal) -> None:
             print(visible(f"{each.entry.id}: {change}. The earlier ones got {grade.points:g} points"))
 
 
-def _take_in(entry: StudentEntry, out: Path) -> Submission:
-    """Copy or unpack a submission into the output folder, unless the same files are there already."""
-    if entry.source is None or entry.refused:
-        return Submission(entry, refused=entry.refused)
-    kept = files_of(entry, out)
-    scratch = kept.with_name(f".{entry.folder}.new")
-    unpacking.discard(scratch)
-    fresh = scratch / "files"
-    try:
-        remark = apart(unpacking.take, entry.source, fresh, entry.only, entry.trusted)
-        digest = unpacking.digest(fresh)
-        if not kept.is_dir() or unpacking.digest(kept) != digest:
-            unpacking.discard(kept)
-            fresh.rename(kept)
-    except SubmissionRefused as error:
-        unpacking.discard(kept)
-        files = ", ".join(shown_part(part.rstrip("/")) for part in entry.only[: unpacking.MOST_SHOWN])
-        several = f" ({len(entry.only)} files have the name of this student: {files})" * (len(entry.only) > 1)
-        return Submission(entry, refused=f"{error}{several}")
-    finally:
-        unpacking.discard(scratch)
-    return Submission(entry, digest, remark=remark)
-
-
-def open_folder(journal: Journal, request: GradeOptions, there: list[Submission]) -> JournalHeader:
+def _header(journal: Journal, request: GradeOptions, there: list[Submission]) -> JournalHeader:
     """Return the settings for grading this folder. Raises `BadUsage` if it was graded with other options before."""
     opened = journal.opened
     if opened and not request.lab and request.keyword is None and request.tests is None:
-        asked = opened.catalogue
+        selection, asked = opened.selection, opened.catalogue
     else:
-        labs = request.lab or _labs_found(request.out, there)
-        asked = catalogue((*labs, *_hidden(request.tests)), request.keyword)
+        hidden = str(request.tests.resolve()) if request.tests else None
+        selection = Selection(request.lab or _labs_found(there), request.keyword, hidden)
+        asked = scale.selected(selection)
     settings = Settings(
         tuple(test.test for test in asked),
         request.repeat,
@@ -167,52 +210,18 @@ def open_folder(journal: Journal, request: GradeOptions, there: list[Submission]
         request.patience,
         request.reference,
     )
-    if opened is None:
-        opened = JournalHeader(settings, asked, now())
-        journal.add(opened)
-    elif opened.settings != settings:
-        raise BadUsage(
-            f"the submissions in {request.out} are graded by other tests or options "
-            f"({_differences(opened.settings, settings)}): use the same again, or another --out"
-        )
-    return opened
+    header = JournalHeader(settings, asked, now(), selection)
+    if opened:
+        scale.check_same(opened, header, request.out)
+    return opened or header
 
 
-def _hidden(folder: Path | None) -> list[str]:
-    """Return the files of tests in this folder. Raises `BadUsage` if they cannot be used as hidden tests."""
-    files = sorted(folder.resolve().glob("test_*.py")) if folder else []
-    if folder and not files:
-        raise BadUsage(f"there are no tests in {folder}: their files are called test_*.py")
-    if any(file.resolve().is_relative_to(root().resolve()) for file in files):  # see `grades.is_hidden`
-        raise BadUsage(
-            f"move {folder} out of {root()}: tests in there are public, and students would see their messages"
-        )
-    names = Counter(name for file in files for name in re.findall(r"def (test_\w+)", file.read_text()))
-    if names and max(names.values()) > 1:
-        raise BadUsage(f"two tests in {folder} are called {names.most_common(1)[0][0]}: rename one of them")
-    return [str(file) for file in files]
-
-
-def _differences(old: Settings, new: Settings) -> str:
-    told = []
-    for name in old.__struct_fields__:
-        before, after = getattr(old, name), getattr(new, name)
-        if before != after:
-            said = (f"{len(before)} tests", f"{len(after)}") if name == "tests" else (f"--{name} {before}", f"{after}")
-            told.append(f"{said[0]} there, {said[1]} here")
-    return "; ".join(told)
-
-
-def _labs_found(out: Path, there: list[Submission]) -> tuple[str, ...]:
+def _labs_found(there: list[Submission]) -> tuple[str, ...]:
     """Return the labs that most submissions have. Raises `BadUsage` if there are none.
 
     One submission is not enough, because a student who adds a lab would then lower the percentages of all others.
     """
-    found = []
-    for each in there:
-        if each.digest:
-            with suppress(BadUsage):  # its grade will show this error
-                found.append(packages(files_of(each.entry, out)))
+    found = [each.packages for each in there if each.packages]
     common = [suite for suite in SUITES if 2 * sum(suite.package in each for each in found) > len(found)]
     labs = tuple(dict.fromkeys(suite.lab for suite in common))
     if not labs:

@@ -18,7 +18,7 @@ import msgspec
 from labs.course.grade.grades import Effort, Grade, is_hidden
 from labs.scoring.confidence import Policy
 from labs.scoring.results import Attempt
-from labs.support import jsonlines
+from labs.support import jsonlines, space
 from labs.support.paths import root
 from labs.support.usage import BadUsage
 
@@ -38,12 +38,46 @@ class Settings(msgspec.Struct, frozen=True):
     """The lab whose reference solution the submissions may use."""
 
 
+class Selection(msgspec.Struct, frozen=True):
+    """How staff chose the tests. It can mean other tests later, when tests have been added or removed."""
+
+    labs: tuple[str, ...]
+    keyword: str | None = None
+    hidden: str | None = None
+    """The folder of `--tests`."""
+    only: tuple[str, ...] = ()
+    """If it is not empty, only these suites and tests are selected. A test is written as `suite::name`."""
+
+
 class JournalHeader(msgspec.Struct, tag="opened", tag_field="event"):
     """The first line of a journal: how the submissions in this folder are graded."""
 
     settings: Settings
     catalogue: list[Attempt]
-    """The tests, each with an empty result."""
+    """The tests, each with an empty result. All grades use these tests, points and essential marks."""
+    time: float
+    selection: Selection | None = None
+    """None in the folders of releases that did not record it."""
+
+
+class Rescaled(msgspec.Struct, tag="rescaled", tag_field="event"):
+    """The folder has other tests or points from now on. This is one line, so all grades change or none."""
+
+    header: JournalHeader
+    grades: list[Grade]
+
+
+class ColumnChosen(msgspec.Struct, tag="column", tag_field="event"):
+    """Staff have named the column of the class list that gets the points."""
+
+    name: str
+    time: float
+
+
+class Withdrawn(msgspec.Struct, tag="withdrawn", tag_field="event"):
+    """Work that matched no student is gone, or has found its student. Its grade no longer counts."""
+
+    id: str
     time: float
 
 
@@ -81,7 +115,7 @@ class GradingTime(msgspec.Struct, tag="worked", tag_field="event"):
     time: float
 
 
-Event = JournalHeader | SourcesFound | GradingStarted | Graded | GradingTime
+Event = JournalHeader | Rescaled | ColumnChosen | Withdrawn | SourcesFound | GradingStarted | Graded | GradingTime
 
 
 class Journal:
@@ -90,6 +124,7 @@ class Journal:
     def __init__(self, folder: Path) -> None:
         self._file = folder / FILE
         self.opened: JournalHeader | None = None
+        self.column: str | None = None
         self.sources: set[Path] = set()
         """All folders and archives in which submissions were found, and all rosters."""
         self.grades: dict[str, Grade] = {}
@@ -111,7 +146,8 @@ class Journal:
     @property
     def removed(self) -> set[str]:
         """The ids of the tests that an earlier release has graded here, and that no longer exist."""
-        return {old for old, current in self._ids.items() if current is None}
+        graded = self.opened.settings.tests if self.opened else ()
+        return {test for test in graded if self._ids.get(test, test) is None}
 
     def _with_current_ids(self, event: Event) -> Event:
         """Update the ids of tests that have moved to another file since the event was written."""
@@ -122,6 +158,10 @@ class Journal:
                     test.test = self._ids[test.test] or test.test
                 tests = tuple(self._ids.get(old) or old for old in event.settings.tests)
                 event.settings = msgspec.structs.replace(event.settings, tests=tests)
+            case Rescaled():
+                self._with_current_ids(event.header)
+                for grade in event.grades:
+                    self._with_current_ids(Graded(grade, event.header.time))
             case Graded():
                 for result in event.grade.tests:
                     result.id = self._ids.get(result.id) or result.id
@@ -141,6 +181,14 @@ class Journal:
         match event:
             case JournalHeader():
                 self.opened = event
+            case Rescaled():
+                self.opened = event.header
+                for grade in event.grades:
+                    self._note(Graded(grade, event.header.time))
+            case ColumnChosen():
+                self.column = event.name
+            case Withdrawn():
+                self.grades.pop(event.id, None)
             case SourcesFound():
                 self.sources.update(Path(os.fsdecode(path)) for path in event.paths)
             case GradingStarted():
@@ -172,10 +220,21 @@ def now() -> float:
 
 @contextmanager
 def locked(folder: Path) -> Iterator[None]:
-    """Lock the output folder, so that no other command writes to it. Raises `BadUsage` if it is already locked."""
+    """Lock the output folder, so that no other command writes to it.
+
+    Raises `BadUsage` if it is already locked, or if the disk becomes full.
+    """
     with (folder / ".lock").open("a") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError:
             raise BadUsage(f"another lab grade works in {folder}: wait for it, or use another folder") from None
-        yield
+        try:
+            yield
+        except OSError as error:
+            if error.errno not in space.FULL:
+                raise
+            raise BadUsage(
+                f"the disk is full, so the grading in {folder} has stopped. This costs nobody points. "
+                "Free some space, and run the same command again"
+            ) from None

@@ -1,4 +1,4 @@
-"""Show the progress of grading: a live table in a terminal, or else one line for each finished submission."""
+"""Show the progress of grading: a live table in a terminal, or else plain lines."""
 
 import time
 from collections.abc import Iterator
@@ -20,6 +20,8 @@ LATEST: Final = 6
 """The number of finished submissions in the live table. It shows the latest ones."""
 ENOUGH: Final = 0.05
 """The remaining time is estimated only after this share of all tests has finished."""
+LINE_EVERY: Final = 15.0
+"""Without a terminal, a line shows the progress after this many seconds."""
 COLOURS: Final = {"graded": "", "timed out": "yellow", "refused": "red", "missing": "dim", "broken": "red"}
 
 
@@ -35,21 +37,24 @@ class _Row:
 class ProgressTable:
     """Shows the progress of grading."""
 
-    def __init__(self, console: Console, heading: str, todo: int, tests: int) -> None:
+    def __init__(self, console: Console, heading: str, todo: int, tests: dict[str, int]) -> None:
+        """`todo` is the number of students. `tests` has the number of tests of each submission that runs."""
         self._console = console
         self._heading = heading
         self._todo = todo
         self._tests = tests
+        self._total = max(sum(tests.values()), 1)
         self._running: dict[str, _Row] = {}
         self._interrupted: dict[str, int] = {}
         """The number of finished tests of each submission that waits for its remaining tests."""
-        self._done: list[Grade] = []
-        self._began = time.monotonic()
+        self._done: dict[str, Grade] = {}
+        self._began = self._printed = time.monotonic()
 
     @contextmanager
     def shown(self) -> Iterator[None]:
         """Show the live table, if there is a terminal, until the context ends."""
         if not self._console.is_terminal:
+            self._print_head()
             yield
             return
         with Live(get_renderable=self._now, console=self._console, transient=True, refresh_per_second=4):
@@ -64,6 +69,8 @@ class ProgressTable:
         """Save the results of a submission so far."""
         if entry.id in self._running:
             self._running[entry.id].attempts = attempts
+        if not self._console.is_terminal and time.monotonic() - self._printed >= LINE_EVERY:
+            self._print_head()
 
     def interrupt(self, entry: StudentEntry) -> None:
         """Record that some tests of a submission are finished, and that the others run later."""
@@ -71,38 +78,46 @@ class ProgressTable:
 
     def say(self, what: str) -> None:
         """Print a line above the table."""
-        self._console.print(what, highlight=False, soft_wrap=True)
+        self._console.print(what, markup=False, highlight=False, soft_wrap=True)
 
     def finish(self, grade: Grade) -> None:
         """Record that a submission is finished."""
         self._running.pop(grade.id, None)
-        self._done.append(grade)
+        self._done[grade.id] = grade
         if not self._console.is_terminal:
             self._console.print(_line(grade), soft_wrap=True)
 
-    def _now(self) -> RenderableType:
+    def _print_head(self) -> None:
+        self._printed = time.monotonic()
+        self._console.print(self._head(), soft_wrap=True)
+
+    def _head(self) -> Text:
         elapsed = time.monotonic() - self._began
         done = len(self._done)
-        share = self._finished() / max(self._todo * self._tests, 1)
+        share = self._finished() / self._total
         left = elapsed / share - elapsed if share > ENOUGH else 0.0
-        head = Text.assemble(
+        return Text.assemble(
             (self._heading, "bold"),
-            f"  {done} of {self._todo} submissions  {_clock(elapsed)}",
+            f"  {done} of {self._todo} submissions, {share:.0%} of the tests  {_clock(elapsed)}",
             f", about {_clock(left)} to go" if left else "",
         )
+
+    def _now(self) -> RenderableType:
         bar = Table.grid()  # without the table, no line break would follow the progress bar
-        bar.add_row(ProgressBar(total=max(self._todo * self._tests, 1), completed=self._finished(), width=60))
+        bar.add_row(ProgressBar(total=self._total, completed=self._finished(), width=60))
         table = Table("Submission", "Tests", "", "Points so far", "Seconds", box=None, padding=(0, 2, 0, 0))
         for name, row in self._running.items():
             table.add_row(*_running(name, row))
-        lines = [_line(grade) for grade in self._done[-LATEST:]]
+        lines = [_line(grade) for grade in [*self._done.values()][-LATEST:]]
         for line in lines:
             line.no_wrap, line.overflow = True, "ellipsis"
-        return Group(head, bar, table, *lines)
+        return Group(self._head(), bar, table, *lines)
 
     def _finished(self) -> float:
-        running = sum(len(row.attempts) for row in self._running.values())
-        return len(self._done) * self._tests + running + sum(self._interrupted.values())
+        begun = self._interrupted | {
+            name: len({each.test for each in row.attempts}) for name, row in self._running.items()
+        }
+        return sum(tests if name in self._done else begun.get(name, 0) for name, tests in self._tests.items())
 
 
 def _running(name: str, row: _Row) -> Iterator[RenderableType]:

@@ -4,6 +4,7 @@ import math
 import re
 import sys
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
@@ -13,12 +14,13 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from labs.course.grade import roster, unpacking
-from labs.course.grade.grader import WIDTH, Grader, GradingResources, Submission, files_of
+from labs.course.grade import roster, scale, unpacking
+from labs.course.grade.grader import WIDTH, Grader, GradingResources
 from labs.course.grade.grades import Correction, Grade, TestGrade, corrected
 from labs.course.grade.intake import StudentEntry
-from labs.course.grade.journal import FILE, Graded, Journal, locked, now
+from labs.course.grade.journal import FILE, Graded, Journal, JournalHeader, locked, now
 from labs.course.grade.result_files import ROSTER, SUBMISSIONS
+from labs.course.grade.submissions import Submission, files_of
 from labs.runner.suites_run import catalogue
 from labs.support.paths import root
 from labs.support.text import printable
@@ -92,21 +94,62 @@ def regrade(again: RegradeOptions) -> int:
             status = Grader(again.out, journal, journal.opened, again.plan).run([], len(old))
             _show_difference(old, journal.grades, again.students, "These have changed")
             return status
+        return _run_again(journal, journal.opened, again)
+
+
+def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions) -> int:
+    """Run the chosen tests. Only a regrade of all tests and students may change the scale of the folder."""
+    old = dict(journal.grades)
+    is_full = not (again.students or again.only) and again.keyword is None
+    header = today if is_full and scale.differ(opened, today := scale.today(opened)) else opened
+    if header is opened:
         for test in sorted(journal.removed):
             print(f"{test} no longer exists, so its old results stay")
-        wanted = _chosen(journal, again)
-        todo = [name for name, tests in wanted.items() if tests and _is_there(old[name], again.out)]
-        if not todo:
-            print("nothing to grade again")
-            return PASSED
-        grader = Regrader(
-            again.out, journal, journal.opened, again.plan, wanted=wanted, best=again.best, dry_run=again.dry_run
-        )
-        there = [_as_it_is(old[name], again.out) for name in todo]
-        status = grader.run(there, len(old) - len(todo))
-        if status != INTERRUPTED:
-            _show_difference(old, grader.done, todo, "These would change" if again.dry_run else "These have changed")
+        wanted = _chosen(journal, replace(again, students=_with_partners(again.students, old)))
+    else:
+        wanted = {name: set(header.settings.tests) for name, grade in old.items() if grade.digest}
+    gone = _with_partners(
+        [name for name, tests in wanted.items() if tests and not _is_there(old[name], again.out)], old
+    )
+    if gone and set(header.settings.tests) - set(opened.settings.tests):
+        raise BadUsage(f"the new tests cannot run without the files of {', '.join(gone)}. Run lab grade again first")
+    todo = [name for name, tests in wanted.items() if tests and name not in gone]
+    if not todo and header is opened:
+        print("nothing to grade again")
+        return PASSED
+    there = [_as_it_is(old[name], again.out) for name in todo]
+    _check_copies(there, old, again.out)
+    grader = Regrader(again.out, journal, header, again.plan, wanted=wanted, best=again.best, dry_run=again.dry_run)
+    status = grader.run(there, len(old) - len(todo))
+    if status == INTERRUPTED:
         return status
+    _show_difference(old, grader.done, todo, "These would change" if again.dry_run else "These have changed")
+    if header is not opened:
+        print(
+            f"The whole class {'would get' if again.dry_run else 'now has'} today's tests and points: "
+            f"{scale.described(header)} (before: {scale.described(opened)})"
+        )
+    elif not is_full:
+        with suppress(BadUsage):  # for example, hidden tests that were not chosen are gone
+            if scale.differ(opened, scale.today(opened)):
+                print(scale.kept(opened, again.out))
+    return status
+
+
+def _with_partners(students: Sequence[str], grades: dict[str, Grade]) -> tuple[str, ...]:
+    """Return these students and the other members of their teams."""
+    teams = {(grades[name].team, grades[name].digest) for name in students if grades[name].team}
+    return tuple(name for name, grade in grades.items() if name in students or (grade.team, grade.digest) in teams)
+
+
+def _check_copies(there: list[Submission], old: dict[str, Grade], out: Path) -> None:
+    """Raise `BadUsage` if staff have corrected the files of only some members of a team."""
+    firsts: dict[tuple[str, str], Submission] = {}
+    for each in there:
+        first = firsts.setdefault((each.entry.team, old[each.entry.id].digest), each)
+        if each.entry.team and first.digest != each.digest:
+            folders = " and ".join(str(files_of(member.entry, out)) for member in (first, each))
+            raise BadUsage(f"{folders} belong to one team, but differ. Make the same correction in both")
 
 
 def _ids(students: Iterable[str], grades: dict[str, Grade], out: Path) -> tuple[str, ...]:
@@ -143,6 +186,10 @@ def _correct(journal: Journal, again: RegradeOptions) -> None:
         raise BadUsage(f"--add needs a number of points, got {again.add}")
     if again.keyword is not None or again.only or again.dry_run:
         raise BadUsage("--add runs no tests: correct the grade first, and then use lab regrade again")
+    if partners := [name for name in _with_partners(again.students, journal.grades) if name not in again.students]:
+        print(
+            printable(f"The rest of the team is not corrected. For that, add --student {' --student '.join(partners)}")
+        )
     for name in again.students:
         grade = journal.grades[name]
         by_reason = {each.reason: each for each in grade.corrections}
@@ -162,7 +209,9 @@ def _is_there(old: Grade, out: Path) -> bool:
 
 def _as_it_is(old: Grade, out: Path) -> Submission:
     """Return a submission with the current hash of its files, because staff may have corrected them by hand."""
-    entry = StudentEntry(old.id, old.name, Path(old.source), late=old.late)
+    entry = StudentEntry(
+        old.id, old.name, Path(old.source), late=old.late, team=old.team, remark=old.remark, unmatched=old.unmatched
+    )
     return Submission(entry, unpacking.digest(files_of(old, out)))
 
 
@@ -194,11 +243,11 @@ def _show_difference(old: dict[str, Grade], new: dict[str, Grade], names: Sequen
     table.add_column("What changed")
     for name in names:
         before, after = old[name], new[name]
-        tests = {test.id: test for test in before.tests}
+        had = {test.id: test.status for test in before.tests}
         changes = [
-            f"{test.title}: {tests[test.id].status} → {test.status}"
+            f"{test.title}: {had.get(test.id, 'new')} → {test.status}"
             for test in after.tests
-            if test.status != tests[test.id].status
+            if test.status != had.get(test.id, "passed")
         ]
         changes += [str(each) for each in after.corrections if each not in before.corrections]
         difference = after.points - before.points

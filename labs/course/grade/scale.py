@@ -1,0 +1,148 @@
+"""The scale of an output folder: its tests, their points and their essential marks.
+
+All grades of a folder use one scale, also if the tests have changed since. Only a full `lab regrade` changes it.
+"""
+
+import re
+from collections import Counter
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from labs.course.grade.grades import is_hidden
+from labs.course.grade.journal import JournalHeader, Selection, Settings, now
+from labs.runner.suites_run import catalogue
+from labs.scoring.results import Attempt, Points, rounded
+from labs.support.paths import command, root, short
+from labs.support.suites import find_suites
+from labs.support.usage import BadUsage
+
+RELEASED_SIZES: Final = {
+    "viewservice": {21: 30, 24: 30},
+    "pbservice": {43: 70, 56: 70},
+    "paxos": {42: 45, 49: 49},
+    "paxosrsm": {17: 17, 18: 18},
+    "kvpaxos": {31: 38, 33: 33},
+    "shardmaster": {37: 40, 39: 41},
+    "shardkv": {36: 60, 44: 59},
+    "durability": {26: 50},
+    "sharddurability": {12: 24},
+    "counter": {7: 100},
+}
+"""Each suite's numbers of tests, with their points, in the two releases that recorded no `Selection`."""
+
+
+def selected(selection: Selection) -> list[Attempt]:
+    """Return the tests that a selection means today. Raises `BadUsage`."""
+    hidden = _hidden(Path(selection.hidden) if selection.hidden else None)
+    tests = catalogue((*selection.labs, *hidden), selection.keyword)
+    return [test for test in tests if not selection.only or {test.suite, _name(test)}.intersection(selection.only)]
+
+
+def today(opened: JournalHeader) -> JournalHeader:
+    """Return the header of a folder with today's tests and points. Raises `BadUsage`."""
+    selection = opened.selection or _inferred(opened.catalogue)
+    tests = selected(selection)
+    if not tests:
+        raise BadUsage("none of the graded tests exists any more. Grade the class into another --out")
+    return JournalHeader(replace(opened.settings, tests=tuple(test.test for test in tests)), tests, now(), selection)
+
+
+def _inferred(tests: list[Attempt]) -> Selection:
+    """Return the selection of a release's folder: the suites that were graded as a whole, and the other tests."""
+    whole = []
+    for suite, sizes in RELEASED_SIZES.items():
+        public = [test for test in tests if test.suite == suite and not is_hidden(test.test)]
+        if len(public) >= max(sizes) or sizes.get(len(public)) == maximum(public):
+            whole.append(suite)
+    hidden = next((str(Path(test.test).parent) for test in tests if is_hidden(test.test)), None)
+    suites = tuple(dict.fromkeys(test.suite for test in tests))
+    return Selection(suites, None, hidden, (*whole, *(_name(test) for test in tests if test.suite not in whole)))
+
+
+def _name(test: Attempt) -> str:
+    return f"{test.suite}::{test.test.rpartition('::')[2]}"
+
+
+def check_same(opened: JournalHeader, asked: JournalHeader, out: Path) -> None:
+    """Raise `BadUsage` unless a call asks for the tests and options of this folder. Mention if the tests have changed."""
+    settings = asked.settings
+    if _selects_the_same(opened, asked):
+        settings = replace(settings, tests=opened.settings.tests)
+    if opened.settings != settings:
+        raise BadUsage(
+            f"the submissions in {out} are graded by other tests or options "
+            f"({_differences(opened.settings, settings)}): use the same again, or another --out"
+        )
+    if differ(opened, asked):
+        print(kept(opened, out))
+
+
+def _selects_the_same(opened: JournalHeader, asked: JournalHeader) -> bool:
+    old, new = set(opened.settings.tests), set(asked.settings.tests)
+    if old == new or (opened.selection and opened.selection == asked.selection):
+        return True
+    if opened.selection is None and asked.selection and asked.selection.keyword and old < new:
+        return True  # the -k of a release's folder is not known, and it may match more tests today
+    return new == set(today(opened).settings.tests)
+
+
+def differ(one: JournalHeader, other: JournalHeader) -> bool:
+    """Whether two headers have different scales."""
+    first, second = ({(test.test, test.points, test.essential) for test in each.catalogue} for each in (one, other))
+    return first != second
+
+
+def maximum(tests: list[Attempt]) -> Points:
+    """Return the points of all these tests."""
+    return rounded(sum(test.points for test in tests))
+
+
+def described(header: JournalHeader) -> str:
+    """Return the size of a scale in words."""
+    tests = header.catalogue
+    return f"{len(tests)} test{'s' * (len(tests) != 1)} with {maximum(tests)} points"
+
+
+def kept(opened: JournalHeader, out: Path) -> str:
+    """Explain that a folder keeps its scale."""
+    return (
+        f"The tests or their points have changed, but this folder keeps its {described(opened)}. "
+        f"To bring the whole class to today's: {command()} regrade {short(out)}"
+    )
+
+
+def lab_name(tests: list[Attempt]) -> str:
+    """Return the names of the graded labs.
+
+    If only a part of a lab was graded, return the names of its graded suites instead.
+    """
+    suites = {test.suite for test in tests}
+    complete = {test.lab for test in tests if suites.issuperset(suite.name for suite in find_suites(test.lab))}
+    return " ".join(dict.fromkeys(test.lab if test.lab in complete else test.suite for test in tests))
+
+
+def _hidden(folder: Path | None) -> list[str]:
+    """Return the files of tests in this folder. Raises `BadUsage` if they cannot be used as hidden tests."""
+    files = sorted(folder.resolve().glob("test_*.py")) if folder else []
+    if folder and not files:
+        raise BadUsage(f"there are no tests in {folder}: their files are called test_*.py")
+    if any(file.resolve().is_relative_to(root().resolve()) for file in files):  # see `grades.is_hidden`
+        raise BadUsage(
+            f"move {folder} out of {root()}: tests in there are public, and students would see their messages"
+        )
+    names = Counter(name for file in files for name in re.findall(r"def (test_\w+)", file.read_text()))
+    if names and max(names.values()) > 1:
+        raise BadUsage(f"two tests in {folder} are called {names.most_common(1)[0][0]}: rename one of them")
+    return [str(file) for file in files]
+
+
+def _differences(old: Settings, new: Settings) -> str:
+    told = []
+    for name in old.__struct_fields__:
+        before, after = getattr(old, name), getattr(new, name)
+        if before != after:
+            said = (f"{len(before)} tests", f"{len(after)}") if name == "tests" else (f"--{name} {before}", f"{after}")
+            told.append(f"{said[0]} there, {said[1]} here")
+    return "; ".join(told)
