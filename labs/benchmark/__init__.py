@@ -26,4 +26,5 @@ MEASUREMENTS: Final = (
     "shardkv",
     "overload",
     "suites",
+    "grading",
 )

@@ -169,6 +169,7 @@ class Grader:
                 came = GradingResult(outcome, note, test_grades(self._opened.catalogue, [], {}, note), 0.0)
                 self._board.finish(self._put_down(each, came, 0))
         interrupted, earlier = False, len(self._journal.efforts)
+        export = None
         with interruptible():
             try:
                 if runnable:
@@ -182,15 +183,15 @@ class Grader:
                 result = self.result()
                 for grade in result.submissions:
                     result_files.write_student(self._out, grade, self._gradescope)
-                result_files.write_class(self._out, result)
-                summary.show(console, result, self._out, result.efforts[earlier:])
+                export = result_files.write_class(self._out, result, self._journal.column)
+                summary.show(console, result, self._out, result.efforts[earlier:], export)
         if interrupted:
             unchanged = ". Until it has finished, no grade changes" if self._regrades else ""
             console.print(Text(f"interrupted: the same command goes on from here{unchanged}", "red"))
             return INTERRUPTED
         grades = {**self._journal.grades, **self.done}.values()
-        unclear = any(grade.unclear or grade.harness_failed for grade in grades)
-        return INCONCLUSIVE if unclear else PASSED
+        unclear = any(grade.unclear or grade.harness_failed or grade.unmatched for grade in grades)
+        return INCONCLUSIVE if unclear or (export and export.needs_attention) else PASSED
 
     def _save(self) -> None:
         """Save the new grades. After a dry run, save the old grades again, so that the next run starts afresh."""
@@ -412,7 +413,7 @@ class Grader:
                 result_files.write_student(self._out, grade, self._gradescope)
         if not self._regrades and time.monotonic() - self._reported > REPORT_EVERY:
             self._reported = time.monotonic()
-            result_files.write_class(self._out, self.result())
+            result_files.write_class(self._out, self.result(), self._journal.column)
         return False
 
     def _put_down(self, submission: Submission, came: GradingResult, slot: int) -> Grade:

@@ -5,7 +5,8 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from labs.course.grade import classroom, dry_run, intake, result_files, scale
+from labs.course.grade import classroom, dry_run, export, intake, result_files, roster, scale
+from labs.course.grade.columns import is_blank
 from labs.course.grade.grader import Grader, GradingResources
 from labs.course.grade.grades import Grade
 from labs.course.grade.intake import StudentEntry
@@ -76,6 +77,7 @@ def grade(request: GradeOptions) -> int:
         entries = [entry for entry in entries if not _was_handed_in_elsewhere(entry, journal, request.sources)]
         there = [take_in(entry, request.out) for entry in entries]
         opened = _header(journal, request, there)
+        _announce_column(journal, request, opened)
         if journal.opened is None:
             journal.add(opened)
         if request.column and request.column != journal.column:
@@ -112,8 +114,9 @@ def _preview(request: GradeOptions, entries: list[StudentEntry]) -> int:
     _report_replaced(there, journal)
     opened = _header(journal, request, there)
     _check_removed(todo, journal, request.out)
+    has_column = _announce_column(journal, request, opened)
     dry_run.show_effort(todo, opened, journal, request.plan)
-    return INCONCLUSIVE if any(each.entry.unmatched for each in there) else PASSED
+    return INCONCLUSIVE if not has_column or any(each.entry.unmatched for each in there) else PASSED
 
 
 # --- preparation -----------------------------------------------------------------------------------------------------
@@ -214,6 +217,33 @@ def _header(journal: Journal, request: GradeOptions, there: list[Submission]) ->
     if opened:
         scale.check_same(opened, header, request.out)
     return opened or header
+
+
+def _announce_column(journal: Journal, request: GradeOptions, opened: JournalHeader) -> bool:
+    """Print the column that will get the points. Raises `BadUsage` if it is unclear.
+
+    A command that has graded in this folder before must still work for late work. In that case, return False instead.
+    """
+    file = request.roster or request.out / result_files.ROSTER
+    if not file.is_file():
+        if request.column:
+            raise BadUsage("--column names a column of the class list: add --roster FILE")
+        return True
+    table = roster.read(file)
+    try:
+        column = export.column(table, scale.lab_name(opened.catalogue), request.column or journal.column)
+    except BadUsage as error:
+        if request.column or journal.opened is None:
+            raise
+        print(visible(f"Column: a new one, because {error}"))
+        return False
+    details = f", out of {column.maximum:g}" if column.maximum else ""
+    if column.position is None:
+        details += ", a new one. To use an existing one, add --column NAME"
+    elif filled := sum(not is_blank(row.cells[column.position].strip()) for row in table.student_rows):
+        details += f". It has entries for {filled} of the students already"
+    print(visible(f"Column: {column.name!r}{details}"))
+    return True
 
 
 def _labs_found(there: list[Submission]) -> tuple[str, ...]:

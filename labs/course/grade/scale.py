@@ -66,7 +66,7 @@ def _name(test: Attempt) -> str:
 
 
 def check_same(opened: JournalHeader, asked: JournalHeader, out: Path) -> None:
-    """Raise `BadUsage` unless a call asks for the tests and options of this folder. Mention if the tests have changed."""
+    """Raise `BadUsage` unless a call asks for the tests and options of this folder. Mention changed tests."""
     settings = asked.settings
     if _selects_the_same(opened, asked):
         settings = replace(settings, tests=opened.settings.tests)

@@ -7,14 +7,15 @@ from rich.console import Console
 from rich.text import Text
 
 from labs.course.grade import result_files
+from labs.course.grade.export import Plan
 from labs.course.grade.grades import ClassResult, Effort
 from labs.course.version import version
 from labs.processes.sandbox import layers
 from labs.support.paths import command, short
-from labs.support.text import printable, shortened
+from labs.support.text import printable, shortened, visible
 
 
-def show(console: Console, result: ClassResult, out: Path, efforts: list[Effort]) -> None:
+def show(console: Console, result: ClassResult, out: Path, efforts: list[Effort], export: Plan | None) -> None:
     """Print a summary in a few lines. `efforts` is empty if this call of the command has run no tests."""
     all_points = sorted(result.handed_in_points)
     if all_points:
@@ -47,7 +48,13 @@ def show(console: Console, result: ClassResult, out: Path, efforts: list[Effort]
             f"their results. To grade again: {command()} regrade {short(out)}"
         )
         console.print(Text(printable(told), "red"), soft_wrap=True)
+    if export:
+        console.print(Text("\n".join(map(visible, export.lines)), "yellow" * export.needs_attention), soft_wrap=True)
+    elif unmatched := [grade.id for grade in result.submissions if grade.unmatched]:
+        console.print(Text(visible(f"Not matched to one student: {', '.join(unmatched)}"), "yellow"), soft_wrap=True)
     files = {"grades": result_files.GRADES, "import": result_files.IMPORT, "page": result_files.CLASS_PAGE}
+    if export and export.workbook:
+        files["Excel"] = result_files.IMPORT_WORKBOOK
     for what, name in files.items():
         if (out / name).is_file():
             console.print(f"{what:<8}{short(out / name)}", soft_wrap=True)

@@ -1,0 +1,203 @@
+"""What holds for a whole class: one scale, one run for a team, the dry run, and a full disk.
+
+No servers run here. Each job passes all its tests, with today's points, as a real run of a correct solution does.
+"""
+
+import csv
+import json
+import shutil
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+from msgspec.structs import replace
+
+from labs.course.grade import grader, grades, local, progress, scale
+from labs.course.grade.grading_run import GradeOptions, grade
+from labs.course.grade.job import GradingResult
+from labs.course.grade.journal import Graded, Journal
+from labs.course.grade.regrade import RegradeOptions, regrade
+from labs.runner.suites_run import catalogue
+from labs.support import space
+from labs.support.usage import BadUsage
+from tests.grade.classes import events, journal, results, right
+
+OUT, PLAN = Path("out"), grader.GradingResources(at_once=1)
+CANVAS = "Student,ID,Section,Lab 1 draft (1),Lab 1 final (2)\nPoints Possible,,,5,20\nA,ann,1,,\nB,bob,1,,\n"
+
+
+@pytest.fixture(scope="module")
+def lab1():
+    return catalogue(("lab1",))
+
+
+@pytest.fixture(autouse=True)
+def today(lab1, tmp_path, monkeypatch):
+    """The tests of lab 1, which a test may change. Only ann has handed in."""
+    tests = [replace(test) for test in lab1]
+
+    def run(job, _files, folder, _earlier):
+        folder.mkdir(parents=True)
+        attempts = [replace(test, status="passed", runs=1) for test in tests]
+        result = GradingResult("graded", "", grades.test_grades(job.tests, attempts, {}, ""), 1.0)
+        return Mock(attempts=attempts[:9], poll=Mock(side_effect=[None, result, result]))
+
+    monkeypatch.setattr(grader, "Running", run)
+    monkeypatch.setattr(scale, "catalogue", lambda *_: [replace(test) for test in tests])
+    monkeypatch.setattr(local, "LOOK_EVERY", 0)
+    monkeypatch.chdir(tmp_path)
+    right(Path("class/ann"))
+    return tests
+
+
+def lab_grade(roster="id\nann\nbob\ncem\n", **options):
+    Path("class.csv").write_text(roster)
+    return grade(GradeOptions((Path("class"),), OUT, PLAN, Path("class.csv"), ("lab1",), **options))
+
+
+def lab_regrade(**options):
+    return regrade(RegradeOptions(OUT, PLAN, **options))
+
+
+def points():
+    return {name: each["points"] for name, each in results(OUT).items()}
+
+
+def exported():
+    return [row[-1] for row in csv.reader((OUT / "import.csv").read_text().splitlines())]
+
+
+def the_scale():
+    """Check that all grades have one scale. Return its numbers of tests, points and essential tests."""
+    whole = json.loads((OUT / "results.json").read_text())
+    (tests,) = {
+        tuple((test["id"], test["max_points"], test["essential"]) for test in each["tests"])
+        for each in whole["submissions"]
+    }
+    assert {each["max_points"] for each in whole["submissions"]} == {whole["max_points"]}
+    return len(tests), whole["max_points"], sum(essential for _, _, essential in tests)
+
+
+def test_only_a_full_regrade_changes_the_maximum(today, capsys):
+    lab_grade()
+    today[0].points += 4
+    right(Path("class/bob"))
+    lab_grade()
+    for options in ({"students": ("ann",)}, {"keyword": "first_primary"}, {"dry_run": True}):
+        lab_regrade(**options)
+        assert (the_scale()[1], points()) == (100, {"ann": 100, "bob": 100, "cem": 0})
+    assert capsys.readouterr().out.count("this folder keeps its") == 3
+    lab_regrade()
+    assert (the_scale()[1], exported()[1:]) == (104, ["104", "104", "0"])
+    assert results(OUT)["ann"]["before"] == 100
+
+
+def test_the_better_old_result_gets_the_new_points(today):
+    lab_grade()
+    today[0].points -= 1
+    lab_regrade(best=True)
+    assert points()["ann"] == the_scale()[1] == 99
+
+
+def test_a_whole_lab_of_a_release_keeps_its_scale_until_a_full_regrade(today, lab1, capsys):
+    """That release had 24 and 56 tests, no essential ones, and did not record how they were selected."""
+    suites = [[test for test in lab1 if test.suite == name] for name in ("viewservice", "pbservice")]
+    today[:] = [replace(test, points=1.25, essential=False) for test in suites[0][:24] + suites[1][:56]]
+    lab_grade()
+    lines = journal(OUT)
+    del lines[0]["selection"]
+    (OUT / "journal.jsonl").write_text("".join(f"{json.dumps(line)}\n" for line in lines))
+    today[:] = lab1
+    right(Path("class/bob"))
+    assert lab_grade() == lab_regrade(students=("bob",), add=-10, reason="late") == lab_regrade(students=("ann",)) == 0
+    assert (the_scale(), points()) == ((80, 100, 0), {"ann": 100, "bob": 90, "cem": 0})
+    assert lab_regrade() == lab_grade() == 0
+    assert "now has today's tests and points" in capsys.readouterr().out
+    assert the_scale() == (len(lab1), 100, sum(test.essential for test in lab1))
+    assert points() == {"ann": 100, "bob": 90, "cem": 0}
+
+
+def test_mixed_maxima_from_a_release_are_corrected(today, capsys):
+    lab_grade()
+    doubled = [replace(test, points=2 * test.points) for test in today]
+    Journal(OUT).add(Graded(grades.reweighted(Journal(OUT).grades["ann"], doubled, "all"), 0.0))
+    lab_grade()
+    assert points()["ann"] == the_scale()[1] == 100
+    assert "ann had 200 of 200 points" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("policy", "essential", "total"), [("all", False, 6), ("weighted", False, 7), ("all", True, 5)]
+)
+def test_reweighting_follows_the_policy_and_the_essential_marks(today, policy, essential, total):
+    lab_grade()
+    old = Journal(OUT).grades["ann"]
+    old.tests[0] = replace(old.tests[0], status="failed", pass_rate=0.25, points=0, max_points=0)
+    tests = [replace(today[0], points=4, essential=essential), replace(today[1], points=6)]
+    assert grades.reweighted(old, tests, policy).points == total
+
+
+def test_a_team_has_one_run_and_each_member_their_own_corrections():
+    lab_grade("id,team\nann,red\nbob,red\ncem,\n")
+    lab_regrade(students=("ann",), add=-5, reason="late")
+    lab_grade("id,team\nann,red\nbob,red\ncem,red\n")
+    assert (len(events(OUT, "began")), points()) == (1, {"ann": 95, "bob": 100, "cem": 100})
+    lab_regrade(students=("bob",))
+    assert len(events(OUT, "began")) == 2
+    assert [each["before"] for each in results(OUT).values()] == [95, 100, 100]
+    (OUT / "submissions/bob/fix.py").touch()
+    with pytest.raises(BadUsage, match="one team, but differ"):
+        lab_regrade()
+
+
+def test_unmatched_work_needs_attention_until_it_is_renamed():
+    right(Path("class/bbo"))
+    assert lab_grade(dry_run=True) == lab_grade() == 3
+    assert exported()[1:] == ["100", "", ""]
+    Path("class/bbo").rename("class/bob")
+    assert lab_grade() == 0
+    assert points() == {"ann": 100, "bob": 100, "cem": 0}
+
+
+def test_an_unclear_column_must_be_named_once_before_tests_run():
+    with pytest.raises(BadUsage, match="--column"):
+        lab_grade(CANVAS)
+    assert not events(OUT, "began")
+    lab_grade(CANVAS, column="Lab 1 final")
+    assert lab_regrade(students=("ann",), add=-50, reason="late") == 0
+    assert exported() == ["Lab 1 final (2)", "20", "10", "0"]
+
+
+def test_a_dry_run_shows_the_plan_and_writes_nothing(capsys):
+    assert lab_grade(CANVAS, column="Lab 1 final", dry_run=True) == 0
+    said = capsys.readouterr().out
+    for part in ("ann (A): class/ann", "Nothing handed in: 1\n  bob", "'Lab 1 final (2)'", "1 run: roughly"):
+        assert part in said
+    assert not OUT.exists()
+
+
+def test_the_median_leaves_out_missing_students(capsys):
+    right(Path("class/bob"))
+    lab_grade()
+    lab_regrade(students=("bob",), add=-1, reason="late")
+    assert "median 99.5" in capsys.readouterr().out
+    assert ">99.5<" in (OUT / "index.html").read_text()
+
+
+def test_piped_output_shows_progress_before_a_submission_is_finished(today, monkeypatch, capsys):
+    monkeypatch.setattr(local, "TELL_EVERY", 0)
+    monkeypatch.setattr(progress, "LINE_EVERY", 0)
+    lab_grade("id\nann\n")
+    assert f"0 of 1 submissions, {9 / len(today):.0%} of the tests" in capsys.readouterr().out
+
+
+def test_a_full_disk_stops_the_grading_and_costs_no_points(monkeypatch):
+    right(Path("class/bob"))
+    run = OUT / "runs/bob/1"
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: Mock(total=2**30, free=0 if run.exists() else space.LEAST))
+    with pytest.raises(BadUsage, match="the disk is full"):
+        lab_grade()
+    assert "bob" not in Journal(OUT).grades
+    assert not run.exists(), "its results would be taken over"
+    assert lab_grade() == 0
+    assert (events(OUT, "began"), points()["bob"]) == (["ann", "bob", "bob"], 100)
