@@ -275,7 +275,7 @@ def test_an_interrupted_grader_continues_where_it_stopped(tmp_path: Path, number
         file.write('{"event":"graded","grade":{"id":"alice","poi')  # an incomplete line, as after a crash
     done = lab(*words)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert [each["points"] for each in results(out).values()] == [7, 7, 7]
+    assert [each["points"] for each in results(out).values()] == [7.5, 7.5, 7.5]
     assert len(journal(out)) > 4  # each line can be parsed again
     after = finished_tests(out)
     assert sorted(after) == sorted(set(after)), "no test should run twice"

@@ -61,9 +61,8 @@ def _tiles(result: ClassResult) -> list[tuple[str, str]]:
 def _distribution(result: ClassResult) -> list[int]:
     """Return the number of submissions in each bar of the distribution."""
     counts = [0] * (BINS + 1)
-    for grade in result.submissions:
-        if grade.outcome != "missing":
-            counts[min(BINS, int(BINS * grade.points / grade.max_points)) if grade.max_points else 0] += 1
+    for points in result.handed_in_points:
+        counts[min(BINS, int(BINS * points / result.max_points)) if result.max_points else 0] += 1
     return counts
 
 

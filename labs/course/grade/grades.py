@@ -184,8 +184,8 @@ class ClassResult(msgspec.Struct):
 
     @property
     def handed_in_points(self) -> list[Points]:
-        """The points from which statistics are made. Students who have handed in nothing are left out."""
-        return [grade.points for grade in self.submissions if grade.outcome != "missing"]
+        """The points from which statistics are made. Missing and unmatched work is left out."""
+        return [grade.points for grade in self.submissions if grade.outcome != "missing" and not grade.unmatched]
 
 
 def is_hidden(test: str) -> bool:

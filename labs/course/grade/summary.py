@@ -17,10 +17,10 @@ from labs.support.text import printable, shortened, visible
 
 def show(console: Console, result: ClassResult, out: Path, efforts: list[Effort], export: Plan | None) -> None:
     """Print a summary in a few lines. `efforts` is empty if this call of the command has run no tests."""
-    all_points = sorted(result.handed_in_points)
+    count, all_points = len(result.submissions), sorted(result.handed_in_points)
     if all_points:
         middle = statistics.median(all_points)
-        told = f"{len(all_points)} submissions, {result.tests} tests: {all_points[0]:g} to {all_points[-1]:g} of"
+        told = f"{count} submissions, {result.tests} tests: {all_points[0]:g} to {all_points[-1]:g} of"
         console.print(f"{told} {result.max_points} points, median {middle:g}", highlight=False, soft_wrap=True)
     for effort in efforts:
         console.print(Text(f"took {effort.seconds:.0f} s. {effort.limit}"), soft_wrap=True)
@@ -32,7 +32,7 @@ def show(console: Console, result: ClassResult, out: Path, efforts: list[Effort]
     older = sum(bool(grade.digest) and not grade.version.endswith(version()) for grade in result.submissions)
     if older:
         again = f"{command()} regrade {short(out)} --dry-run"
-        told = f"{older} of {len(all_points)} grades are from an older version. To see whose would change: {again}"
+        told = f"{older} of {count} grades are from an older version. To see whose would change: {again}"
         console.print(told, soft_wrap=True)
     unclear = sum(bool(grade.unclear) for grade in result.submissions)
     if unclear:
