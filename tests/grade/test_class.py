@@ -159,6 +159,13 @@ def test_unmatched_work_needs_attention_until_it_is_renamed():
     assert points() == {"ann": 100, "bob": 100, "cem": 0}
 
 
+def test_late_work_does_not_turn_unclear_work_into_no_points():
+    shutil.make_archive("class/bob", "zip", right(Path("class/bob")))
+    right(Path("late/cem"))
+    assert lab_grade() == grade(GradeOptions((Path("late"),), OUT, PLAN, Path("class.csv"))) == 3
+    assert exported()[1:] == ["100", "", "100"]
+
+
 def test_an_unclear_column_must_be_named_once_before_tests_run():
     with pytest.raises(BadUsage, match="--column"):
         lab_grade(CANVAS)

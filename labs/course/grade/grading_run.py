@@ -2,7 +2,7 @@
 
 import os
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labs.course.grade import classroom, dry_run, export, intake, result_files, roster, scale
@@ -68,6 +68,7 @@ def grade(request: GradeOptions) -> int:
     earlier = list(Journal(request.out).grades) if request.roster and (request.out / FILE).is_file() else []
     entries = intake.find(request.sources, request.roster, single, earlier)
     handed_in = list(intake.real_paths(request.sources, entries))
+    entries = [_with_place(entry, request.sources) for entry in entries]
     if request.dry_run:
         _check_folder(request.out, handed_in)
         return _preview(request, entries)
@@ -145,19 +146,25 @@ def _make_folder(out: Path, handed_in: list[Path]) -> None:
         raise BadUsage(f"cannot make the output folder: {error}") from None
 
 
+def _with_place(entry: StudentEntry, sources: tuple[Path, ...]) -> StudentEntry:
+    """Record where a student's unclear work is. Otherwise it would count as missing when late work is graded."""
+    return replace(entry, source=sources[0].absolute()) if entry.unmatched and not entry.source and sources else entry
+
+
 def _was_handed_in_elsewhere(entry: StudentEntry, journal: Journal, sources: tuple[Path, ...]) -> bool:
     """Whether a student has no submission in `sources`, but a grade for one in another place. This grade stays.
 
     This happens if staff grade a folder of late work with the roster of the whole class.
     """
     grade = journal.grades.get(entry.id)
-    if entry.source is not None or entry.refused or grade is None or not grade.digest or not sources:
+    if entry.source is not None or entry.refused or grade is None or not sources:
         return False
-    return not _is_from(grade, sources)
+    return bool(grade.source) and not _is_from(grade, sources)
 
 
 def _is_from(grade: Grade, sources: tuple[Path, ...]) -> bool:
-    return any(Path(grade.source).is_relative_to(readable(str(each.absolute()))) for each in sources)
+    source = Path(readable(os.path.abspath(grade.source)))
+    return bool(grade.source) and any(source.is_relative_to(readable(os.path.abspath(each))) for each in sources)
 
 
 def _digest(name: str, journal: Journal) -> str | None:
@@ -166,9 +173,10 @@ def _digest(name: str, journal: Journal) -> str | None:
 
 def _withdraw_unmatched(there: list[Submission], journal: Journal, request: GradeOptions) -> None:
     """Drop the grades of unmatched work that staff have since renamed, removed, or added to the class list."""
-    ids, digests = {each.entry.id for each in there}, {each.digest for each in there if each.digest}
+    ids = {each.entry.id for each in there}
     for old in list(journal.grades.values()):
-        if old.unmatched and old.id not in ids and (old.digest in digests or _is_from(old, request.sources)):
+        is_unmatched = old.unmatched or (not old.digest and "has no row for" in old.note)  # releases only have the note
+        if is_unmatched and old.id not in ids and (_is_from(old, request.sources) or not os.path.lexists(old.source)):
             print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
             journal.add(Withdrawn(old.id, now()))
             (request.out / result_files.STUDENTS / f"{old.folder}.html").unlink(missing_ok=True)
@@ -189,7 +197,7 @@ def _report_replaced(there: list[Submission], journal: Journal) -> None:
         grade, source = journal.grades.get(each.entry.id), readable(str(each.entry.source or ""))
         if grade is None or not grade.digest or each.is_graded_by(grade):
             continue
-        if source not in ("", grade.source):
+        if source not in ("", grade.source) and not each.entry.unmatched:
             print(visible(f"{each.entry.id}: {source} replaces {grade.source}, which got {grade.points:g} points"))
         elif each.digest != grade.digest:
             change = "the files have changed" if each.digest else "there are no files to grade any more"
