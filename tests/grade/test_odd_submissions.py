@@ -117,7 +117,7 @@ def test_two_submissions_for_one_student_do_not_stop_the_others(tmp_path: Path) 
     (tmp_path / "class.csv").write_text("id\nParticipant 101\n102\n")
     words = ("grade", tmp_path / "class", "--roster", tmp_path / "class.csv", "--out", tmp_path / "out", *ONE_TEST)
     first = lab(*words)
-    assert first.returncode == 0, first.stdout + first.stderr
+    assert first.returncode == 3, first.stdout + first.stderr
     found = results(tmp_path / "out")
     assert {name: (each["points"], each["outcome"]) for name, each in found.items()} == {
         "101": (0, "refused"),
@@ -126,7 +126,7 @@ def test_two_submissions_for_one_student_do_not_stop_the_others(tmp_path: Path) 
     }
     assert "class/101, class/Participant 101" in found["101"]["note"]
     rmtree(tmp_path / "class" / "Participant 101")
-    assert lab(*words).returncode == 0
+    assert lab(*words).returncode == 3
     assert results(tmp_path / "out")["101"]["points"] == 2
     assert set(events(tmp_path / "out", "began")[1:]) == {"101"}
 

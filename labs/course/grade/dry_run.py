@@ -54,7 +54,7 @@ def _line(submission: Submission) -> str:
     entry = submission.entry
     student = entry.id if entry.name == entry.id else f"{entry.id} ({entry.name})"
     details = joined(
-        readable(", ".join(entry.only) or (short(entry.source) if entry.source else "")),
+        readable(", ".join(part.rstrip("/") for part in entry.only) or (short(entry.source) if entry.source else "")),
         entry.team and f"team {entry.team}",
         "handed in late" * entry.late,
         "it has no lab that can be used" if submission.digest and not submission.packages else submission.refused,
