@@ -10,7 +10,7 @@ import msgspec
 
 from labs.traces.events import HARNESS, Event
 from labs.traces.subject import Subject
-from labs.traces.wording import content, said
+from labs.traces.wording import NamedMessage, content, said
 
 MOST_SAID: Final = 44
 MOST_REPLIED: Final = 16
@@ -194,7 +194,32 @@ def _brief(message: Event, text: str, most: int, subject: Subject) -> str:
     shown = max((text.find(f'"{value}"') + len(value) + 2 for value in values if f'"{value}"' in text), default=0)
     if len(text) > most:
         kept = text[:shown] if 0 < shown <= MOST_SAID else text[:most].rpartition(", ")[0]
-        kept = "" if most == MOST_REPLIED and not shown else kept
-        text = f"{kept}, …)" if kept else f"{text.partition('(')[0]}(…)"
+        if most == MOST_REPLIED and (outline := _outline(content(message), values)):
+            text = outline
+        else:
+            kept = "" if most == MOST_REPLIED and not shown else kept
+            text = f"{kept}, …)" if kept else f"{text.partition('(')[0]}(…)"
     hidden = [value for value in values if f'"{value}"' not in text]
     return f'{text} with "{hidden[0]}"' if len(hidden) == 1 else text
+
+
+def _outline(reply: Any, values: list[str]) -> str:
+    """Shorten a reply to these values and the fields that may mean yes or no, such as `false` or "ErrWrongGroup".
+
+    Return "" if it has no field that may mean yes or no.
+    """
+    if not isinstance(reply, NamedMessage):
+        return ""
+    if not any(_is_verdict(value) and value not in values for value in reply.fields.values()):
+        return ""
+    parts: list[str] = []
+    for name, value in reply.fields.items():
+        if _is_verdict(value) or (value in values and len(value) <= MOST_REPLIED):
+            parts.append(f"{name}={said(value)}" if isinstance(name, str) else said(value))
+        elif parts[-1:] != ["…"]:
+            parts.append("…")
+    return f"{reply.name}({', '.join(parts)})"
+
+
+def _is_verdict(value: Any) -> bool:
+    return isinstance(value, bool) or (isinstance(value, str) and value.isidentifier() and len(value) <= MOST_REPLIED)

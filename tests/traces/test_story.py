@@ -2,6 +2,8 @@
 
 from typing import Any
 
+import pytest
+
 from labs.traces import story
 from labs.traces.events import Event, Header
 
@@ -53,6 +55,22 @@ def lost_write(forwarded: float | None) -> Run:
     run.operation(2, 3.0, "ck-2", "get", "a", None, "")
     run.message(3.001, "ck-2", "pb-2", "Read", ["a"])
     return run
+
+
+@pytest.mark.parametrize(
+    ("reply", "shown"),
+    [
+        (["PrepareReply", False, 7, -1, None], "PrepareReply(false, …)"),
+        (["PrepareReply", 7, 3, "new", True], 'PrepareReply(…, "new", true)'),
+        (["PrepareReply", "Reject", 7], 'PrepareReply("Reject", …)'),
+        (["Promised", 16777216, 3], "Promised(…)"),
+    ],
+)
+def test_a_shortened_reply_shows_whether_the_server_said_yes(reply: list[Any], shown: str) -> None:
+    run = Run("px-0", "px-1")
+    run.message(1.0, "px-0", "px-1", "Prepare", [0, 5])
+    run.events[-2].body = reply
+    assert f"→ {shown}" in run.told('Status(0) gave "old", expected "new"', 2.0)
 
 
 def test_the_story_follows_the_disputed_value() -> None:
