@@ -1,18 +1,24 @@
-"""Measure how long all graded suites take: in real processes, and in the simulation with one seed of each test."""
+"""Measure how long the graded suites take: with the reference solutions in both worlds, and with unfinished ones."""
 
 import json
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
 from labs.benchmark.figures import Figure, Options, command
+from labs.course import mistakes
+from labs.support import paths
+from labs.support.suites import SUITES
 
 PROCESS_SECONDS: Final = 100.0
 """The target: on two cores, all suites together take at most this many seconds in real processes."""
 SIM_SECONDS: Final = 15.0
+UNFINISHED: Final = ("a proposer tries once", "a decision is not told")
+"""Mistakes from `tests/mistakes` that leave out a part of a solution, so that tests wait until their time is up."""
 
 
 def measure(options: Options) -> list[Figure]:
@@ -30,7 +36,23 @@ def measure(options: Options) -> list[Figure]:
         Figure("  of their tests failed", "tests", found["process, failed"], at_most=0),
         Figure("one seed of all graded tests, simulated", "s", found["sim"], at_most=SIM_SECONDS),
         Figure("  of these failed", "tests", found["sim, failed"], at_most=0),
+        *_unfinished(options),
     ]
+
+
+def _unfinished(options: Options) -> Iterator[Figure]:
+    """Measure the unfinished solutions. A handout has no tables of mistakes, so nothing is measured there."""
+    tables = mistakes.load_all(paths.root() / "tests" / "mistakes")
+    for mistake in (each for table in tables.values() for each in table if each.name in UNFINISHED):
+        options.say(f"unfinished: {mistake.name}")
+        package = next(suite.package for suite in SUITES if suite.name == mistake.suite)
+        what = [mistake.suite, *(["-k", mistake.caught_by[0]] if options.small else [])]
+        with tempfile.TemporaryDirectory(prefix="lab-unfinished-") as folder:
+            mistakes.plant(mistake, paths.packages_folder() / package, Path(folder))
+            words = [*what, "--world", "sim", "--seeds", "3", "--submission", folder]
+            seconds, failed = zip(*(_run(words) for _ in range(options.rounds)), strict=True)
+        yield Figure(f"three seeds of {mistake.suite}, if {mistake.name}", "s", seconds, at_most=SIM_SECONDS)
+        yield Figure(f"  failed because {mistake.name}", "tests", failed, at_least=1)
 
 
 def _run(words: list[str]) -> tuple[float, int]:

@@ -35,6 +35,8 @@ def test_each_benchmark_writes_figures_and_a_page(name: str, tmp_path: Path) -> 
     figures = {figure["what"]: figure for figure in report["figures"]}
     assert all(figure["least"] <= figure["median"] <= figure["most"] for figure in figures.values())
     assert any(figure["target"] for figure in figures.values())
+    if name == "suites":
+        assert [each["least"] > 0 for what, each in figures.items() if "failed because" in what] == [True, True]
     text = (tmp_path / "a.html").read_text()
     assert text == page(report)
     assert "://" not in text
