@@ -9,7 +9,7 @@ import inspect
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Coroutine, Iterable, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import permutations
 from pathlib import Path
 from random import Random
@@ -34,6 +34,10 @@ T = TypeVar("T")
 
 POLL: Final = 0.02
 """Seconds between two checks of a condition that a test waits for."""
+BACK_OFF_AFTER: Final = 2.0
+"""Seconds after which a simulated wait may check less often. Most waits that take so long will fail."""
+BACK_OFF: Final = 0.2
+"""The pause between two checks is then this share of the time since `BACK_OFF_AFTER`."""
 CHECK_EVERY: Final = 0.1
 """While a test waits for a task, it checks this often whether a server has ended, in seconds."""
 CLOSED_WITHIN: Final = 0.05
@@ -43,6 +47,8 @@ ONE_WAY: Final = 0.05
 ENOUGH_SEEDS: Final = 20
 """If a test is run with at least this many seeds, each situation in `Cluster.sometimes` must occur at least once."""
 
+LastMessage = tuple[float, bool, type, str]
+"""When a message was sent, whether it was a reply, the type of the request, and the receiver."""
 ReplyCheck = Callable[[str, str | None, bytes | msgspec.Raw], None]
 """Gets the name of the caller, and the error and the encoded result of a reply. Raises `ForbiddenReply`."""
 
@@ -90,12 +96,14 @@ class Situation(msgspec.Struct):
 
 @dataclass(slots=True)
 class MessageCounts:
-    """How many repeated messages the simulation has seen. With real processes these numbers stay 0."""
+    """What the simulated network has seen. With real processes, nothing is counted."""
 
     repeated: int = 0
     """Requests that a clerk sent again because the reply to the first one was lost."""
     duplicates: int = 0
     """Requests that reached a server again because the network duplicated them."""
+    last: dict[str, LastMessage] = field(default_factory=dict)
+    """The last message of each server and clerk. Replies to the test do not count."""
 
 
 class Clerk:
@@ -154,6 +162,8 @@ class Cluster(ABC):
         """Receives every event of the run. None if the run is not recorded, or the recording has stopped."""
         self.recorded_until = 0.0
         """The time when the recording was stopped."""
+        self.last_messages: dict[str, LastMessage] = {}
+        """`seen.last` at the end of the test. Afterwards, the questions of the harness may cause more messages."""
         self.history = History()
         self.history.on_event = self._record_operation
         self.seen = MessageCounts()
@@ -210,6 +220,7 @@ class Cluster(ABC):
 
     def stop_recording(self) -> None:
         """End the recording, because the test is over. Calling this again does nothing."""
+        self.last_messages = self.last_messages or dict(self.seen.last)
         if self.recorder is not None:
             self.recorded_until = self.now()
             self.recorder = None
@@ -287,12 +298,22 @@ class Cluster(ABC):
 
     @overload
     async def until(
-        self, condition: Callable[[], Awaitable[T]], within: float, what: str | Callable[[], str], every: float = POLL
+        self,
+        condition: Callable[[], Awaitable[T]],
+        within: float,
+        what: str | Callable[[], str],
+        every: float = POLL,
+        back_off: bool = False,
     ) -> T: ...
 
     @overload
     async def until(
-        self, condition: Callable[[], T], within: float, what: str | Callable[[], str], every: float = POLL
+        self,
+        condition: Callable[[], T],
+        within: float,
+        what: str | Callable[[], str],
+        every: float = POLL,
+        back_off: bool = False,
     ) -> T: ...
 
     async def until(
@@ -301,11 +322,15 @@ class Cluster(ABC):
         within: float,
         what: str | Callable[[], str],
         every: float = POLL,
+        back_off: bool = False,
     ) -> T:
         """Wait until `condition()` is true, and return its value.
 
         Raises `NotInTime` if the condition is still false after `within` seconds, multiplied by `patience`. `what`
         describes the condition in the error message. `every` is the number of seconds between two checks.
+
+        Set `back_off` if the condition stays true once it is true. A long wait in the simulation then checks less and
+        less often, so it fails sooner in real time, but it may return late. The time limit is the same.
         """
         started = self.now()
         while True:
@@ -314,10 +339,12 @@ class Cluster(ABC):
             if result:
                 return result
             self.check()
-            if self.now() - started >= within * self.patience:
+            waited = self.now() - started
+            if waited >= within * self.patience:
                 said = what if isinstance(what, str) else what()
                 raise NotInTime(f"waited {within * self.patience:g} s for this: {said}")
-            await self.sleep(every)
+            longer = min((waited - BACK_OFF_AFTER) * BACK_OFF, within * self.patience - waited)
+            await self.sleep(max(every, longer) if back_off and self.world == "sim" else every)
 
     # --- servers -----------------------------------------------------------------------------------------------------
 

@@ -34,6 +34,7 @@ LONGEST_REPORT: Final = 50_000
 """The maximum length of the report. Most of its text comes from the servers."""
 MOST_WAITS: Final = 4
 MOST_UNANSWERED: Final = 3
+MOST_SERVERS: Final = 6
 HANDLES: Final = "_wait"
 """The function that waits for a handler, in both worlds."""
 LOCKS: Final = os.path.join("asyncio", "locks.py")
@@ -135,7 +136,8 @@ def report(
     for name, snapshot in found.items():
         lines = [f"  {wait}" for wait in waits if wait.src == name]
         lines += [f"  {said}" for said in told.get(name, ())]
-        lines += _last_words(cluster.log(name))
+        lines += [f"  {sent}"] if (sent := _last_message(cluster, name)) else []
+        lines += [f"  last line of its log: {line}" for line in _log_lines(cluster, name)[-1:]]
         lines += _tasks(snapshot)
         paragraphs.append("\n".join([f"{name}: {snapshot.state}", *lines]))
     return shortened("\n\n".join(map(shortened, paragraphs)), LONGEST_REPORT) + "\n"
@@ -148,7 +150,9 @@ def summary(text: str) -> str:
 
 def _summary(cluster: Cluster, found: Mapping[str, Snapshot], waits: list[Wait], now: float) -> Iterator[str]:
     yield f"At {now:.1f} s:"
-    cycle = find_cycle(waits)
+    # A paused server cannot read its replies, and a held request has not arrived. Neither is a deadlock.
+    waits = [wait for wait in waits if found[wait.src].state != "paused"]
+    cycle = find_cycle([wait for wait in waits if not cluster.link(wait.src, wait.dst).held])
     if cycle:
         yield f"  {', '.join(map(str, cycle))}: a cycle"
     others = [wait for wait in waits if wait not in cycle]
@@ -170,9 +174,24 @@ def _summary(cluster: Cluster, found: Mapping[str, Snapshot], waits: list[Wait],
     yield from unanswered[:MOST_UNANSWERED]
     if len(unanswered) > MOST_UNANSWERED:
         yield f"  … and {len(unanswered) - MOST_UNANSWERED} more requests are not answered"
-    # If a server reports no tasks, it is a program in another language. We do not know what it waits for.
-    if not (waits or unanswered) and all(each.tasks for each in found.values() if each.state == "running"):
+    running = {name: snapshot for name, snapshot in found.items() if snapshot.state == "running"}
+    # If a real process reports no tasks, it is a program in another language. We do not know what it waits for.
+    if not (waits or unanswered) and (cluster.world == "sim" or all(each.tasks for each in running.values())):
         yield "  no server waits for a reply from another server"
+    yield from _activities(cluster, running)
+
+
+def _activities(cluster: Cluster, running: Mapping[str, Snapshot]) -> Iterator[str]:
+    """Describe what each server did last, and where its tasks wait. Servers with the same description share a line."""
+    alike: dict[str, list[str]] = {}
+    for name, snapshot in running.items():
+        parts = [_last_message(cluster, name) or _last_output(cluster, name), _own_tasks(cluster, snapshot)]
+        if any(parts):
+            alike.setdefault("; ".join(filter(None, parts)), []).append(name)
+    for activity, names in list(alike.items())[:MOST_SERVERS]:
+        yield f"  {', '.join(names)}: {activity}"
+    if len(alike) > MOST_SERVERS:
+        yield f"  … the others are in {FILE}"
 
 
 def _unanswered(found: Mapping[str, Snapshot]) -> Iterator[str]:
@@ -242,9 +261,35 @@ _STACKS: Final = re.compile(r"^(?:Current thread|Thread) 0x.*\n(?:  .*\n?)*", re
 """A traceback in the log of a busy server. The harness asked for it, so it is not the server's last message."""
 
 
-def _last_words(log: str) -> list[str]:
-    lines = _STACKS.sub("", log).rstrip().splitlines()
-    return [f"  last line of its log: {lines[-1].strip()}"] if lines else []
+_MARK: Final = re.compile(r"[\d. ]*--- ")
+"""The beginning of a line that the harness has added to a log."""
+
+
+def _log_lines(cluster: Cluster, name: str) -> list[str]:
+    return [line.strip() for line in _STACKS.sub("", cluster.log(name)).rstrip().splitlines()]
+
+
+def _last_output(cluster: Cluster, name: str) -> str:
+    own = (line for line in reversed(_log_lines(cluster, name)) if line and not _MARK.match(line))
+    return next((f"last wrote {shown(line)}" for line in own), "")
+
+
+def _last_message(cluster: Cluster, name: str) -> str:
+    """Describe the last message of a server. Return "" for a real process, whose messages the harness may not see."""
+    if name not in cluster.last_messages:
+        return "sent no message to the others" if cluster.world == "sim" else ""
+    time, is_reply, request, other = cluster.last_messages[name]
+    what = f"answered {request.__name__} from" if is_reply else f"sent {request.__name__} to"
+    return f"last {what} {other} at {time:.2f} s"
+
+
+def _own_tasks(cluster: Cluster, snapshot: Snapshot) -> str:
+    """Name the line of the server's own code at which most tasks wait, or say that it has no tasks."""
+    places = Counter(own[-1] for task in snapshot.tasks[:MOST_READ] if (own := _own(task.places)))
+    if not places:
+        return "no task is running" if cluster.world == "sim" and not snapshot.tasks else ""
+    ((place, _),) = places.most_common(1)
+    return f"a task waits at {os.path.basename(place.file)}:{place.line} in {place.function}"
 
 
 def _tasks(snapshot: Snapshot) -> list[str]:

@@ -148,10 +148,12 @@ class Peers:
         found = await self.cluster.gather(*(self.status(name, seq) for name in asked))
         return [name for name, status in zip(asked, found, strict=True) if isinstance(status, Decided)]
 
-    async def until_decided(self, seq: int, among: Sequence[str] | None = None, count: int | None = None) -> str:
+    async def until_decided(
+        self, seq: int, among: Sequence[str] | None = None, count: int | None = None, timed: bool = False
+    ) -> str:
         """Wait until all peers in `among`, or at least `count` of them, know the decision. Return the value.
 
-        By default, `among` contains all running peers.
+        By default, `among` contains all running peers. Set `timed` if the test measures how long this takes.
         """
         asked = self.running if among is None else list(among)
         wanted = len(asked) if count is None else count
@@ -166,7 +168,7 @@ class Peers:
             known_by = ", ".join(known) or "none"
             return f"{wanted} of {', '.join(asked)} to report instance {seq} as decided (so far: {known_by})"
 
-        await self.cluster.until(holds, DECIDE_WITHIN, what)
+        await self.cluster.until(holds, DECIDE_WITHIN, what, back_off=not timed)
         return self.decided[seq][0]
 
     async def expect_knowing(self, seq: int, names: Sequence[str], hint: str) -> None:
@@ -191,7 +193,9 @@ class Peers:
             name, mine = self.names[number], seq
             await self.propose(number, mine, f"{mine} by {name}")
             what = f"{name} to report instance {mine} as decided"
-            await self.cluster.until(lambda: self.knowing(mine, [name]), DECIDE_WITHIN, what, every=0.002)
+            await self.cluster.until(
+                lambda: self.knowing(mine, [name]), DECIDE_WITHIN, what, every=0.002, back_off=True
+            )
             seq = max(seq, mine + 1)
 
         async def check(number: int, hint: str) -> None:

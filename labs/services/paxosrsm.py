@@ -180,5 +180,6 @@ class Replicas:
             CATCH_UP_WITHIN,
             lambda: f"{', '.join(names)} to apply all {len(self.list)} operations (applied so far: {lengths})",
             every=0.1,
+            back_off=True,
         )
         return self.list

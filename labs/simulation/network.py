@@ -293,6 +293,7 @@ class Network:
         if control:
             self._send(call, CONTROL_DELAY)
             return call
+        self.seen.last[src.name] = loop.now, False, method, dst
         if self.recorder is not None:
             self.tell_of(call, "request", params)
         if self._unheard:
@@ -455,6 +456,7 @@ class Network:
         if self.recorder is not None:
             self.tell_of(call, "reply", result, error or "")
         if not call.control:
+            self.seen.last[process.name] = self.loop.now, True, call.request, call.src.name
             self.on_reply(call.src.name, process.name, error, result)
         if call.reply_lost:
             self._note_reply("lose reply", call, result, error)

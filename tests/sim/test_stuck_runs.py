@@ -28,6 +28,53 @@ def test_a_cycle_of_waiting_servers_is_reported() -> None:
     assert "in on_lend: async with lock:" in outcome.stuck
 
 
+def test_a_paused_server_is_not_part_of_a_cycle() -> None:
+    async def scenario(cluster: SimCluster) -> None:
+        await cluster.start("echo", "a")
+        await cluster.start("echo", "b")
+        cluster.spawn(cluster.call("b", Relay("a", "x", seconds=0.5, timeout=100.0), timeout=None))
+        await cluster.sleep(0.1)
+        cluster.pause("b")
+        await cluster.call("a", Relay("b", "x", timeout=100.0), timeout=2.0)
+
+    said = summary(play(scenario).stuck)
+    assert "a waits for b (Echo, 2.0 s), which is paused" in said
+    assert "cycle" not in said
+    assert "b waits for a" not in said
+
+
+def test_a_timeout_says_what_each_server_did_last() -> None:
+    async def scenario(cluster: SimCluster) -> None:
+        for name in "abcd":
+            await cluster.start("echo", name)
+        await cluster.call("a", Relay("b", "x"))
+        await cluster.until(lambda: False, 1.0, "nothing")
+
+    assert summary(play(scenario).stuck).splitlines()[1:] == [
+        "  no server waits for a reply from another server",
+        "  a: last sent Echo to b at 0.01 s; no task is running",
+        "  b: last answered Echo from a at 0.01 s; no task is running",
+        "  c, d: sent no message to the others; no task is running",
+    ]
+
+
+@pytest.mark.parametrize(("true_from", "status"), [(29.99, "passed"), (30.1, "failed")])
+def test_a_wait_that_backs_off_keeps_its_first_checks_and_its_time_limit(true_from: float, status: str) -> None:
+    checks = []
+
+    async def scenario(cluster: SimCluster) -> None:
+        def holds() -> bool:
+            checks.append(cluster.now())
+            return cluster.now() >= true_from
+
+        await cluster.until(holds, 30.0, "the end", back_off=True)
+
+    assert play(scenario).status == status
+    assert checks[:100] == pytest.approx([number * 0.02 for number in range(100)])
+    assert checks[-1] == pytest.approx(30.0)
+    assert len(checks) < 150
+
+
 def test_a_repeated_run_has_the_same_report() -> None:
     one, other = play(deadlock), play(deadlock)
     assert (one.digest, one.stuck) == (other.digest, other.stuck)

@@ -384,7 +384,7 @@ async def test_hanging_minority(cluster: Cluster) -> None:
         for seq in islice(numbers, 9):
             began = cluster.now()
             await peers.propose(seq % proposers, seq, f"{seq}")
-            await peers.until_decided(seq, among)
+            await peers.until_decided(seq, among, timed=True)
             durations.append(cluster.now() - began)
         median = sorted(durations)[len(durations) // 2]
         if median > most * cluster.patience:
@@ -434,7 +434,7 @@ async def test_many_agreements_at_once(cluster: Cluster) -> None:
     for seq in range(20):
         await peers.propose(0, seq, f"{seq}")
     for seq in range(20):
-        await peers.until_decided(seq, among=["px-0"])
+        await peers.until_decided(seq, among=["px-0"], timed=True)
     seconds = cluster.now() - began
     allowed = 20 * STEP * cluster.patience
     if seconds > allowed:
