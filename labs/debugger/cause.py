@@ -28,7 +28,7 @@ from labs.debugger.schedules import (
     subject_of,
 )
 from labs.debugger.shrinking import Shrinker
-from labs.runner.one_test import failure_of, keep
+from labs.runner.failures import failure_of, keep
 from labs.scoring.results import Failure
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome

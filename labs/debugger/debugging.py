@@ -15,7 +15,8 @@ from labs.debugger.schedules import VERSION, Schedule, find_test, path_of
 from labs.debugger.session import CommandRefused, DebugSession
 from labs.debugger.shell import Shell
 from labs.prompt.loop import converse
-from labs.runner.one_test import GradedItem, parse_traceback
+from labs.runner.failures import parse_traceback
+from labs.runner.one_test import GradedItem
 from labs.support.paths import command, short
 from labs.support.text import visible
 from labs.support.usage import BadUsage

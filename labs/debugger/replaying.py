@@ -6,7 +6,7 @@ from typing import Final
 from rich.console import Console
 
 from labs.debugger.schedules import Schedule, count, listing, path_of
-from labs.runner.one_test import failure_of, keep
+from labs.runner.failures import failure_of, keep
 from labs.simulation.workers import SimWorker
 from labs.support.paths import short
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage

@@ -15,7 +15,8 @@ from typing import Final
 import msgspec
 
 from labs.runner.discovery import items_called
-from labs.runner.one_test import GradedItem, header_of
+from labs.runner.failures import header_of
+from labs.runner.one_test import GradedItem
 from labs.simulation.choices import DELAY, DISK, FATE, NEVER, Choice
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker

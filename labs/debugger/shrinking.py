@@ -20,7 +20,7 @@ from typing import Any, Final
 from rich.console import Console
 
 from labs.debugger.schedules import VERSION, Schedule, count, find_test, kind_of, listing, path_of, run
-from labs.runner.one_test import parse_traceback
+from labs.runner.failures import parse_traceback
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker

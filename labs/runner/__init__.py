@@ -4,14 +4,17 @@
 * `suites_run`: Selects the tests, starts pytest, and writes the results.
 * `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
 * `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.
-* `one_test`: Runs one test. If it fails, collects the logs, the trace and the history.
-* `display`: The output in the terminal: the running tests, a table of results, and each failure.
+* `graded_item`: A test, the commands that repeat it, and its result.
+* `one_test`: Runs one test, with `in_processes` or `in_simulation`.
+* `failures`: Describes a failed run, and saves its logs, trace and history.
+* `display`: The output in the terminal. It reads the `progress` of running tests, and ends with the `summary`.
 * `watching`: `lab test --watch` runs the tests again after each change.
 * `searching`: `lab test --for` simulates the tests with new seeds for a given time, to find rare failures.
 * `discovery`: Finds graded tests without pytest, for other commands.
 
 How it works, and why:
 
+* Unfinished code fails with almost any seed. So the first seeds of all tests run first, and a failure ends its test.
 * Tests with real processes mostly wait, so several of them run at the same time on each core.
 * If a test fails on a busy machine, it is repeated while no other test runs. Some failures count at once, because a
   busy machine cannot cause them: a history that is not linearizable, or a server that stopped by itself.

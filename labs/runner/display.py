@@ -1,4 +1,4 @@
-"""Show a run of `lab test`: first the running tests, then a table of results, then each failure and how to repeat it.
+"""Show a run of `lab test`: first the running tests, then the points, one failure, and how to repeat it.
 
 `Reporter` is a pytest plugin. It replaces pytest's own terminal reporter in the main process.
 """
@@ -22,17 +22,15 @@ from rich.text import Text
 from xdist.dsession import Interrupted as StoppedAfterFailure
 
 from labs.processes.system import CRASHES
-from labs.runner.one_test import SeedsLeft
+from labs.runner import summary
+from labs.runner.in_simulation import SeedsLeft
 from labs.runner.pytest_plugin import RUN
-from labs.scoring.points import ESSENTIAL_RULE, limits, max_points, total
+from labs.runner.summary import COLOURS, name_of
 from labs.scoring.results import (
     ATTEMPTS,
-    CATCHES,
     REMARK,
-    STORY,
     Attempt,
     Failure,
-    Status,
     TestResult,
     assume,
     by_test,
@@ -46,20 +44,11 @@ from labs.support.suites import EVERY_SUITE
 from labs.support.usage import discard
 from labs.traces import events, story
 
-COLOURS: Final[dict[Status, str]] = {
-    "passed": "green",
-    "failed": "red",
-    "error": "red",
-    "skipped": "dim",
-    "inconclusive": "yellow",
-}
 Simplify = Callable[[str, Failure, Callable[[str], object]], Failure | None]
 """Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
 
 The arguments are the name of the test, its failure, and a function that shows the progress.
 """
-OTHERS: Final = 20
-"""At most this many lines list the other failures."""
 RUNNING_LINES: Final = 8
 """The greatest number of running tests that the terminal shows at once."""
 
@@ -84,11 +73,14 @@ class Reporter:
         report: "Callable[[Reporter], Path | None]",
         total: str = "total",
         simplify: Simplify | None = None,
+        table: bool = False,
     ) -> None:
         """`report` writes the report and returns its file, or returns None if there is nothing to report.
 
-        `total` is the label before the sum of the points.
+        `total` is the label before the sum of the points. With `table`, the results have a row for each test.
         """
+        self._table = table
+        self._announced = False
         self._simplify = simplify
         self._total = total
         self.console = console
@@ -176,13 +168,22 @@ class Reporter:
             jsonlines.append(self.folder / ATTEMPTS, self._attempts[nodeid])
             if self._live is None:
                 self._line(self._attempts[nodeid])
+            self._announce(self._attempts[nodeid])
 
     # --- while it runs -----------------------------------------------------------------------------------------------
+
+    def _announce(self, attempt: Attempt) -> None:
+        """Print the first failure at once, so that the user need not wait for the other tests."""
+        if attempt.failure and attempt.status != "inconclusive" and not self._announced:
+            self._announced = True
+            more = " (Ctrl-C skips the other tests)" if self._live and self._finished < len(self._expected) else ""
+            text = Text.assemble(("First failure: ", "bold red"), attempt.title, (more, "dim"))
+            self.console.print(text, Text(f"  {summary.headline(attempt)}"), sep="\n", soft_wrap=True)
 
     def _line(self, attempt: Attempt) -> None:
         failed = f", {len(attempt.failed_seeds)} failed" if attempt.failed_seeds else ""
         rate = f" at {attempt.runs / attempt.seconds:.1f} a second" if attempt.runs > 1 and attempt.seconds else ""
-        seeds = f", {attempt.runs} seeds{rate}{failed}" if attempt.world == "sim" else ""
+        seeds = f", {attempt.runs} seed{'s' * (attempt.runs != 1)}{rate}{failed}" if attempt.world == "sim" else ""
         self.console.print(
             Text.assemble(
                 (f"{attempt.status:12}", COLOURS[attempt.status]),
@@ -193,7 +194,7 @@ class Reporter:
 
     def _now(self) -> RenderableType:
         now = time.monotonic()
-        counts = [("  ", ""), *_counts([attempt.status for attempt in self._attempts.values()])]
+        counts = [("  ", ""), *summary.counts([attempt.status for attempt in self._attempts.values()])]
         head = Text.assemble(
             (self.heading, "bold"),
             f"  {self._finished} of {len(self._expected)}",
@@ -242,23 +243,29 @@ class Reporter:
         return by_test(self._attempts[nodeid] for nodeid in self._expected if nodeid in self._attempts)
 
     def _show_results(self) -> None:
-        """Print a table for each lab, and then the failures."""
+        """Print the points of each lab, and then the failures."""
         tests = self._tests()
         for lab in dict.fromkeys(attempts[0].lab for attempts in tests):
-            self.console.print(self._table(lab, [attempts for attempts in tests if attempts[0].lab == lab]))
+            if self._table:
+                of_lab = [attempts for attempts in tests if attempts[0].lab == lab]
+                self.console.print(summary.table_of_tests(lab, of_lab, self.selected(lab), self._total))
+            else:
+                parts = {each.test: each.part for each in self._expected.values()}
+                self.console.print(summary.points_of_parts(lab, parts, self.selected(lab), self._total))
         for remark in remarks(self.attempts()):
             self.console.print(Text(f"* {remark}", "yellow"), soft_wrap=True)
         failed = [attempt for attempts in tests if (attempt := _failed(attempts)) is not None]
-        if failed:
-            self._failures(failed)
+        shown = self._failures(failed) if failed else None
         for problem in self.problems:
             self.console.print(
                 Panel(Text(problem), title="outside of the tests", border_style="red", title_align="left")
             )
         report = self._report(self)
         if report is not None:
-            self.console.print(Text(f"report  {short(report)}", "bold"), soft_wrap=True)
-        counts = _counts([summarise(attempts).status for attempts in tests])
+            self.console.print(Text(f"report  {short(report)}"), soft_wrap=True)
+        if shown is not None:
+            self._commands(shown)
+        counts = summary.counts([summarise(attempts).status for attempts in tests])
         if missing := len(by_test(self._expected.values())) - len(tests):
             counts += [(f"{', ' if counts else ''}{missing} not run", "yellow")]
         took = f"{' in' if counts else 'after'} {time.monotonic() - self._started:.1f} s; files in {short(self.folder)}"
@@ -267,97 +274,39 @@ class Reporter:
         if self._left:
             self.console.print(Text(self._left), soft_wrap=True)
 
-    def _table(self, lab: str, tests: list[list[Attempt]]) -> Table:
-        table = Table(title=lab, title_justify="left", title_style="bold", show_footer=True)
-        results = [summarise(attempts) for attempts in tests]
-        selected = self.selected(lab)
-        points = f"{total(selected):g}/{max_points(selected):g}"
-        if any(result.essential for result in results):
-            table.caption = Text("\n".join([ESSENTIAL_RULE, *(f"{limit}." for limit in limits(selected))]))
-            table.caption_justify = "left"
-        table.add_column("Test", self._total, ratio=1)
-        table.add_column("Part")
-        table.add_column("World")
-        table.add_column("Points", points, justify="right")
-        table.add_column("Seconds", f"{sum(result.seconds for result in results):.1f}", justify="right")
-        table.add_column("Verdict")
-        suite = ""
-        for attempts, result in zip(tests, results, strict=True):
-            if result.suite != suite:
-                suite = result.suite
-                table.add_section()
-                table.add_row(Text(suite, "bold"))
-            worth = f"{result.points:g}/{result.max_points:g}" if result.max_points else ""
-            part, world = attempts[0].part, attempts[0].world
-            title = Text.assemble(result.title, (" (essential)" if result.essential else "", "bold"))
-            table.add_row(title, part, world, worth, f"{result.seconds:.1f}", _verdict(attempts, result))
-        return table
-
-    def _failures(self, failed: list[Attempt]) -> None:
-        """Show the failure that is best to read first. List the others, with one line for each message."""
+    def _failures(self, failed: list[Attempt]) -> Failure | None:
+        """Show the failure that is best to read first, and return it. List the others by their causes."""
         first = min(failed, key=_difficulty)
-        kinds = {_name(attempt): attempt.failure.kind() for attempt in failed if attempt.failure}
-        self._explain(first)
-        if len(failed) > 1:
+        others = list(summary.other_failures(failed, first))
+        if others:
             why = "It is in the first part that fails, and its run is the shortest."
             self.console.print(Text(f"{len(failed)} tests fail. Begin with this one. {why}", "bold"), soft_wrap=True)
-        self._panel(first)
-        alike: dict[str, list[str]] = {}
-        for name, kind in kinds.items():
-            if name != _name(first):
-                alike.setdefault(kind, []).append(name)
-        if alike:
-            self.console.print(Text("The report has the details of the other failures:", "bold"))
-        for kind, names in list(alike.items())[:OTHERS]:
-            more = f" and {len(names) - 1} more" if len(names) > 1 else ""
-            message = "fails in the same way" if kind == kinds[_name(first)] else kind.strip().rpartition("\n")[2]
-            self.console.print(Text(f"  {names[0]}{more}: {message}"), no_wrap=True, overflow="ellipsis")
-        if len(alike) > OTHERS:
-            self.console.print(f"  … and {len(alike) - OTHERS} more")
+        self._explain(first)
+        self.console.print(summary.panel(first))
+        if first.failure and first.failure.again:
+            self.console.print(Text(first.failure.again), soft_wrap=True)
+        if others:
+            self.console.print(Text("The other failures (the report has their details; -v lists all tests):", "bold"))
+            self.console.print(Text("\n".join(others)), no_wrap=True, overflow="ellipsis")
+        return first.failure
 
     def _explain(self, attempt: Attempt) -> None:
         """Replace the failure by the one of the simplest run, and add the story of this run."""
         assert attempt.failure
         if attempt.world == "sim" and attempt.status == "failed" and self._simplify and not self.interrupted:
             with self.console.status("looking for the simplest run that fails") as status, suppress(KeyboardInterrupt):
-                attempt.failure = self._simplify(_name(attempt), attempt.failure, status.update) or attempt.failure
+                attempt.failure = self._simplify(name_of(attempt), attempt.failure, status.update) or attempt.failure
         with suppress(OSError, events.Unreadable):
             attempt.failure.story = story.tell(*events.read(Path(attempt.failure.folder) / events.FILE))
         jsonlines.write(self.folder / ATTEMPTS, self.attempts())
 
-    def _panel(self, attempt: Attempt) -> None:
-        """Print a failure with its story. If there is none, print the end of each server's log instead."""
-        failure = attempt.failure
-        assert failure
-        parts: list[RenderableType] = [Text(failure.message)]
-        if failure.where:
-            parts.append(Text(failure.where, "dim"))
-        if failure.catches:
-            parts.append(Text(f"{CATCHES} {failure.catches}", "italic"))
-        if failure.stuck:
-            parts.append(Text(f"\n{failure.stuck}"))
-        if failure.story:
-            parts += [
-                Text(f"\n{STORY}", "bold"),
-                *(Text(line, no_wrap=True, overflow="ellipsis") for line in failure.story),
-            ]
-        else:
-            for name, tail in failure.logs.items():
-                parts += [Text(f"\n{name} wrote", "bold"), Text(tail)]
-        if failure.parting:
-            parts.append(Text(failure.parting))
-        title = f"{attempt.suite} ({attempt.world}): {attempt.title}"
-        colour = COLOURS[attempt.status]
-        self.console.print(Panel(Group(*parts), title=Text(title), border_style=colour, title_align="left"))
-        # Print these lines below the panel. Inside it, long commands would be wrapped, and hard to copy.
-        if failure.again:
-            self.console.print(Text(failure.again), soft_wrap=True)
+    def _commands(self, failure: Failure) -> None:
+        """Print what to do next. Inside the panel, long commands would be wrapped, and hard to copy."""
         place = "" if self.folder.parent == runs_folder() else f" {short(self.folder)}"
         self.console.print(Text(f"picture {command()} show{place}"), soft_wrap=True)
         self.console.print(Text(f"files   {short(Path(failure.folder))}"), soft_wrap=True)
         if failure.replay:
             self.console.print(Text(f"replay  {failure.replay}", "bold"), soft_wrap=True)
-        self.console.print()
 
 
 def _failed(attempts: list[Attempt]) -> Attempt | None:
@@ -374,36 +323,6 @@ def _difficulty(attempt: Attempt) -> tuple[bool, int, int]:
     trace = Path(attempt.failure.folder) / events.FILE
     suites = [suite.name for suite in EVERY_SUITE]
     return attempt.status != "error", suites.index(attempt.suite), trace.stat().st_size if trace.is_file() else 0
-
-
-def _name(attempt: Attempt) -> str:
-    """Return the short name of a test, as in `kvpaxos::test_basic`."""
-    return f"{attempt.suite}::{folder_name(attempt.test).name.removesuffix(f'.{attempt.world}')}"
-
-
-def _counts(statuses: list[Status]) -> list[tuple[str, str]]:
-    """For each status, return a text that says how often it occurs, and the colour of this text."""
-    said = [
-        (f"{count} {status}{'s' if status == 'error' and count > 1 else ''}", COLOURS[status])
-        for status in COLOURS
-        if (count := statuses.count(status))
-    ]
-    return [part for number, each in enumerate(said) for part in ([(", ", "")] if number else []) + [each]]
-
-
-def _verdict(attempts: list[Attempt], result: TestResult) -> Text:
-    said = result.status + ("*" if remarks(attempts) else "")
-    if result.runs > 1 and attempts[0].world == "sim":
-        failed = len(result.failed_seeds)
-        said += f" ({f'{failed} of {result.runs} seeds failed' if failed else f'{result.runs} seeds'})"
-    elif result.runs > 1:
-        said += f" ({result.passes} of {result.runs} passed)"
-        if result.interval:
-            low, high = result.interval
-            said += f"\n{low:.0%} to {high:.0%}" + (f", {result.decision}" if result.decision else "")
-    if result.starved:
-        said += f"\n{result.starved} more failed while the machine was too busy"
-    return Text(said, COLOURS[result.status])
 
 
 def _was_killed(report: pytest.TestReport) -> bool:

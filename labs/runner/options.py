@@ -69,6 +69,7 @@ class TestOptions:
         "-k", "keyword", metavar="EXPR", help="Only tests with these parts in their names. Combine with and, or, not."
     )
     first: bool = _option("-x", "first", default=False, is_flag=True, help="Stop after the first test that fails.")
+    table: bool = _option("--table", "-v", "table", default=False, is_flag=True, help="Show a table of all tests.")
     world: Literal["process", "sim", "both"] = _option(
         "--world",
         default="process",
@@ -80,7 +81,7 @@ class TestOptions:
         "--seeds",
         type=AT_LEAST_ONE,
         metavar="N",
-        help=f"Simulate each test with N seeds; not for real processes.  [default: {DEFAULT_SEEDS}]",
+        help=f"Simulate each test with N seeds, or until one fails.  [default: {DEFAULT_SEEDS}]",
     )
     seed: int | None = _option("--seed", type=int, metavar="K", help="The first seed. Without --seeds, the only one.")
     repeat: int | None = _option(

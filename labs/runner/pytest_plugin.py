@@ -15,7 +15,9 @@ import signal
 import sys
 import threading
 import time
+from contextlib import closing
 from dataclasses import replace
+from itertools import chain
 from pathlib import Path
 from types import FrameType, ModuleType
 from typing import Any, Final, NamedTuple, cast
@@ -40,7 +42,9 @@ from labs.support.suites import find_suites
 from labs.support.usage import BadUsage, discard
 
 OWN_OPTIONS: Final = {
-    name: option for name, option in OPTIONS.items() if name not in ("keyword", "first", "workers", "json", "junit")
+    name: option
+    for name, option in OPTIONS.items()
+    if name not in ("keyword", "first", "workers", "json", "junit", "table")
 }
 """The options of `lab test` that this plugin adds to pytest. The other options already exist in pytest, or are not
 needed there."""
@@ -225,6 +229,42 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 
 @pytest.hookimpl(tryfirst=True)
+def pytest_runtestloop(session: pytest.Session) -> bool | None:
+    """If this process simulates all tests, run the first seed of each before more seeds of any."""
+    config, run = session.config, session.config.stash[RUN]
+    shared = hasattr(config, "workerinput") or config.pluginmanager.has_plugin("dsession")
+    if shared or config.stash[ASKED].world != "sim" or config.getoption("collectonly") or session.testsfailed:
+        return None
+    items = {
+        run.folder / folder_name(item.nodeid): item
+        for item in session.items
+        if isinstance(item, pytest.Function) and grade_of(item.function) and not _may_be_skipped(item)
+    }
+    if not 1 < len(items) == len(session.items):
+        return None
+    run.make_folder()
+    tests = {folder: _graded(item) for folder, item in items.items()}
+    with closing(config.stash[RUNNER].simulation.run_first_seeds(tests, config.stash[ASKED].seeds_from())) as finished:
+        for folder in chain(finished, tests):
+            if folder in items:
+                config.hook.pytest_runtest_protocol(item=items.pop(folder), nextitem=None)
+            if session.shouldfail or session.shouldstop:
+                raise session.Failed(session.shouldfail or session.shouldstop)
+    return True
+
+
+def _may_be_skipped(item: pytest.Item) -> bool:
+    return any(mark.name in ("skip", "skipif", "xfail") for mark in item.iter_markers())
+
+
+def _graded(item: pytest.Function) -> GradedItem:
+    grade = grade_of(item.function)
+    assert grade, "only graded tests are attempted"
+    (suite,) = find_suites(item.module.SUITE)
+    return GradedItem(item.originalname, item.path, item.function, grade, suite)
+
+
+@pytest.hookimpl(tryfirst=True)
 def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     """Run a graded test in its world. If it fails, show a readable message without the traceback of the harness."""
     grade = grade_of(pyfuncitem.function)
@@ -233,17 +273,16 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     config = pyfuncitem.config
     run = config.stash[RUN]
     variant = _variant(pyfuncitem)
-    (suite,) = find_suites(pyfuncitem.module.SUITE)
-    test = GradedItem(pyfuncitem.originalname, pyfuncitem.path, pyfuncitem.function, grade, suite)
     run.make_folder()
     if (sandbox := config.stash[SANDBOX]) is not None:
         sandbox.note(run.folder)
     folder = run.folder / folder_name(pyfuncitem.nodeid)
     started = time.monotonic()
     seeds = config.stash[ASKED].seeds_from(variant.repeat)
-    report = config.stash[RUNNER].run(test, variant.world, seeds, folder)
+    report = config.stash[RUNNER].run(_graded(pyfuncitem), variant.world, seeds, folder)
     attempt = blank_attempt(pyfuncitem)
     attempt.status, attempt.runs, attempt.seconds = report.status, report.runs, time.monotonic() - started
+    attempt.seconds += report.earlier_seconds
     attempt.failed_seeds, attempt.failure = report.failed_seeds, report.failure
     attempt.undecided, attempt.starved, attempt.decision = report.undecided, report.starved, report.decision
     pyfuncitem.stash[ATTEMPT] = attempt
@@ -286,6 +325,7 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     """Add the result of a graded test to its pytest report. Workers send their reports to the main process."""
     report: pytest.TestReport = yield
     if call.when == "call" and ATTEMPT in item.stash:
+        report.duration = item.stash[ATTEMPT].seconds
         report.lab = msgspec.to_builtins(item.stash[ATTEMPT])  # type: ignore[attr-defined]
     return report
 

@@ -49,7 +49,8 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
         width = None if terminal.isatty() else WIDTH
         report = partial(_report, options, lab)
         total = "total of these tests" if any("::" in target for target in options.targets) else "total"
-        reporter = Reporter(Terminal(file=terminal, width=width), heading, expected, report, total, simplify)
+        table = options.table or options.until_confident or options.repeat is not None  # it has the pass rates
+        reporter = Reporter(Terminal(file=terminal, width=width), heading, expected, report, total, simplify, table)
         code = pytest.main(_arguments(options, files, workers), plugins=[reporter])
     results = reporter.results()
     found = _summary(options, lab, reporter)
@@ -271,15 +272,12 @@ class _Workers(NamedTuple):
 def _workers(options: TestOptions, tests: int) -> _Workers:
     """Decide how many processes share the work.
 
-    Tests in real processes mostly wait, so several of them run on each core. The simulation runs one test after the
-    other, and the processes share the seeds of each test. So even a single test uses all cores. If each test has only
-    one seed, each process runs different tests instead.
+    Tests in real processes mostly wait, so several of them run on each core. The processes of the simulation share
+    the first seeds of all tests, and then the other seeds of each test. So even a single test uses all cores.
     """
     usable = max(1, int(quota.cores()))
     if options.world == "sim":
-        processes = max(1, usable if options.workers is None else options.workers)
-        one_seed = len(options.seeds_from()) == 1
-        return _Workers(processes, 1) if one_seed and tests > processes > 1 else _Workers(0, processes)
+        return _Workers(0, max(1, usable if options.workers is None else options.workers))
     wanted = min(tests, quota.tests_at_once(quota.TESTS_PER_CORE)) if options.workers is None else options.workers
     workers = wanted if wanted > 1 or options.workers is not None else 0
     return _Workers(workers, max(1, usable // max(1, workers)) if options.world == "both" else 1)
@@ -303,4 +301,4 @@ def _arguments(options: TestOptions, files: list[str], workers: _Workers) -> lis
     if options.record is not None:
         arguments += ["--record", str(options.record)]
     same = replace(options, targets=tuple(files), workers=workers.tests, json=None, junit=None, record=None)
-    return [*arguments, *same.words()]
+    return [*arguments, *replace(same, table=False).words()]

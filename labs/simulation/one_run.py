@@ -73,6 +73,11 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     logs: dict[str, str] = {}
     """If the run failed, the end of each server's log. The entry `test` is the end of the test's own output."""
 
+    @property
+    def is_wrong(self) -> bool:
+        """Whether this seed proves a mistake, so that more seeds cannot make the test pass."""
+        return self.status in ("failed", "error")
+
 
 class Stage:
     """The event loop and the recorder of a run. A subclass can observe the run, or stop it before its end."""

@@ -10,7 +10,7 @@ import importlib.util
 import os
 import signal
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, BinaryIO, Final, NoReturn
 
@@ -62,6 +62,8 @@ class SimJob(msgspec.Struct):
 
     Without a schedule, the run makes new random choices.
     """
+    until_failure: bool = False
+    """Whether to leave out the seeds after the first one that fails."""
 
 
 def main() -> None:
@@ -92,15 +94,22 @@ def _jobs(jobs: BinaryIO, answers: BinaryIO) -> None:
     decoder = msgspec.json.Decoder(SimJob)
     for line in jobs:
         job = decoder.decode(line)
-        try:
-            test = load(job)
-        except NotImported as error:
-            for seed in job.seeds:
-                say(answers, Outcome(seed, "error", str(error)))
-        else:
-            after = checks()
-            for seed in job.seeds:
-                say(answers, _run(job, test, seed, after))
+        for outcome in _outcomes(job):
+            say(answers, outcome)
+            if job.until_failure and outcome.is_wrong:
+                break
+
+
+def _outcomes(job: SimJob) -> Iterator[Outcome]:
+    try:
+        test = load(job)
+    except NotImported as error:
+        for seed in job.seeds:
+            yield Outcome(seed, "error", str(error))
+    else:
+        after = checks()
+        for seed in job.seeds:
+            yield _run(job, test, seed, after)
 
 
 class NotImported(Exception):
@@ -131,7 +140,7 @@ def _run(job: SimJob, test: Test, seed: int, after: Sequence[Callable[[Cluster],
     first = job.first_twice and seed == job.seeds[0]
 
     def once(folder: Path | None = None) -> Outcome:
-        about = folder, job.patience, after, job.note_choices, job.schedule, job.header
+        about = folder, job.patience, after, job.note_choices, job.schedule, job.header and _with_seed(job.header, seed)
         return run(test, job.package, seed, job.limit, *about)
 
     if job.schedule is not None:  # no second run: callers compare the digest with that of an earlier run
@@ -146,6 +155,12 @@ def _run(job: SimJob, test: Test, seed: int, after: Sequence[Callable[[Cluster],
     if outcome.status == "passed" and seed not in job.histories:
         outcome.operations = []
     return outcome
+
+
+def _with_seed(header: Header, seed: int) -> Header:
+    """Return the header for another seed of the same test."""
+    replay = header.replay.replace(f" --seed {header.seed}", f" --seed {seed}", 1)
+    return msgspec.structs.replace(header, seed=seed, replay=replay)
 
 
 def checks() -> list[Callable[[Cluster], None]]:

@@ -1,5 +1,6 @@
 """The harness's side of the worker processes: send them seeds, and collect the outcomes."""
 
+import math
 import os
 import selectors
 import signal
@@ -7,11 +8,12 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
-from itertools import islice
+from collections import deque
+from collections.abc import Generator, Iterable, Iterator, Sequence
+from contextlib import closing, suppress
+from itertools import groupby
 from pathlib import Path
-from typing import IO, Final
+from typing import IO, Final, NamedTuple
 
 import msgspec
 
@@ -31,6 +33,13 @@ MANY_SEEDS: Final = 10
 """If a test runs with at least this many seeds, the first seed runs twice, to check that both runs are the same."""
 SHARE: Final = 16
 """If there are several processes, each gets at most this many seeds at a time."""
+
+
+class _Result(NamedTuple):
+    job: SimJob
+    outcome: Outcome
+    died: bool
+    """Whether this seed ended its process."""
 
 
 class SimWorker:
@@ -87,50 +96,68 @@ class SimWorker:
         job.schedule = None if schedule is None else list(schedule)
         job.histories = list(histories)
         job.first_twice, job.failed_twice = len(seeds) >= MANY_SEEDS, failed_twice
-        if job.path != self._path:
-            self.stop()  # the processes may have imported modules with the same names from other folders
-            self._path = job.path
-        over = False
-        try:
-            yield from self._run(job, seeds)
-            over = True
-        finally:
-            if not over:
-                self.stop()
+        yield from self.run_seeds(job, seeds)
 
-    def _run(self, job: SimJob, seeds: list[int]) -> Iterator[Outcome]:
+    def run_seeds(self, job: SimJob, seeds: list[int]) -> Iterator[Outcome]:
+        """Like `run`: share these seeds of one job among the processes."""
         count = len(self._processes)
-        share = len(seeds) if count == 1 else max(1, min(SHARE, len(seeds) // (4 * count)))
-        rest = iter(seeds)
+        share = max(1, len(seeds) if count == 1 else min(SHARE, len(seeds) // (4 * count)))
+        waiting = deque(
+            msgspec.structs.replace(job, seeds=seeds[start : start + share], first_twice=job.first_twice and not start)
+            for start in range(0, len(seeds), share)
+        )
         fatal = _Fatal(seeds)
-        with selectors.DefaultSelector() as selector:
-            while not fatal.in_a_row:
-                for process in self._processes:
-                    given = process.todo or list(islice(rest, share))
-                    if given and not process.busy:
-                        process.begin(job, given)
-                        selector.register(process, selectors.EVENT_READ)
-                        job.first_twice = False
-                busy = [process for process in self._processes if process.busy]
-                if not busy:
-                    return
-                wakes = min(process.since for process in busy) + self.real_limit
-                ready = {key.fileobj for key, _ in selector.select(max(0.0, wakes - time.monotonic()))}
-                for process in busy:
-                    lines = process.read() if process in ready else []
-                    for line in lines or ():
-                        yield process.told(line)
-                    ended = lines is None or time.monotonic() - process.since > self.real_limit
-                    if ended or not process.todo:
-                        selector.unregister(process)
-                        process.busy = False
-                    if ended:
-                        outcome = process.give_up(None if lines is None else self.real_limit)
-                        fatal.add(outcome.seed)
-                        yield outcome
-        for seed in [*(seed for process in self._processes for seed in process.todo), *rest]:
+        left = dict.fromkeys(seeds)
+        with closing(self._work(job.path, waiting)) as results:
+            for _, outcome, died in results:
+                left.pop(outcome.seed, None)
+                yield outcome
+                if job.until_failure and outcome.is_wrong:
+                    waiting.clear()
+                elif died:
+                    fatal.add(outcome.seed)
+                    if fatal.in_a_row:
+                        break
+        for seed in left if fatal.in_a_row else ():
             yield Outcome(seed, "error", f"not tried: {ENDS_IN_A_ROW} seeds in a row ended the simulation's process")
-        self.stop()
+
+    def run_jobs(self, jobs: Iterable[SimJob]) -> Iterator[tuple[SimJob, Outcome]]:
+        """Give each job to the next free process. Yield each outcome with its job as soon as it is ready."""
+        for path, alike in groupby(jobs, lambda job: job.path):
+            for job, outcome, _ in self._work(path, deque(alike)):
+                yield job, outcome
+
+    def _work(self, path: list[str], waiting: deque[SimJob]) -> Generator[_Result, None, None]:
+        """Run jobs that have this module path. If the generator is closed early, stop the processes."""
+        if path != self._path:
+            self.stop()  # the processes may have imported modules with the same names from other folders
+            self._path = path
+        try:
+            while waiting or any(process.todo for process in self._processes):
+                for process in self._processes:
+                    if waiting and not process.todo:
+                        process.begin(waiting.popleft())
+                yield from self._collect(waiting)
+        except BaseException:
+            self.stop()
+            raise
+
+    def _collect(self, waiting: deque[SimJob]) -> Iterator[_Result]:
+        """Wait for the next outcomes. If a process dies, its other seeds go back to `waiting`."""
+        busy = [process for process in self._processes if process.todo]
+        left = min(process.since for process in busy) + self.real_limit - time.monotonic()
+        with selectors.DefaultSelector() as selector:
+            for process in busy:
+                selector.register(process, selectors.EVENT_READ)
+            ready = {key.fileobj for key, _ in selector.select(None if left == math.inf else max(0.0, left))}
+        for process in busy:
+            lines = process.read() if process in ready else []
+            for line in lines or ():
+                yield _Result(process.job, process.told(line), died=False)
+            if lines is None or (not lines and time.monotonic() - process.since > self.real_limit):
+                if rest := process.todo[1:]:
+                    waiting.appendleft(msgspec.structs.replace(process.job, seeds=rest, first_twice=False))
+                yield _Result(process.job, process.give_up(None if lines is None else self.real_limit), died=True)
 
     def stop(self) -> None:
         """End the processes."""
@@ -242,22 +269,23 @@ class _Seeds(Child):
         super().__init__("labs.simulation.worker")
         self.todo: list[int] = []
         """The seeds that were sent to the process and have no outcome yet."""
-        self.busy = False
+        self.job: SimJob
         self.since = 0.0
         """The real time when the process started to run the first seed of `todo`."""
 
-    def begin(self, job: SimJob, seeds: list[int]) -> None:
-        """Send the process the seeds that it should run now."""
-        self.start()  # first, because starting a process resets `todo`
-        self.todo, self.busy, self.since = seeds, True, time.monotonic()
-        job.seeds = seeds
-        self.tell(job)
+    def begin(self, job: SimJob) -> None:
+        """Send the process the job that it should run now."""
+        self.tell(job)  # first, because starting a process resets `todo`
+        self.job, self.todo, self.since = job, list(job.seeds), time.monotonic()
 
     def told(self, line: bytes) -> Outcome:
         """Return the next outcome."""
+        outcome = msgspec.json.decode(line, type=Outcome)
         self.todo.pop(0)
+        if self.job.until_failure and outcome.is_wrong:
+            self.todo.clear()
         self.since = time.monotonic()
-        return msgspec.json.decode(line, type=Outcome)
+        return outcome
 
     def give_up(self, limit: float | None) -> Outcome:
         """Return the outcome of the seed that ended the process, or that took longer than `limit`."""
@@ -265,12 +293,11 @@ class _Seeds(Child):
             message = f"this seed took more than {limit:g} s of real time, and the simulation was stopped"
         else:
             message = self.last_words()
-        seed, *rest = self.todo
+        seed = self.todo[0]
         self.stop()
-        self.todo = rest
         return Outcome(seed, "error", message)
 
     def stop(self) -> None:
         """End the process."""
         super().stop()
-        self.todo, self.busy = [], False
+        self.todo = []

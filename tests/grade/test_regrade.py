@@ -28,7 +28,7 @@ from labs.course.grade.regrade import _as_it_is, _ids
 from labs.course.version import version
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
-from labs.runner.one_test import PROOF
+from labs.runner.in_processes import PROOF
 from labs.runner.suites_run import catalogue
 from labs.scoring.results import Attempt
 from labs.support.usage import BadUsage

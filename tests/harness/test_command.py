@@ -173,15 +173,6 @@ def test_the_number_of_worker_processes(
     assert suites_run._workers(options.TestOptions(world=world, workers=asked), tests) == shared
 
 
-def test_with_one_seed_the_workers_share_the_tests(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(quota, "cores", lambda: 8)
-    monkeypatch.setattr(quota, "memory", lambda: math.inf)
-    for one_seed in (options.TestOptions(world="sim", seeds=1), options.TestOptions(world="sim", seed=7)):
-        assert suites_run._workers(one_seed, 60) == (8, 1)
-        assert suites_run._workers(one_seed, 3) == (0, 8)
-    assert suites_run._workers(options.TestOptions(world="sim", seeds=2, seed=7), 60) == (0, 8)
-
-
 def test_seeds_of_one_test_run_in_parallel_and_their_rate_is_shown(lab: Lab, tmp_path: Path) -> None:
     words = ["-k", "first_primary", "--world", "sim", "--seeds", "60", "-n", "2", "--json", tmp_path / "x.json"]
     done = lab("test", "viewservice", *words, "--out", tmp_path / "run")
@@ -223,7 +214,7 @@ def test_a_failure_is_shown_with_a_command_that_repeats_it(lab: Lab, tmp_path: P
     assert (found["points"], found["submission"]) == (0, str(broken))
     assert (test["status"], test["points"], test["max_points"]) == ("failed", 0, 2)
     assert "expected View(viewnum=2" in test["message"]
-    assert test["failed_seeds"] == ([1] if world == "process" else [1, 2, 3, 4, 5])
+    assert test["failed_seeds"] == [1]
 
     (case,) = ElementTree.parse(junit).iter("testcase")
     failure = case.find("failure")

@@ -15,7 +15,7 @@ from click.testing import CliRunner, Result
 
 from labs.cli import lab
 from labs.linearizability import Verdict, judging
-from labs.runner.one_test import KEPT_HISTORIES
+from labs.runner.in_simulation import KEPT_HISTORIES
 from labs.support.usage import BadUsage
 from tests import commands
 

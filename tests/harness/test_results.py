@@ -1,6 +1,5 @@
 """Test how the runs of a test are combined into one result, and how the text of a failure is parsed."""
 
-from collections.abc import Iterator
 from itertools import product
 from pathlib import Path
 
@@ -8,12 +7,11 @@ import msgspec
 import pytest
 
 from labs.cluster.grading import GradingInfo
-from labs.runner import options
-from labs.runner.one_test import GradedItem, Runner, _where, parse_traceback
+from labs.runner.failures import line_of_test, parse_traceback
+from labs.runner.one_test import GradedItem
 from labs.runner.suites_run import _status
 from labs.scoring.confidence import Policy, RunCounts
 from labs.scoring.results import Attempt, Failure, Status, folder_name, summarise, tally_of
-from labs.simulation.one_run import Outcome
 from labs.support.suites import SUITES
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED
 
@@ -185,20 +183,4 @@ def test_a_failure_in_a_helper_is_shown_at_the_line_of_the_test() -> None:
     line = example_test.__code__.co_firstlineno + 2
     text = f'Traceback (most recent call last):\n  File "{here}", line {line}, in example_test\n'
     _, frames = parse_traceback(f'{text}  File "{here}", line {line + 5}, in helper\nAssertionError: no\n')
-    assert _where(item, frames) == f"at test_results.py:{line}: await helper()"
-
-
-def test_no_more_seeds_are_run_after_a_run_without_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    asked: list[int] = []
-
-    def simulate(*arguments: object, **options: object) -> Iterator[Outcome]:
-        for seed in range(1, 21):
-            asked.append(seed)
-            yield Outcome(seed, "failed" if seed == 3 else "passed", "Runaway: so it is", runaway=seed == 3)
-
-    item = GradedItem("example_test", Path(__file__), example_test, GradingInfo("Example", "A", 1, 1.0), SUITES[0])
-    runner = Runner("run", options.TestOptions())
-    monkeypatch.setattr(runner, "_simulate", simulate)
-    report = runner.run(item, "sim", range(1, 21), tmp_path)
-    assert asked == [1, 2, 3]
-    assert (report.status, report.runs, report.failed_seeds) == ("failed", 3, [3])
+    assert line_of_test(item, frames) == f"at test_results.py:{line}: await helper()"

@@ -17,7 +17,7 @@ from labs import doctor
 from labs.course.grade import unpacking
 from labs.course.grade.apart import MachineFailed, apart
 from labs.processes.sandbox import layers
-from labs.runner.one_test import HARNESS_FAILED
+from labs.runner.in_processes import HARNESS_FAILED
 from labs.support.usage import BAD_USAGE, INCONCLUSIVE, PASSED
 from tests.commands import ROOT, lab
 

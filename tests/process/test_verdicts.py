@@ -18,7 +18,7 @@ from labs.cluster.grading import GradingInfo, Inconclusive
 from labs.processes import busyness
 from labs.processes import process_cluster as process_cluster
 from labs.processes.busyness import Watch
-from labs.runner import one_test, options
+from labs.runner import in_processes, options
 from labs.runner.one_test import GradedItem, Runner, WorldReport
 from labs.support.runfolders import RunLock
 from labs.support.suites import Suite
@@ -54,7 +54,7 @@ class Bench:
 @pytest.fixture
 def bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Bench:
     bench = Bench(tmp_path, [])
-    monkeypatch.setattr(one_test, "PAUSE", 0.0)
+    monkeypatch.setattr(in_processes, "PAUSE", 0.0)
     monkeypatch.setattr(process_cluster, "SNAPSHOT_WITHIN", 60.0)
     monkeypatch.setattr(
         Watch, "complaint", lambda _: "somebody else is busy" if bench.busy and bench.busy.pop(0) else ""
@@ -154,7 +154,7 @@ def test_delays_after_a_failure_do_not_make_the_machine_busy(bench: Bench, monke
         return ""
 
     monkeypatch.setattr(Watch, "stop", stop_measuring)
-    monkeypatch.setattr(one_test, "_stuck", describe)
+    monkeypatch.setattr(in_processes, "_stuck", describe)
 
     async def gets_no_answer(cluster: Cluster) -> None:
         raise CallFailed("no answer")
@@ -240,7 +240,7 @@ def test_a_harness_without_memory_gives_no_points_even_if_only_a_callback_notice
 
 
 def test_failures_on_a_machine_that_stays_busy_are_inconclusive(bench: Bench) -> None:
-    bench.busy = [True] * one_test.TRIES
+    bench.busy = [True] * in_processes.TRIES
     report = bench.run(fails)
     assert (report.status, report.runs, report.failed_seeds, report.undecided) == ("inconclusive", 1, [], 1)
     assert report.failure
@@ -263,7 +263,7 @@ def test_a_history_that_is_not_linearizable_counts_even_on_a_busy_machine(bench:
 
 def test_an_inconclusive_test_is_repeated(bench: Bench) -> None:
     report = bench.run(is_inconclusive)
-    assert (report.status, report.starved) == ("inconclusive", one_test.TRIES - 1)
+    assert (report.status, report.starved) == ("inconclusive", in_processes.TRIES - 1)
 
 
 def test_until_confident_repeats_a_test_until_there_is_a_decision(bench: Bench) -> None:
@@ -382,7 +382,7 @@ def test_a_failure_counts_even_if_the_recorded_run_passes(bench: Bench) -> None:
 
 
 def test_only_a_few_failed_tests_are_run_again(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(one_test, "RECORDED_AGAIN", 0)
+    monkeypatch.setattr(in_processes, "RECORDED_AGAIN", 0)
     report = bench.run(fails, record=None)
     assert report.failure
     assert report.failure.again == ""
@@ -390,7 +390,7 @@ def test_only_a_few_failed_tests_are_run_again(bench: Bench, monkeypatch: pytest
 
 
 def test_the_large_trace_of_a_test_that_passed_is_deleted(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(one_test, "LARGE_TRACE", 100)
+    monkeypatch.setattr(in_processes, "LARGE_TRACE", 100)
     bench.run(passes)
     assert not (bench.folder / "test_x" / FILE).exists()
     bench.run(passes, record=True)
@@ -400,7 +400,7 @@ def test_the_large_trace_of_a_test_that_passed_is_deleted(bench: Bench, monkeypa
 def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path) -> None:
     runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
-    runner._room = 2000
+    runner.processes._room = 2000
     try:
         reports = [runner.run(item, "process", [1], tmp_path / str(number)) for number in range(10)]
     finally:
@@ -427,10 +427,10 @@ def test_files_also_count_if_the_harness_fails_after_the_test(tmp_path: Path, mo
     def runs_out_of_memory(*_: object) -> Event:
         raise MemoryError
 
-    monkeypatch.setattr(one_test, "verdict_of", runs_out_of_memory)
+    monkeypatch.setattr(in_processes, "verdict_of", runs_out_of_memory)
     runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
-    runner._room = 0
+    runner.processes._room = 0
     with contextlib.closing(runner), pytest.raises(MemoryError):
         runner.run(item, "process", [1], tmp_path)
     assert [path.name for path in tmp_path.rglob("*") if path.is_file()] == ["deleted.txt"]
@@ -459,9 +459,9 @@ def test_a_test_does_not_start_without_free_ports(
     bench: Bench, monkeypatch: pytest.MonkeyPatch, has_ports: bool, status: str
 ) -> None:
     """An earlier submission may have occupied them for a long time."""
-    monkeypatch.setattr(one_test, "wait_for_ports", lambda: has_ports)
+    monkeypatch.setattr(in_processes, "wait_for_ports", lambda: has_ports)
     runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
-    runner._shares_ports = True
+    runner.processes._shares_ports = True
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
     try:
         assert runner.run(item, "process", [1], bench.folder / "test_x").status == status

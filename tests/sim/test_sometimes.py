@@ -111,6 +111,6 @@ def test_with_few_seeds_the_situation_need_not_happen(runner: Runner, tmp_path: 
 
 def test_a_failed_seed_is_reported_instead(runner: Runner, tmp_path: Path) -> None:
     report = runner.run(item("test_should_sometimes_get_seed_11"), "sim", range(990, 1010), tmp_path)
-    assert (report.status, report.failed_seeds) == ("failed", list(range(1000, 1010)))
+    assert (report.status, report.runs, report.failed_seeds) == ("failed", 11, [1000])
     assert report.failure is not None
     assert report.failure.seed == 1000

@@ -39,7 +39,7 @@ from labs.processes.sandbox import layers
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
 from labs.runner.display import Terminal
-from labs.runner.one_test import PROOF
+from labs.runner.in_processes import PROOF
 from labs.scoring.points import max_points
 from labs.scoring.results import Attempt
 from labs.support import space

@@ -1,0 +1,148 @@
+"""Run a graded test in the simulation, seed after seed, until one fails."""
+
+from collections.abc import Generator, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from labs.cluster import Situation
+from labs.runner.failures import (
+    failure_of,
+    header_of,
+    keep,
+    keep_history,
+)
+from labs.runner.graded_item import GradedItem, WorldReport
+from labs.runner.options import TestOptions
+from labs.runner.progress import noting
+from labs.scoring.results import Failure
+from labs.simulation.one_run import NOT_REPEATABLE, Outcome
+from labs.simulation.worker import SimJob
+from labs.simulation.workers import MANY_SEEDS, SimWorker
+from labs.support.submission import module_path
+
+KEPT_HISTORIES: Final = 20
+"""In the simulation, only the first 20 seeds of a test save the history of their clients.
+
+Thousands of histories would fill the disk. To get the history of another seed, replay that seed.
+"""
+_NEVER: Final = (
+    "No seed failed, but the test did not test everything it should. In none of {} seeds did this happen:\n{}"
+)
+
+
+class SeedsLeft(KeyboardInterrupt):
+    """The user stopped a test between two seeds. The text says how to run the other seeds."""
+
+
+class SimRunner:
+    """Runs tests in the simulation. They share its worker processes."""
+
+    def __init__(self, options: TestOptions, processes: int) -> None:
+        self.options = options
+        self._workers = SimWorker(processes)
+        self._ahead: dict[Path, Outcome] = {}
+        """The outcomes of `run_first_seeds`, by the folder of the test."""
+
+    def close(self) -> None:
+        """Stop all processes that were started."""
+        self._workers.stop()
+
+    def run_first_seeds(self, tests: Mapping[Path, GradedItem], seeds: Sequence[int]) -> Generator[Path, None, None]:
+        """Run the first seed of all tests, which are given by their folders. Most mistakes show with any seed.
+
+        Yield the folder of each test that needs no more seeds. For these, `run` returns the result at once.
+        """
+        for job, outcome in self._workers.run_jobs([self._job(item, seeds, folder) for folder, item in tests.items()]):
+            folder = Path(str(job.folder))
+            self._ahead[folder] = outcome
+            if outcome.is_wrong or len(seeds) == 1:
+                yield folder
+
+    def run(self, item: GradedItem, seeds: Sequence[int], folder: Path) -> WorldReport:
+        """Run the test with these seeds, in rising order, until one fails."""
+        earlier = self._ahead[folder].real_seconds if folder in self._ahead else 0.0
+        failed: list[Outcome] = []
+        tried: set[int] = set()
+        marks: dict[str, Situation] = {}
+        with noting(folder / "progress", len(seeds)) as progress, self._interruptible(item, seeds, tried, failed):
+            for outcome in self._simulate(item, seeds, folder):
+                tried.add(outcome.seed)
+                if outcome.status != "passed":
+                    failed.append(outcome)
+                if outcome.operations and outcome.seed in seeds[:KEPT_HISTORIES]:
+                    keep_history(outcome, folder / str(outcome.seed))
+                for what, mark in outcome.marks.items():
+                    mark.happened = mark.happened or (what in marks and marks[what].happened)
+                    marks[what] = mark
+                progress.note(len(failed))
+        report = self._failed(item, failed, seeds, folder) if failed else self._passed(item, marks, seeds, folder)
+        return replace(report, earlier_seconds=earlier)
+
+    def _passed(self, item: GradedItem, marks: dict[str, Situation], seeds: Sequence[int], folder: Path) -> WorldReport:
+        """Return the result of a test in which all seeds passed."""
+        never = [what for what, mark in marks.items() if not mark.happened and len(seeds) >= mark.seeds]
+        if not never:
+            return WorldReport("passed", len(seeds))
+        replay = f"{item.replay(self.options, 'sim', seeds[0])} --seeds {len(seeds)}"
+        message = _NEVER.format(len(seeds), "\n".join(f"- {what}" for what in never))
+        return WorldReport("failed", len(seeds), [], Failure(message, seeds[0], replay, str(folder)))
+
+    def _failed(self, item: GradedItem, failed: list[Outcome], seeds: Sequence[int], folder: Path) -> WorldReport:
+        """Describe the lowest seed that failed, and save its files.
+
+        Other processes may have run higher seeds meanwhile. They do not count, so every machine gets the same result.
+        """
+        first = min(failed, key=lambda outcome: (not outcome.is_wrong, outcome.seed))
+        replay = item.replay(self.options, "sim", first.seed)
+        if NOT_REPEATABLE in first.message:  # only a second run with the same seed shows this
+            replay += f" --seeds {MANY_SEEDS}"
+        failure = failure_of(item, first, replay, str(folder / str(first.seed)))
+        if first.status == "failed":
+            failure.debug = item.debug(self.options, first.seed)
+        keep(first, folder / str(first.seed), failure)
+        if not first.is_wrong:
+            return WorldReport(first.status, len(seeds), [], failure, undecided=len(failed))
+        undecided = sum(outcome.seed < first.seed for outcome in failed)
+        return WorldReport(first.status, seeds.index(first.seed) + 1, [first.seed], failure, undecided)
+
+    @contextmanager
+    def _interruptible(
+        self, item: GradedItem, seeds: Sequence[int], tried: set[int], failed: list[Outcome]
+    ) -> Iterator[None]:
+        """If the user stops the test, and has chosen the number of seeds, raise `SeedsLeft`."""
+        try:
+            yield
+        except KeyboardInterrupt:
+            first = min(set(seeds) - tried, default=seeds[0])
+            if self.options.seeds is None or first == seeds[0]:
+                raise
+            found = f"{len(failed)} failed, such as --seed {failed[0].seed}" if failed else "all passed"
+            again = f"{item.replay(self.options, 'sim', first)} --seeds {seeds[-1] - first + 1}"
+            raise SeedsLeft(f"Seeds {seeds[0]} to {first - 1}: {found}. To run the others: {again}") from None
+
+    def _simulate(self, item: GradedItem, seeds: Sequence[int], folder: Path) -> Iterator[Outcome]:
+        job = self._job(item, seeds, folder)
+        if (first := self._ahead.pop(folder, None)) is not None:
+            yield first
+            job.first_twice, seeds = False, [] if first.is_wrong else seeds[1:]
+        if seeds:
+            yield from self._workers.run_seeds(job, list(seeds))
+
+    def _job(self, item: GradedItem, seeds: Sequence[int], folder: Path) -> SimJob:
+        """Return the job for the first of these seeds."""
+        return SimJob(
+            str(item.file),
+            item.name,
+            item.suite.package,
+            [seeds[0]],
+            path=[str(place) for place in module_path(self.options.submission, item.suite.package)],
+            patience=self.options.patience,
+            limit=item.grade.within * self.options.patience,
+            folder=str(folder),
+            header=header_of(item, "sim", seeds[0], item.replay(self.options, "sim", seeds[0])),
+            histories=list(seeds[:KEPT_HISTORIES]),
+            first_twice=len(seeds) >= MANY_SEEDS,
+            until_failure=True,
+        )

@@ -1,0 +1,156 @@
+"""The parts of the screen at the end of `lab test`: the points, one failure, and the causes of the others."""
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from rich.console import Group, RenderableType
+from rich.panel import Panel
+from rich.table import Table
+from rich.text import Text
+
+from labs.scoring.points import ESSENTIAL_RULE, by_suite, limits, max_points, total
+from labs.scoring.results import (
+    CATCHES,
+    STORY,
+    Attempt,
+    Status,
+    TestResult,
+    folder_name,
+    remarks,
+    summarise,
+)
+
+COLOURS: Final[dict[Status, str]] = {
+    "passed": "green",
+    "failed": "red",
+    "error": "red",
+    "skipped": "dim",
+    "inconclusive": "yellow",
+}
+OTHERS: Final = 5
+"""At most this many causes of other failures are listed."""
+_VALUES: Final = re.compile(r"""(?:(?:"[^"]*"|\B'[^']*'|(?:\w+-)?\d[\d.]*)(?:, | and )?)+""")
+"""Texts, numbers, names of servers, and lists of these. They differ between failures that have the same cause."""
+
+
+def points_of_parts(lab: str, parts: dict[str, str], selected: list[TestResult], label: str) -> Group:
+    """Return a line for each suite of a lab, and their sum. `parts` has the part of the assignment for each test."""
+    grid = Table.grid(padding=(0, 2))
+    grid.add_column()
+    grid.add_column(justify="right")
+    for score in by_suite(selected):
+        part = ", ".join(dict.fromkeys(parts[test.id].rstrip("+") for test in score.tests))
+        verdicts = Text.assemble(*counts([test.status for test in score.tests if test.status != "skipped"]))
+        grid.add_row(Text(f"part {part}: {score.suite}"), f"{score.points:g}/{score.max_points:g}", verdicts)
+    grid.add_row(f"{lab} {label}", f"{total(selected):g}/{max_points(selected):g}", "points", style="bold")
+    return Group(grid, *(Text(f"{limit}.", "yellow") for limit in limits(selected)))
+
+
+def table_of_tests(lab: str, tests: list[list[Attempt]], selected: list[TestResult], label: str) -> Table:
+    """Return a row for each finished test of a lab. `label` stands before the sum of the points."""
+    table = Table(title=lab, title_justify="left", title_style="bold", show_footer=True)
+    results = [summarise(attempts) for attempts in tests]
+    points = f"{total(selected):g}/{max_points(selected):g}"
+    if any(result.essential for result in results):
+        table.caption = Text("\n".join([ESSENTIAL_RULE, *(f"{limit}." for limit in limits(selected))]))
+        table.caption_justify = "left"
+    table.add_column("Test", label, ratio=1)
+    table.add_column("Part")
+    table.add_column("World")
+    table.add_column("Points", points, justify="right")
+    table.add_column("Seconds", f"{sum(result.seconds for result in results):.1f}", justify="right")
+    table.add_column("Verdict")
+    suite = ""
+    for attempts, result in zip(tests, results, strict=True):
+        if result.suite != suite:
+            suite = result.suite
+            table.add_section()
+            table.add_row(Text(suite, "bold"))
+        worth = f"{result.points:g}/{result.max_points:g}" if result.max_points else ""
+        part, world = attempts[0].part, attempts[0].world
+        title = Text.assemble(result.title, (" (essential)" if result.essential else "", "bold"))
+        table.add_row(title, part, world, worth, f"{result.seconds:.1f}", _verdict(attempts, result))
+    return table
+
+
+def panel(attempt: Attempt) -> Panel:
+    """Return a failure with its story. If there is none, show the end of each server's log instead."""
+    failure = attempt.failure
+    assert failure
+    parts: list[RenderableType] = [Text(failure.message)]
+    if failure.where:
+        parts.append(Text(failure.where, "dim"))
+    if failure.catches:
+        parts.append(Text(f"{CATCHES} {failure.catches}", "italic"))
+    if failure.stuck:
+        parts.append(Text(f"\n{failure.stuck}"))
+    if failure.story:
+        parts += [
+            Text(f"\n{STORY}", "bold"),
+            *(Text(line, no_wrap=True, overflow="ellipsis") for line in failure.story),
+        ]
+    else:
+        for name, tail in failure.logs.items():
+            parts += [Text(f"\n{name} wrote", "bold"), Text(tail)]
+    if failure.parting:
+        parts.append(Text(failure.parting))
+    title = f"{attempt.suite} ({attempt.world}): {attempt.title}"
+    colour = COLOURS[attempt.status]
+    return Panel(Group(*parts), title=Text(title), border_style=colour, title_align="left")
+
+
+def headline(attempt: Attempt) -> str:
+    """Return the line that says most about a failure: the exception of a traceback, or else the first line."""
+    assert attempt.failure
+    lines = attempt.failure.kind().strip("\n").splitlines()
+    return next((line for line in lines if line[:1].strip() and not line.endswith(":")), lines[0] if lines else "")
+
+
+def _cause(attempt: Attempt) -> tuple[str, ...]:
+    """Return a value that is equal for failures that look alike. Exceptions must come from the same line."""
+    assert attempt.failure
+    return _VALUES.sub("…", headline(attempt)), *re.findall(r'File ".+", line \d+', attempt.failure.kind())[-1:]
+
+
+def other_failures(failed: list[Attempt], first: Attempt) -> Iterator[str]:
+    """Yield a line for each cause of the failures other than `first`, beginning with the most frequent cause."""
+    alike: dict[tuple[str, ...], list[Attempt]] = {}
+    for attempt in failed:
+        if attempt is not first:
+            alike.setdefault(_cause(attempt), []).append(attempt)
+    groups = sorted(alike.values(), key=len, reverse=True)
+    for one, *rest in groups[:OTHERS]:
+        message = "fails in the same way" if _cause(one) == _cause(first) else headline(one)
+        yield f"  {name_of(one)}{f' and {len(rest)} more' if rest else ''}: {message}"
+    if groups[OTHERS:]:
+        yield f"  … and {sum(map(len, groups[OTHERS:]))} more"
+
+
+def name_of(attempt: Attempt) -> str:
+    """Return the short name of a test, as in `kvpaxos::test_basic`."""
+    return f"{attempt.suite}::{folder_name(attempt.test).name.removesuffix(f'.{attempt.world}')}"
+
+
+def counts(statuses: list[Status]) -> list[tuple[str, str]]:
+    """For each status, return a text that says how often it occurs, and the colour of this text."""
+    said = [
+        (f"{count} {status}{'s' if status == 'error' and count > 1 else ''}", COLOURS[status])
+        for status in COLOURS
+        if (count := statuses.count(status))
+    ]
+    return [part for number, each in enumerate(said) for part in ([(", ", "")] if number else []) + [each]]
+
+
+def _verdict(attempts: list[Attempt], result: TestResult) -> Text:
+    said = result.status + ("*" if remarks(attempts) else "")
+    if result.runs > 1 and attempts[0].world == "sim":
+        said += f" (seed {result.failed_seeds[0]})" if result.failed_seeds else f" ({result.runs} seeds)"
+    elif result.runs > 1:
+        said += f" ({result.passes} of {result.runs} passed)"
+        if result.interval:
+            low, high = result.interval
+            said += f"\n{low:.0%} to {high:.0%}" + (f", {result.decision}" if result.decision else "")
+    if result.starved:
+        said += f"\n{result.starved} more failed while the machine was too busy"
+    return Text(said, COLOURS[result.status])

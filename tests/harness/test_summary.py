@@ -1,0 +1,58 @@
+"""Test that `lab test` finds failures early, and ends with a short screen."""
+
+import re
+
+from rich.console import Console
+
+from labs.runner import summary
+from labs.scoring.results import Attempt, Failure, summarise
+from tests import commands
+
+
+def attempt(name, message="", points=1, essential=False):
+    made = Attempt(f"test_s.py::{name}", name, "A", "s", "lab0", "sim", points, "passed", 1, essential=essential)
+    if message:
+        made.status, made.failed_seeds, made.failure = "failed", [1], Failure(message, 1, "", "")
+    return made
+
+
+def test_the_points_show_the_limit_by_an_essential_test():
+    results = [summarise([attempt("survives", "lost", essential=True)]), summarise([attempt("other", points=9)])]
+    console = Console(width=100, record=True)
+    console.print(summary.points_of_parts("lab0", {each.id: "A" for each in results}, results, "total"))
+    assert [" ".join(line.split()) for line in console.export_text().splitlines()] == [
+        "part A: s 5/10 1 passed, 1 failed",
+        "lab0 total 5/10 points",
+        's gives 5 points instead of 9, because the essential test "survives" fails.',
+    ]
+
+
+def test_failures_are_grouped_without_their_values_and_exceptions_by_their_line():
+    crash = 'a ended.\nTraceback (most recent call last):\n  File "a.py", line {}, in f\n    d[k]\nKeyError: {}'
+    messages = [crash.format(1, 5), crash.format(1, 6), crash.format(2, 5), 'p-1, p-2 lack "x"', 'p-3 lack "y"']
+    failed = [attempt(f"t{number}", message) for number, message in enumerate(messages)]
+    assert list(summary.other_failures(failed, failed[0])) == [
+        '  s::t3 and 1 more: p-1, p-2 lack "x"',
+        "  s::t1: fails in the same way",
+        "  s::t2: KeyError: 5",
+    ]
+
+
+TEST = """
+@graded(part="A", points=1, within=10.0)
+async def test_{0}(cluster):
+    "Test {0}."
+    with open("order", "a") as file:
+        print(f"{0}{{cluster.seed}}", file=file)
+    assert cluster.seed != {1}, "an unlucky seed"
+"""
+
+
+def test_first_seeds_run_first_and_no_seed_follows_a_failure(tmp_path):
+    tests = "".join(TEST.format(*each) for each in (("a", 0), ("b", 2), ("c", 1)))
+    (tmp_path / "test_own.py").write_text(f'from labs.cluster.grading import graded\nSUITE = "viewservice"\n{tests}')
+    done = commands.lab("test", "test_own.py", "--world=sim", "--seeds=3", "-n0", "-v", "--out=run", folder=tmp_path)
+    assert list(dict.fromkeys((tmp_path / "order").read_text().split())) == ["a1", "b1", "c1", "a2", "a3", "b2"]
+    assert done.stdout.splitlines()[1:3] == ["First failure: Test c", "  an unlucky seed"]
+    assert re.search(r"│ Test b .* failed \(seed 2\)", done.stdout)
+    assert "--seed 2" in (tmp_path / "run/test_b/2/trace.jsonl").read_text().partition("\n")[0]
