@@ -380,18 +380,18 @@ async def test_hanging_minority(cluster: Cluster) -> None:
 
     async def check(what: str, proposers: int, among: Sequence[str], most: float) -> None:
         """Check how long half of nine agreements take. `proposers` peers propose in turns."""
-        durations: list[float] = []
+        too_long: list[float] = []
         for seq in islice(numbers, 9):
             began = cluster.now()
             await peers.propose(seq % proposers, seq, f"{seq}")
             await peers.until_decided(seq, among, timed=True)
-            durations.append(cluster.now() - began)
-        median = sorted(durations)[len(durations) // 2]
-        if median > most * cluster.patience:
-            raise AssertionError(
-                f"half of the agreements took {median:.2f} s or more while {what}, expected {most:g} s at most: the "
-                f"other three of five are a majority, and need not wait"
-            )
+            if (seconds := cluster.now() - began) > most * cluster.patience:
+                too_long.append(seconds)
+            if len(too_long) == 5:
+                raise AssertionError(
+                    f"half of the agreements took {min(too_long):.2f} s or more while {what}, expected {most:g} s at "
+                    f"most: the other three of five are a majority, and need not wait"
+                )
 
     for name in peers.names[3:]:
         cluster.pause(name)
