@@ -15,7 +15,7 @@ Its packages. Each one imports only those above it:
 * `prompt`: The prompt of `lab debug` and `lab up`: its commands, completion and help.
 * `debugger`: The commands `lab debug`, `lab shrink` and `lab replay` for simulated runs.
 * `live`: `lab up` starts a live cluster to play with.
-* `starter`: `lab new` and `lab update` bring students the starting point of a lab, and corrections to it.
+* `starter`: A student's files, from `lab new` and `lab update` to `lab pack` and the unpacking for grading.
 * `course`: Handouts, grading a class, and planted mistakes that test the tests.
 * `benchmark`: The measurements of `lab bench`.
 

@@ -2,6 +2,7 @@
 
 import errno
 import io
+import os
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -10,7 +11,7 @@ from typing import Any, NoReturn
 
 import click
 
-from labs.runner.options import DURATION, FOLDER, NEW_FILE, PATIENCE, TestOptions, with_options
+from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, PATIENCE, TestOptions, with_options
 from labs.support.usage import BAD_USAGE, INTERRUPTED, PASSED, BadUsage, discard
 
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
@@ -19,7 +20,7 @@ STEPS = "Stop a search after this many steps. Without this option it continues u
 
 
 SECTIONS = {
-    "For students": ("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "update", "doctor"),
+    "For students": ("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "pack", "update", "doctor"),
     "For a course": ("handout", "grade", "regrade", "mistakes"),
     "For any key/value store": ("linearizable", "recheck"),
     "For this project": ("check", "bench"),
@@ -36,8 +37,26 @@ STAFF = {
 """Commands that students' repositories do not have, and the part of `labs` that each command needs."""
 
 
+class Subcommand(click.Command):
+    """A command whose `--submission` may also name the package of one lab."""
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Use the folder around such a package. If the user has chosen no tests, choose those of the package."""
+        given = ctx.params.get("submission")
+        if given and not ctx.params.get("sandbox"):  # a sandbox must not open more than the user has named
+            from labs.support.submission import submission_around
+
+            if around := submission_around(given):
+                ctx.params["submission"] = around
+                if ctx.params.get("targets") == ():
+                    ctx.params["targets"] = (os.path.basename(os.path.abspath(given)),)
+        return super().invoke(ctx)
+
+
 class Sections(click.Group):
     """A command whose help lists its subcommands in the groups of `SECTIONS`."""
+
+    command_class = Subcommand
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the groups of commands. The summaries of the commands are not shortened."""
@@ -406,6 +425,24 @@ def mistakes(**options: Any) -> int:
     from labs.course.mistakes import planting
 
     return planting.run(planting.MistakesOptions(**options))
+
+
+@lab.command()
+@click.argument("lab", metavar="LAB")
+@click.option("--submission", type=FOLDER, default=OWN_CODE, metavar="DIR", help="The folder with your code.")
+@click.option("--out", type=NEW_FILE, metavar="FILE", help="The archive to write.  [default: LAB.zip]")
+def pack(**options: Any) -> int:
+    """Make the archive to hand in, and check that the grader can read it.
+
+    It contains the lab's folder, and all of your code that the lab imports. For a lab that has a command in lab.toml,
+    it contains all of DIR. Exit status: 0 packed, 1 packed with warnings, 2 not packed.
+
+    \b
+    lab pack lab1 --submission mine      makes lab1.zip
+    """
+    from labs.starter import pack
+
+    return pack.pack(**options)
 
 
 @lab.command()

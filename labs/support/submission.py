@@ -13,6 +13,7 @@ This module only finds and describes a submission. Its code is imported by `comm
 """
 
 import json
+import os
 import shutil
 import tomllib
 from pathlib import Path
@@ -60,12 +61,23 @@ def packages(folder: Path) -> list[str]:
         raise BadUsage(f"there is no folder {folder}. Name the folder of a submission.")
     by_command = commands(folder)
     found = [package for package in PACKAGES if _is_python(folder, package) or package in by_command]
+    if not found and (around := submission_around(folder)):
+        raise BadUsage(f"{folder} is the package of one lab. Name the folder that contains it: {around}")
     if not found:
         raise BadUsage(
             f"there is no lab in {folder}. It needs a package ({', '.join(PACKAGES)}) with a roles.py, or a {FILE} "
             f"that names a command for one."
         )
     return found
+
+
+def submission_around(folder: Path) -> Path | None:
+    """If `folder` is the package of a lab and no submission itself, return the submission that contains it."""
+    package = Path(os.path.abspath(folder))
+    is_package = package.name in PACKAGES and (package / "roles.py").is_file()
+    if not is_package or (package / FILE).exists() or any((package / each / "roles.py").exists() for each in PACKAGES):
+        return None
+    return Path(os.path.normpath(folder / ".."))
 
 
 def commands(folder: Path) -> dict[str, SubmissionCommand]:

@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from labs.course.grade.apart import MEMORY, SubmissionRefused, apart
+from labs.starter.apart import MEMORY, SubmissionRefused, apart
 
 
 def test_the_result_is_returned() -> None:

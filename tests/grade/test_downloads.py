@@ -6,8 +6,9 @@ import zipfile
 
 import pytest
 
-from labs.course.grade import intake, unpacking
-from labs.course.grade.apart import apart
+from labs.course.grade import intake
+from labs.starter import unpacking
+from labs.starter.apart import apart
 from labs.support.usage import BadUsage
 
 ROLES = "lab1_pbservice/roles.py"

@@ -7,7 +7,8 @@ from typing import Final
 
 import pytest
 
-from labs.course.grade import intake, unpacking
+from labs.course.grade import intake
+from labs.starter import unpacking
 from labs.support.usage import BadUsage
 
 

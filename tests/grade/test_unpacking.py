@@ -16,8 +16,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labs.course.grade import unpacking
-from labs.course.grade.apart import SubmissionRefused, apart
+from labs.starter import unpacking
+from labs.starter.apart import SubmissionRefused, apart
 
 
 def zipped(file: Path, *entries: tuple[str, bytes], mode: int = stat.S_IFREG | 0o644) -> Path:

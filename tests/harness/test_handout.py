@@ -174,7 +174,7 @@ def test_a_repository_contains_no_commands_for_staff(repository: Path) -> None:
     assert there == here - {"course", "benchmark"}
     shown = lab(repository, "--help")
     assert re.findall(r"^  ([a-z]+)  ", shown.stdout, re.MULTILINE) == [
-        *("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "update", "doctor"),
+        *("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "pack", "update", "doctor"),
         *("linearizable", "recheck"),
     ]
     assert "No such command 'grade'" in lab(repository, "grade").stderr
@@ -195,7 +195,7 @@ def test_texts_for_students_refer_only_to_files_that_exist(repository: Path) -> 
     for folder, text in texts_of(repository):
         links = [link.partition("#")[0] for link in LINK.findall(text) if "://" not in link]
         missing += [f"{folder}: {link}" for link in links if not (folder / link).exists()]
-        named = [name.rstrip(".") for name in FILE_NAME.findall(text)]
+        named = [name.rstrip(".") for name in FILE_NAME.findall(text) if not name.startswith("mine/tests/")]
         places = (repository, repository / "mine")
         missing += [f"{folder}: {name}" for name in named if not any((place / name).exists() for place in places)]
     shutil.rmtree(repository / "mine/counter")

@@ -8,9 +8,10 @@ from typing import Final
 
 import pytest
 
-from labs.course.grade import intake, unpacking
+from labs.course.grade import intake
 from labs.course.handout import handout
 from labs.course.version import version
+from labs.starter import unpacking
 from labs.starter.update import BEFORE, apply, write_list
 
 OWN: Final = "mine/lab1_pbservice/viewservice/server.py"

@@ -14,10 +14,10 @@ import pytest
 
 from common import platforms
 from labs import doctor
-from labs.course.grade import unpacking
-from labs.course.grade.apart import MachineFailed, apart
 from labs.processes.sandbox import layers
 from labs.runner.in_processes import HARNESS_FAILED
+from labs.starter import unpacking
+from labs.starter.apart import MachineFailed, apart
 from labs.support.usage import BAD_USAGE, INCONCLUSIVE, PASSED
 from tests.commands import ROOT, lab
 

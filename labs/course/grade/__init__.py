@@ -1,7 +1,7 @@
 """`lab grade`: grade many submissions, each with its own `lab test`.
 
 * `grading_run`: The command `lab grade`. `regrade` is the command `lab regrade`.
-* `intake`: Finds the submissions. `unpacking` copies them safely. `roster` reads class lists.
+* `intake`: Finds the submissions. `labs.starter.unpacking` copies them safely. `roster` reads class lists.
 * `submissions`: The copies in the output folder, and the teams that share a run. `dry_run` only shows them.
 * `scale`: The tests and points that all grades of a folder use.
 * `grader`: Starts the jobs and saves the grades.

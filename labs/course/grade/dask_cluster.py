@@ -17,13 +17,13 @@ from typing import Final, Protocol
 import msgspec
 from distributed import Client, Future, as_completed, get_worker
 
-from labs.course.grade import unpacking
 from labs.course.grade.budget import Parallelism
 from labs.course.grade.intake import StudentEntry
 from labs.course.grade.job import GradingJob, GradingResult, Running, broken
 from labs.course.version import version
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
+from labs.starter import unpacking
 from labs.support.usage import BadUsage
 
 CONNECT_SECONDS: Final = 30.0

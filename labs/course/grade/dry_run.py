@@ -7,12 +7,13 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 from typing import Final
 
-from labs.course.grade import budget, scale, unpacking
+from labs.course.grade import budget, scale
 from labs.course.grade.grader import GradingResources
 from labs.course.grade.intake import StudentEntry
 from labs.course.grade.journal import Journal, JournalHeader
 from labs.course.grade.submissions import Submission, files_of, joined, take_in, teams
 from labs.processes.quota import TESTS_PER_CORE, tests_at_once
+from labs.starter import unpacking
 from labs.support.paths import short
 from labs.support.text import readable, visible
 

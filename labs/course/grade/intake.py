@@ -16,10 +16,11 @@ from os.path import abspath, commonpath, isdir, isfile, islink, lexists, realpat
 from pathlib import Path
 from typing import Final
 
-from labs.course.grade import matching, unpacking
-from labs.course.grade.apart import SubmissionRefused, apart
+from labs.course.grade import matching
 from labs.course.grade.downloads import Download
 from labs.course.grade.entry import StudentEntry
+from labs.starter import unpacking
+from labs.starter.apart import SubmissionRefused, apart
 from labs.starter.update import HARNESS, LIST
 from labs.support.paths import root
 from labs.support.submission import FILE, PACKAGES

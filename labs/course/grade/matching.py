@@ -6,9 +6,10 @@ from dataclasses import replace
 from os.path import abspath, exists, isdir, relpath
 from pathlib import Path
 
-from labs.course.grade import roster, unpacking
+from labs.course.grade import roster
 from labs.course.grade.entry import StudentEntry
 from labs.course.grade.owners import Owners, has_name_of, is_copy_for_member
+from labs.starter import unpacking
 from labs.support.text import readable
 from labs.support.usage import BadUsage
 

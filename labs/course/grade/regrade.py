@@ -14,7 +14,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from labs.course.grade import roster, scale, unpacking
+from labs.course.grade import roster, scale
 from labs.course.grade.grader import WIDTH, Grader, GradingResources
 from labs.course.grade.grades import Correction, Grade, TestGrade, corrected
 from labs.course.grade.intake import StudentEntry
@@ -22,6 +22,7 @@ from labs.course.grade.journal import FILE, Graded, Journal, JournalHeader, lock
 from labs.course.grade.result_files import ROSTER, SUBMISSIONS
 from labs.course.grade.submissions import Submission, files_of
 from labs.runner.suites_run import catalogue
+from labs.starter import unpacking
 from labs.support.paths import root
 from labs.support.text import printable
 from labs.support.usage import INTERRUPTED, PASSED, BadUsage

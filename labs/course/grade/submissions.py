@@ -7,10 +7,11 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from labs.course.grade import result_files, unpacking
-from labs.course.grade.apart import SubmissionRefused, apart
+from labs.course.grade import result_files
 from labs.course.grade.grades import Grade, Outcome, corrected
 from labs.course.grade.intake import StudentEntry
+from labs.starter import unpacking
+from labs.starter.apart import SubmissionRefused, apart
 from labs.support.submission import packages
 from labs.support.text import printable, readable, shortened, shown_part
 from labs.support.usage import BadUsage

@@ -20,14 +20,20 @@ from labs.support.suites import BORROWS
 from labs.support.usage import BadUsage
 
 WORKFLOW: Final = ".github/workflows/classroom.yml"
-GUIDES: Final = ("asyncio", "debugging", "failing-test", "live", "report", "testing", "traces")
+GUIDES: Final = ("asyncio", "debugging", "failing-test", "live", "report", "testing", "traces", "writing-tests")
 """The guides in `docs` that students need."""
 REPOSITORY: Final = (
-    *("lab", "requirements.txt", "setup.cfg", "setup.py", "pyproject.toml", "LICENSE", ".gitignore", ".gitattributes"),
+    *("lab", "requirements.txt", "setup.cfg", "setup.py", "LICENSE", ".gitignore", ".gitattributes"),
     *("common", "labs", "tests/graded", "examples/counter", "docs/pictures"),
     *(f"docs/{guide}.md" for guide in GUIDES),
 )
 """The files and folders of this repository that students get."""
+SETTINGS: Final = {
+    "student.toml": "pyproject.toml",
+    "settings.json": ".vscode/settings.json",
+    "launch.json": ".vscode/launch.json",
+}
+"""The settings of students' tools: each file in `labs/starter/skeleton/settings`, and its name in a handout."""
 STAFF: Final = ("labs/benchmark", "labs/checking.py", "labs/course/handout", "labs/course/mistakes")
 """Parts of `REPOSITORY` that only staff need. Students get neither these parts nor the commands that use them."""
 
@@ -76,6 +82,8 @@ def build(folder: Path, references: Sequence[str] = (), compiled: bool = False, 
             inside = source.relative_to(root)
             if not str(inside).startswith((*left_out, skeleton)):
                 starter.copy(source, folder / inside)
+    for template, name in SETTINGS.items():
+        starter.copy(starter.SKELETON / "settings" / template, folder / name)
     readme = (Path(__file__).parent / "student.md").read_text()
     missing = [name.replace("/", ".") for name in left_out]
     for lab, package in starter.PACKAGES.items():

@@ -10,11 +10,11 @@ from os.path import isdir
 from pathlib import Path
 from typing import Final
 
-from labs.course.grade import unpacking
-from labs.course.grade.apart import SubmissionRefused, apart
 from labs.course.grade.downloads import blackboard, brightspace, canvas, gradescope, moodle
 from labs.course.grade.downloads.part import Part, Reader
 from labs.course.grade.entry import StudentEntry
+from labs.starter import unpacking
+from labs.starter.apart import SubmissionRefused, apart
 from labs.support.usage import BadUsage
 
 READERS: Final[dict[str, Reader]] = {

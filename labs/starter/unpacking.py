@@ -20,7 +20,7 @@ from shutil import rmtree
 from typing import IO, Final, NamedTuple, NoReturn
 
 from common import platforms
-from labs.course.grade.apart import SubmissionRefused, is_fault_of_machine
+from labs.starter.apart import SubmissionRefused, is_fault_of_machine
 from labs.starter.update import HARNESS, LIST
 from labs.support.submission import FILE, PACKAGES
 from labs.support.text import readable, shown_part

@@ -1,0 +1,80 @@
+"""A handout works with the usual Python tools, and the examples of docs/writing-tests.md run in it."""
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from labs import starter
+from labs.course.handout import handout
+from labs.starter.update import BEFORE, write_list
+
+ROOT = Path(__file__).parents[2]
+GUIDE = (ROOT / "docs/writing-tests.md").read_text()
+EXAMPLES = dict(re.findall(r"as `(mine/tests/\w+\.py)`.*?```python\n(.*?)```", GUIDE, re.DOTALL))
+
+
+@pytest.fixture
+def repository(tmp_path):
+    handout(tmp_path)
+    (tmp_path / "mine/tests").mkdir()
+    for name, code in EXAMPLES.items():
+        (tmp_path / name).write_text(code)
+    return tmp_path
+
+
+def run(repository, *words, status=0):
+    command = [sys.executable, "-m", *words]
+    done = subprocess.run(command, cwd=repository, capture_output=True, text=True, timeout=300, check=False)
+    assert done.returncode == status, done.stdout + done.stderr
+    return done.stdout
+
+
+def test_pytest_finds_each_test_once_with_the_editors_arguments(repository):
+    shutil.copytree(repository / "tests", repository / BEFORE / "tests")
+    (repository / "mine/lab2_kvpaxos/only_mine.py").touch()
+    (repository / "tests/test_own.py").write_text("import lab2_kvpaxos.only_mine")
+    arguments = json.loads((repository / ".vscode/settings.json").read_text())["python.testing.pytestArgs"]
+    shown = run(repository, "pytest", ".", "--collect-only", "-q", "-Werror", *arguments)
+    assert set(re.findall(r"(?m)^(\w+)/.*::", shown)) == {"examples", "mine", "tests"}
+
+
+def test_the_editors_launch_configuration_runs_the_students_code(repository):
+    (launch,) = json.loads((repository / ".vscode/launch.json").read_text())["configurations"]
+    answers = {"${input:test}": "kvpaxos::test_basic", "${input:seed}": "7"}
+    words = [answers.get(word, word) for word in launch["args"]]
+    assert "still to be written" in run(repository, launch["module"], *words, status=1)
+
+
+def test_the_examples_of_the_guide_pass_only_with_a_solution(repository):
+    assert "1 failed, 1 passed" in run(repository, "pytest", "mine", "--world", "sim", status=1)
+    shutil.copytree(ROOT / "lab2_kvpaxos", repository / "mine/lab2_kvpaxos", dirs_exist_ok=True)
+    (line,) = re.findall(r"(?m)^\./lab (.*)", GUIDE)
+    run(repository, "labs", *line.split(), "-n", "0")
+    assert "Hand in this file" in run(repository, "labs", "pack", "lab2")
+
+
+def test_mypy_accepts_the_skeletons_and_knows_their_types(repository):
+    starter.new("counter", repository / "mine")
+    (repository / "mine/wrong.py").write_text("from lab2_kvpaxos.paxos.paxos import Paxos\nPaxos(1, [])\n")
+    error, _summary = run(repository, "mypy", "--strict", ".", status=1).splitlines()
+    assert re.match(r'mine/wrong.py:2: .*expected "Host"', error)
+
+
+def test_an_update_adds_editor_settings_but_keeps_the_students_own(tmp_path):
+    handout(tmp_path)
+    for file in (tmp_path / ".vscode").iterdir():
+        file.unlink()
+    write_list(tmp_path)
+    own = [tmp_path / name for name in (".vscode/settings.json", "tests/test_own.py", "mine/tests/test_own.py")]
+    for file in own:
+        file.parent.mkdir(exist_ok=True)
+        file.write_text("my own")
+    for _ in range(2):
+        handout(tmp_path)
+    assert {file.read_text() for file in own} == {"my own"}
+    assert (tmp_path / ".vscode/launch.json").is_file()
