@@ -23,15 +23,20 @@ import importlib
 import inspect
 import json
 import os
+import re
 import sys
 from collections.abc import Awaitable, Callable
+from datetime import datetime
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any, Final, NoReturn
 
 from common import links, mistakes, platforms, snapshot
 from common.tcp import TcpHost, stop_process
 
 Role = Callable[..., Awaitable[None]]
+
+STAMP_OUTPUT: Final = "LAB_STAMP_OUTPUT"
+"""If this environment variable is set, each printed line begins with the time, like those of `Host.log`."""
 
 
 class BadUsage(Exception):
@@ -87,10 +92,28 @@ def run(package: str, role: str, name: str, net: Path, arguments: dict[str, Any]
     """Turn this process into the server `name`. It runs until it is killed or stopped by an error."""
     start = find_role(package, role, arguments)
     platforms.raise_file_limit()
+    if STAMP_OUTPUT in os.environ:
+        _stamp(sys.stdout, name)
+        _stamp(sys.stderr, name)
     loop = new_event_loop()
     asyncio.set_event_loop(loop)
     loop.run_until_complete(_live(start, name, net, arguments))
     raise AssertionError("a server lives until it is killed")
+
+
+def _stamp(stream: Any, name: str) -> None:
+    """Add time and name to each line. This changes the stream itself, because logging may already refer to it."""
+    write, at_start = stream.write, True
+
+    def stamped(text: str) -> int:
+        nonlocal at_start
+        for line in text.splitlines(keepends=True):
+            is_bare = at_start and not re.match(r"[\d:.]{15} ", line)
+            write(f"{datetime.now():%H:%M:%S.%f} {name} {line}" if is_bare else line)
+            at_start = line.endswith("\n")
+        return len(text)
+
+    stream.write = stamped
 
 
 def _callback_failed(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

@@ -49,6 +49,7 @@ BLOCKED: Final = (
 )
 USE_SLEEP: Final = "time.sleep blocks the whole server: use await host.sleep(seconds)"
 USE_SPAWN: Final = "a server has no threads: use host.spawn(coroutine)"
+NO_PROMPT: Final = "breakpoint() has no prompt in this run"
 
 _stop: Callable[[BaseException], None] | None = None
 """The function to call with each mistake. None if this process is not a server."""
@@ -104,6 +105,12 @@ def _set_timers(first_look: float) -> None:
     signal.setitimer(signal.ITIMER_VIRTUAL, MOST_IN_ONE_CALL)
 
 
+def stop_timers() -> None:
+    """End the checks of `watched`."""
+    signal.setitimer(signal.ITIMER_REAL, 0)
+    signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+
+
 @contextmanager
 def watched(progress: Callable[[], int], blocked: Callable[[FrameType], None]) -> Iterator[None]:
     """Call `blocked` with the current frame if the event loop makes no progress.
@@ -133,8 +140,7 @@ def watched(progress: Callable[[], int], blocked: Callable[[FrameType], None]) -
     try:
         yield
     finally:
-        signal.setitimer(signal.ITIMER_REAL, 0)
-        signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+        stop_timers()
         signal.signal(signal.SIGALRM, old)
 
 
@@ -163,6 +169,8 @@ def noticed(received: Callable[[], int], stop: Callable[[BaseException], None]) 
         sys.__unraisablehook__(thrown)
 
     _stop = stop
+    if not os.isatty(0) and os.environ.get("PYTHONBREAKPOINT") != "0":
+        sys.breakpointhook = lambda *_arguments, **_options: stop(mistake(NO_PROMPT, sys._getframe(1)))
     os.register_at_fork(after_in_child=_forget)
     warnings.filterwarnings("error", "coroutine .* was never awaited", RuntimeWarning)
     sys.unraisablehook = unraisable

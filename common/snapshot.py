@@ -13,6 +13,7 @@ import linecache
 import re
 import signal
 import sys
+import traceback
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from types import FrameType
@@ -68,6 +69,21 @@ class Snapshot(msgspec.Struct):
     tasks: list[Task] = []
     requests: int | None = None
     """Requests that the server has sent since it started. None if they were not counted."""
+    errors: list[str] = []
+    """The tracebacks of some `failed_tasks`."""
+
+
+def failed_tasks(objects: Iterable[Any]) -> "list[tuple[Any, str]]":
+    """Return the tasks among these objects whose exception nobody has asked for, each with its traceback.
+
+    Asyncio reports such an exception only when the task is deleted, so never if the server keeps the task. It is no
+    reason to stop the server, which may still await the task. `Task.exception` would mark the exception as seen.
+    """
+    return [
+        (task, "".join(traceback.format_exception(task._exception)))
+        for task in objects
+        if issubclass(type(task), asyncio.Task) and task._log_traceback
+    ]
 
 
 def await_chain(coroutine: Any) -> list[Place]:
@@ -114,6 +130,7 @@ def answer_signals(folder: Path, look: Callable[[], Snapshot]) -> None:
         snapshot = look()
         snapshot.tasks = places_of(asyncio.all_tasks(loop))
         gc.collect()
+        snapshot.errors = list(dict.fromkeys(text for _, text in failed_tasks(gc.get_objects())))[:10]
         platforms.return_freed_memory()
         draft = folder / f"{FILE}.draft"
         draft.write_bytes(msgspec.json.encode(snapshot))

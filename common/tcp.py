@@ -387,6 +387,7 @@ class Served(Channel):
 
 def stop_process(error: BaseException) -> None:
     """Handle a bug in a server that runs as a process: write a traceback to its log, and end the process."""
+    vars(sys.stderr).pop("write", None)  # the harness reads the traceback, so it gets no times (`main._stamp`)
     traceback.print_exception(error)
     sys.stdout.flush()
     sys.stderr.flush()

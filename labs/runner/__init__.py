@@ -8,6 +8,7 @@
 * `one_test`: Runs one test, with `in_processes` or `in_simulation`.
 * `failures`: Describes a failed run, and saves its logs, trace and history.
 * `display`: The output in the terminal. It reads the `progress` of running tests, and ends with the `summary`.
+* `output`: What the servers wrote, for `lab test -s`.
 * `watching`: `lab test --watch` runs the tests again after each change.
 * `searching`: `lab test --for` simulates the tests with new seeds for a given time, to find rare failures.
 * `discovery`: Finds graded tests without pytest, for other commands.

@@ -22,7 +22,7 @@ from rich.text import Text
 from xdist.dsession import Interrupted as StoppedAfterFailure
 
 from labs.processes.system import CRASHES
-from labs.runner import summary
+from labs.runner import output, summary
 from labs.runner.in_simulation import SeedsLeft
 from labs.runner.pytest_plugin import RUN
 from labs.runner.summary import COLOURS, name_of
@@ -81,6 +81,8 @@ class Reporter:
         """
         self._table = table
         self._announced = False
+        self.animated = console.is_terminal
+        """Whether to show the running tests. That would overwrite the prompt of a debugger."""
         self._simplify = simplify
         self._total = total
         self.console = console
@@ -115,7 +117,7 @@ class Reporter:
 
     def pytest_sessionstart(self) -> None:
         """In a terminal, start to show the running tests. Elsewhere, each finished test prints a line."""
-        if self.console.is_terminal:
+        if self.animated:
             self._live = Live(get_renderable=self._now, console=self.console, transient=True, refresh_per_second=5)
             self._live.start()
 
@@ -166,8 +168,11 @@ class Reporter:
         self._finished += 1
         if nodeid in self._attempts:
             jsonlines.append(self.folder / ATTEMPTS, self._attempts[nodeid])
-            if self._live is None:
+            written = output.read(self.folder / folder_name(nodeid))
+            if self._live is None or written:
                 self._line(self._attempts[nodeid])
+            if written:
+                self.console.print(Text(written), soft_wrap=True)
             self._announce(self._attempts[nodeid])
 
     # --- while it runs -----------------------------------------------------------------------------------------------

@@ -2,14 +2,17 @@
 
 import asyncio
 import math
+import os
 import secrets
 import time
 import traceback
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
 from pathlib import Path
 from typing import Final
 
 from common.host import CallFailed, CallRefused
+from common.main import STAMP_OUTPUT
+from common.snapshot import Snapshot
 from labs import linearizability
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, stuck
 from labs.cluster.grading import Inconclusive
@@ -18,6 +21,7 @@ from labs.processes.interruption import run
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.processes.sandbox.plan import Sandbox, original_paths
 from labs.processes.servers import Keepers, NotConfined, PackageNotImported
+from labs.runner import output
 from labs.runner.failures import (
     frames_of,
     header_of,
@@ -30,10 +34,12 @@ from labs.runner.options import TestOptions
 from labs.runner.progress import noting
 from labs.scoring.confidence import MOST_RUNS, RunCounts, decide
 from labs.scoring.results import REMARK, Failure, Status
+from labs.simulation import task_errors
 from labs.support import space
 from labs.support.paths import short
 from labs.support.runfolders import RunLock
 from labs.support.submission import commands, module_path
+from labs.support.text import shortened
 from labs.traces import events
 from labs.traces.recorder import Recorder
 
@@ -88,6 +94,8 @@ class ProcessRunner:
         """Whether other submissions use the same ports. An earlier one could have occupied all of them."""
         self._shares_disk = sandbox is None or sandbox.disk is None
         """Whether the folders of the servers are on a disk that other programs can fill."""
+        if options.show_output:
+            os.environ[STAMP_OUTPUT] = "1"
         self._keepers = Keepers(run, sandbox)
 
     def close(self) -> None:
@@ -190,6 +198,9 @@ class ProcessRunner:
             recorder.close()
             if cluster.history:  # write it when `Watch` has ended: a slow disk does not mean that the machine was busy
                 cluster.history.write(folder / "history.jsonl")
+        if self.options.show_output:
+            recorded = events.read(folder / events.FILE)[1]
+            output.write(folder, seed, ((event.t, event.src, event.text) for event in recorded if event.kind == "log"))
         if cluster.remark:
             (folder / REMARK).write_text(cluster.remark)
         if status == "passed" and not tap_all and (folder / events.FILE).stat().st_size > LARGE_TRACE:
@@ -244,6 +255,9 @@ class ProcessRunner:
                         failure.logs = log_tails({name: cluster.log(name) for name in cluster.names})
                     if isinstance(error, NotInTime | CallFailed):
                         failure.stuck = await _stuck(cluster, folder)
+                    elif type(error) is AssertionError and not self.options.sandbox:
+                        with suppress(AssertionError):  # a later mistake must not hide this one
+                            failure.stuck = _task_errors(await _snapshots(cluster)).rstrip()
                     raise
                 finally:
                     watch.stop()
@@ -301,9 +315,19 @@ def _forget_tasks(lacked_memory: asyncio.Event | None = None) -> None:
     asyncio.get_running_loop().set_exception_handler(note)
 
 
+async def _snapshots(cluster: Cluster) -> dict[str, Snapshot]:
+    names = list(cluster.names)
+    return dict(zip(names, await cluster.gather(*map(cluster.snapshot, names)), strict=True))
+
+
+def _task_errors(found: dict[str, Snapshot]) -> str:
+    return task_errors.describe((name, shortened(text)) for name in found for text in found[name].errors[:10])
+
+
 async def _stuck(cluster: Cluster, folder: Path) -> str:
     """Write to a file what every server is doing. Return the most useful lines."""
-    said = await stuck.describe(cluster)
+    now, found = cluster.now(), await _snapshots(cluster)
+    said = _task_errors(found) + stuck.report(cluster, found, await stuck.ask(cluster, found), now)
     (folder / stuck.FILE).write_text(said)
     return stuck.summary(said)
 

@@ -1,5 +1,6 @@
 """Run a graded test in the simulation, seed after seed, until one fails."""
 
+import math
 from collections.abc import Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
@@ -7,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from labs.cluster import Situation
+from labs.runner import output
 from labs.runner.failures import (
     failure_of,
     header_of,
@@ -17,9 +19,11 @@ from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.options import TestOptions
 from labs.runner.progress import noting
 from labs.scoring.results import Failure
+from labs.simulation.guard import in_editor
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
 from labs.simulation.worker import SimJob
 from labs.simulation.workers import MANY_SEEDS, SimWorker
+from labs.support.paths import packages_folder
 from labs.support.submission import module_path
 
 KEPT_HISTORIES: Final = 20
@@ -41,13 +45,20 @@ class SimRunner:
 
     def __init__(self, options: TestOptions, processes: int) -> None:
         self.options = options
-        self._workers = SimWorker(processes)
+        self._workers = SimWorker(1, math.inf) if in_editor() else SimWorker(processes)
+        self._terminal = ""
+        self.coverage: Path | None = None
+        """The folder for the data of coverage.py, if coverage is measured."""
         self._ahead: dict[Path, Outcome] = {}
         """The outcomes of `run_first_seeds`, by the folder of the test."""
 
     def close(self) -> None:
         """Stop all processes that were started."""
         self._workers.stop()
+
+    def prompt_on(self, terminal: str) -> None:
+        """Let `breakpoint()` show its prompt on this device. The user may stay there for any time."""
+        self._terminal, self._workers.real_limit = terminal, math.inf
 
     def run_first_seeds(self, tests: Mapping[Path, GradedItem], seeds: Sequence[int]) -> Generator[Path, None, None]:
         """Run the first seed of all tests, which are given by their folders. Most mistakes show with any seed.
@@ -69,6 +80,8 @@ class SimRunner:
         with noting(folder / "progress", len(seeds)) as progress, self._interruptible(item, seeds, tried, failed):
             for outcome in self._simulate(item, seeds, folder):
                 tried.add(outcome.seed)
+                if self.options.show_output and outcome.seed == seeds[0]:
+                    output.write(folder, outcome.seed, outcome.output)
                 if outcome.status != "passed":
                     failed.append(outcome)
                 if outcome.operations and outcome.seed in seeds[:KEPT_HISTORIES]:
@@ -101,6 +114,8 @@ class SimRunner:
         failure = failure_of(item, first, replay, str(folder / str(first.seed)))
         if first.status == "failed":
             failure.debug = item.debug(self.options, first.seed)
+        if self.options.show_output:
+            output.write(folder, first.seed, first.output)
         keep(first, folder / str(first.seed), failure)
         if not first.is_wrong:
             return WorldReport(first.status, len(seeds), [], failure, undecided=len(failed))
@@ -132,12 +147,13 @@ class SimRunner:
 
     def _job(self, item: GradedItem, seeds: Sequence[int], folder: Path) -> SimJob:
         """Return the job for the first of these seeds."""
+        path = [str(place) for place in module_path(self.options.submission, item.suite.package)]
         return SimJob(
             str(item.file),
             item.name,
             item.suite.package,
             [seeds[0]],
-            path=[str(place) for place in module_path(self.options.submission, item.suite.package)],
+            path=path,
             patience=self.options.patience,
             limit=item.grade.within * self.options.patience,
             folder=str(folder),
@@ -145,4 +161,7 @@ class SimRunner:
             histories=list(seeds[:KEPT_HISTORIES]),
             first_twice=len(seeds) >= MANY_SEEDS,
             until_failure=True,
+            terminal=self._terminal,
+            note_output=self.options.show_output,
+            coverage=[str(self.coverage), *(path or [str(packages_folder())])] if self.coverage else [],
         )

@@ -2,8 +2,10 @@
 
 from collections.abc import Sequence
 from contextlib import nullcontext
+from dataclasses import replace
 from pathlib import Path
 
+from common.mistakes import NO_PROMPT
 from labs.processes.sandbox.plan import Sandbox
 from labs.runner.graded_item import GradedItem, World, WorldReport
 from labs.runner.in_processes import ProcessRunner
@@ -53,4 +55,7 @@ class Runner:
                 report = self.simulation.run(item, seeds, folder)
         if report.failure is not None and report.status == "failed":
             report.failure.catches = item.grade.hint
+        if (failure := report.failure) and (NO_PROMPT in failure.message or "bdb.BdbQuit" in failure.message):
+            failure.replay = item.replay(replace(self.options, sandbox=False, limits=None), "sim", failure.seed)
+            failure.message += f"\nFor a pdb prompt, simulate one test with one seed, in a terminal:\n{failure.replay}"
         return report

@@ -70,6 +70,12 @@ class TestOptions:
     )
     first: bool = _option("-x", "first", default=False, is_flag=True, help="Stop after the first test that fails.")
     table: bool = _option("--table", "-v", "table", default=False, is_flag=True, help="Show a table of all tests.")
+    show_output: bool = _option(
+        "--show-output", "-s", "show_output", default=False, is_flag=True, help="Show what the servers print and log."
+    )
+    coverage: bool = _option(
+        "--coverage", default=False, is_flag=True, help="Show the lines of the solution that no simulated test reached."
+    )
     world: Literal["process", "sim", "both"] = _option(
         "--world",
         default="process",
@@ -170,6 +176,8 @@ class TestOptions:
         """Raise `BadUsage` if an option would have no effect."""
         if self.world == "process" and self.seeds is not None:
             raise BadUsage("--seeds is for the simulation (--world sim or both); in real processes use --repeat N")
+        if self.world == "process" and self.coverage:
+            raise BadUsage("--coverage is for the simulation: add --world sim")
         if self.sandbox and self.world != "process":
             raise BadUsage("--sandbox works only with real processes: use --world process")
         if self.limits is not None and not self.sandbox:

@@ -31,6 +31,7 @@ from labs.cluster.grading import grade_of
 from labs.processes import leftovers, system
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
+from labs.runner import output
 from labs.runner.discovery import is_called
 from labs.runner.one_test import GradedItem, Runner, World
 from labs.runner.options import OPTIONS, TestOptions
@@ -75,6 +76,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         if option.default is False:
             takes = {"action": "store_true"}
         group.addoption(f"--{name.replace('_', '-')}", dest=f"lab_{name}", help=option.help, **takes)
+    group.addoption("--prompt-on", metavar="DEVICE", help="The terminal for breakpoint() in a simulated server.")
     group.addoption(
         "--sim-workers",
         type=int,
@@ -93,6 +95,7 @@ def _asked_for(config: pytest.Config) -> TestOptions:
                 given[name] = option.type(value, option)
             except click.BadParameter as error:
                 raise BadUsage(error.format_message()) from None
+    given["show_output"] |= config.getoption("capture", "") == "no"
     options = TestOptions(**given)
     options.check()
     if options.submission is None:
@@ -119,6 +122,10 @@ def pytest_configure(config: pytest.Config) -> None:
     config.stash[SANDBOX] = sandbox
     config.stash[ASKED] = options
     config.stash[RUNNER] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), sandbox)
+    if terminal := config.getoption("prompt_on"):
+        config.stash[RUNNER].simulation.prompt_on(terminal)
+    if options.coverage:
+        config.stash[RUNNER].simulation.coverage = run.folder
     if threading.current_thread() is threading.main_thread():  # no other thread may handle signals
         signal.signal(signal.SIGTERM, _interrupt)
 
@@ -280,6 +287,8 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     started = time.monotonic()
     seeds = config.stash[ASKED].seeds_from(variant.repeat)
     report = config.stash[RUNNER].run(_graded(pyfuncitem), variant.world, seeds, folder)
+    if written := output.read(folder):
+        print(written)  # for plain pytest
     attempt = blank_attempt(pyfuncitem)
     attempt.status, attempt.runs, attempt.seconds = report.status, report.runs, time.monotonic() - started
     attempt.seconds += report.earlier_seconds

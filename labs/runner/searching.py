@@ -63,6 +63,8 @@ def _check(options: TestOptions) -> None:
     for option in ("json", "junit"):
         if getattr(options, option) is not None:
             raise BadUsage(f"--{option} does not work with --for, because the number of runs depends on the time")
+    if options.coverage:
+        raise BadUsage("--coverage does not work with --for: use --seeds N")
     options.check()
 
 

@@ -21,8 +21,9 @@ from labs.runner.options import OWN_CODE, TestOptions
 from labs.runner.pytest_plugin import blank_attempt
 from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, Attempt, RunResult, TestResult
-from labs.support.paths import command, root, runs_folder, tests_of
-from labs.support.submission import check_offered, packages
+from labs.simulation.guard import in_editor
+from labs.support.paths import command, packages_folder, root, runs_folder, tests_of
+from labs.support.submission import check_offered, module_path, packages
 from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, Suite, find_suites
 from labs.support.usage import FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
 
@@ -38,6 +39,9 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     _check_outputs(options)
     expected = _list(options, files)
     workers = _workers(options, len(expected))
+    prompt = _prompt(options, len(expected))
+    if in_editor():  # it would stop at its breakpoints in each run of the search
+        simplify = None
     lab = " ".join(dict.fromkeys(suite.lab for suite in suites))
     heading = f"{lab}, {options.world} world{'s' if options.world == 'both' else ''}" + (
         f", {workers.at_once} workers" if workers.at_once > 1 else ""
@@ -51,7 +55,10 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
         total = "total of these tests" if any("::" in target for target in options.targets) else "total"
         table = options.table or options.until_confident or options.repeat is not None  # it has the pass rates
         reporter = Reporter(Terminal(file=terminal, width=width), heading, expected, report, total, simplify, table)
-        code = pytest.main(_arguments(options, files, workers), plugins=[reporter])
+        reporter.animated &= not prompt
+        code = pytest.main([*_arguments(options, files, workers), *prompt], plugins=[reporter])
+        if options.coverage:
+            reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)
     results = reporter.results()
     found = _summary(options, lab, reporter)
     for file in filter(None, (reporter.folder / RESULT, options.json)):
@@ -59,6 +66,20 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     if reporter.interrupted:
         return INTERRUPTED
     return FAILED if reporter.problems else _status(results, code)
+
+
+def _prompt(options: TestOptions, tests: int) -> list[str]:
+    """Return the arguments that give `breakpoint()` a prompt. It needs a terminal that no other run uses."""
+    is_one_run = options.world == "sim" and tests == len(options.seeds_from()) == 1
+    return [f"--prompt-on={os.ttyname(0)}"] if is_one_run and os.isatty(0) else []
+
+
+def _coverage(options: TestOptions, suites: list[Suite], folder: Path) -> str:
+    from labs.simulation import line_coverage  # it takes long to import
+
+    names = {suite.package for suite in suites}
+    tested = [(module_path(options.submission, name) or [packages_folder()])[0] / name for name in names]
+    return line_coverage.report(folder, tested)
 
 
 def _summary(options: TestOptions, lab: str, reporter: Reporter) -> RunResult:

@@ -6,6 +6,8 @@
 * `one_run`: Runs one test with one seed.
 * `choices`: The random choices of a run, as a list that can be saved and replayed.
 * `workers`, `worker`: Run many seeds in child processes. `workers` is the harness's part, and `worker` the child's.
+* `breakpoints`, `line_coverage`: Pdb and coverage.py for simulated servers.
+* `task_errors`: Describes an exception in a task that nothing has awaited. Real processes use it, too.
 * `guard`: Stops code that no seed can repeat, such as real time, threads and sockets.
 * `shared_state`: Finds variables of modules and classes that several servers would share.
 * `uniform`: Replaces the parts of asyncio that differ between Python versions.

@@ -44,8 +44,9 @@ from labs.support.tracebacks import own_frame, place
 class _Active:
     """The run that is in progress in this thread."""
 
-    def __init__(self, loop: SimLoop) -> None:
+    def __init__(self, loop: SimLoop, test_output: Callable[[str], object]) -> None:
         self.loop = loop
+        self.test_output = test_output
         self.thread = threading.get_ident()
 
 
@@ -54,10 +55,32 @@ _installed = 0
 
 
 def _in_run() -> bool:
-    return _active is not None and _active.thread == threading.get_ident()
+    return _active is not None and _active.thread == threading.get_ident() and not in_editor()
 
 
-def _who() -> str:
+def in_editor() -> bool:
+    """Whether an editor's debugger controls this process. It needs clocks, threads and sockets, so they are allowed."""
+    return "pydevd" in sys.modules
+
+
+def current_loop() -> SimLoop | None:
+    """Return the loop of the run that is in progress."""
+    return None if _active is None else _active.loop
+
+
+@contextmanager
+def suspended() -> Iterator[None]:
+    """Allow everything inside this `with` block."""
+    global _active
+    before, _active = _active, None
+    try:
+        yield
+    finally:
+        _active = before
+
+
+def who() -> str:
+    """Return the name of the server whose code is running."""
     owner = OWNER.get()
     return "the test" if owner is None else str(owner.name)
 
@@ -200,9 +223,7 @@ def _unawaited(original: Callable[[Any], None]) -> Callable[[Any], None]:
         for file, line, function in origin or ():
             where = f" It was created at {place(file, line, function)}"
         _active.loop.halt(
-            ForgottenAwait(
-                f"{_who()} never awaited the coroutine {coroutine.__qualname__}: is an await missing?{where}"
-            )
+            ForgottenAwait(f"{who()} never awaited the coroutine {coroutine.__qualname__}: is an await missing?{where}")
         )
 
     return unawaited
@@ -232,19 +253,32 @@ def installed() -> Iterator[None]:
 class _Output(TextIOBase):
     """Standard output and error during a run. What a process prints is added to its own log."""
 
-    def __init__(self, test_output: Callable[[str], object]) -> None:
-        self._test_output = test_output
+    def __init__(self, otherwise: Any) -> None:
+        self._otherwise = otherwise
+
+    def fileno(self) -> int:
+        return int(self._otherwise.fileno())
+
+    def reconfigure(self, **_settings: object) -> None:
+        """Do nothing: a log has no buffer and no encoding."""
 
     def writable(self) -> bool:
         return True
 
     def write(self, text: str) -> int:
         owner = OWNER.get()
-        if owner is None:
-            self._test_output(text)
+        if _active is None:
+            self._otherwise.write(text)
+        elif owner is None:
+            _active.test_output(text)
         else:
             owner.write(text)
         return len(text)
+
+
+def capture_output() -> None:
+    """Replace the standard streams before a lab is imported, because a handler of `logging` keeps the one it finds."""
+    sys.stdout = sys.stderr = _Output(sys.stderr)
 
 
 @contextmanager
@@ -259,9 +293,9 @@ def active(loop: SimLoop, test_output: Callable[[str], object], note_origins: bo
     old_output, old_errors = sys.stdout, sys.stderr
     old_depth = sys.get_coroutine_origin_tracking_depth()
     with installed():
-        sys.stdout = sys.stderr = _Output(test_output)
+        sys.stdout = sys.stderr = _Output(old_errors)
         sys.set_coroutine_origin_tracking_depth(1 if note_origins else 0)
-        _active = _Active(loop)
+        _active = _Active(loop, test_output)
         try:
             with _alarm(loop):
                 yield
@@ -282,11 +316,11 @@ def _alarm(loop: SimLoop) -> Iterator[None]:
         if loop.is_halted:  # the code has caught the error below, and still does not wait
             signal.raise_signal(signal.SIGVTALRM)
         where = place(own.f_code.co_filename, own.f_lineno, own.f_code.co_name)
-        error = Runaway(f"{_who()} does not go on at {where}\n{BLOCKED}")
+        error = Runaway(f"{who()} does not go on at {where}\n{BLOCKED}")
         loop.halt(error)
         raise error
 
-    if threading.current_thread() is threading.main_thread():
+    if threading.current_thread() is threading.main_thread() and not in_editor():
         with watched(lambda: loop.steps, blocked):
             yield
     else:

@@ -12,9 +12,10 @@ import msgspec
 
 from common.host import CallFailed
 from common.mistakes import is_mistake
+from common.snapshot import failed_tasks
 from labs.cluster import Cluster, NotInTime, Situation, stuck
 from labs.cluster.grading import Inconclusive
-from labs.simulation import guard, shared_state
+from labs.simulation import guard, shared_state, task_errors
 from labs.simulation.choices import Choice, Choices
 from labs.simulation.digest import Digest
 from labs.simulation.errors import Deadlock, ForgottenAwait, NotSimulated, Runaway, SimulationError, TimeLimit
@@ -72,6 +73,8 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     """Whether the run was stopped because some code kept running and never waited."""
     logs: dict[str, str] = {}
     """If the run failed, the end of each server's log. The entry `test` is the end of the test's own output."""
+    output: list[tuple[float, str, str]] = []
+    """The time, server and text of each line that the servers wrote. Only recorded on request."""
 
     @property
     def is_wrong(self) -> bool:
@@ -105,6 +108,7 @@ def run(
     header: Header | None = None,
     note_origins: bool = False,
     stage: Stage | None = None,
+    note_output: bool = False,
 ) -> Outcome:
     """Run `test` with this seed.
 
@@ -152,6 +156,10 @@ def run(
         digest.add(loop.now, outcome.status)
         outcome.digest = str(digest)
         logs = {name: _last_lines(cluster.log(name)) for name in cluster.names}
+        if outcome.status == "failed":
+            outcome.stuck = _task_errors(loop) + outcome.stuck
+        if note_output:
+            outcome.output = cluster.output()
         loop.close()
     if recorder is not None:
         recorder.close()
@@ -213,6 +221,14 @@ def _stuck(cluster: SimCluster, can_go_on: bool) -> str:
         with suppress(Exception, SimulationError):  # errors from here on are not the reason why the test failed
             told = cluster.afterwards(stuck.ask(cluster, found))
     return stuck.report(cluster, found, told, now, long=0.0)  # include short waits, too: none of them could have ended
+
+
+def _task_errors(loop: SimLoop) -> str:
+    """Describe an unnoticed exception of a task. Without garbage collection, the run's objects are all young."""
+    failed = failed_tasks(gc.get_objects(0))
+    return task_errors.describe(
+        (task.owner.name, text) for task, text in failed if task.get_loop() is loop and getattr(task, "owner", None)
+    )
 
 
 def _judge(outcome: Outcome, error: BaseException) -> None:

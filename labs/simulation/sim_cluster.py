@@ -208,6 +208,12 @@ class SimCluster(Cluster):
     def log(self, name: str) -> str:
         return "".join(self._logs[name])
 
+    def output(self) -> list[tuple[float, str, str]]:
+        """Return the time, server and text of each line that a server has written."""
+        lines = ((name, *line.strip().partition(" ")) for name, log in self._logs.items() for line in log)
+        marks = ("--- start ", "--- kill", "--- pause", "--- resume")
+        return [(float(time), name, text) for name, time, _, text in lines if not text.startswith(marks)]
+
     async def snapshot(self, name: str) -> Snapshot:
         return self.look_into(name)
 

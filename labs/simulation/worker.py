@@ -11,6 +11,7 @@ import os
 import signal
 import sys
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any, BinaryIO, Final, NoReturn
 
@@ -19,7 +20,7 @@ import msgspec
 from common import platforms
 from labs.cluster import Cluster
 from labs.cluster.grading import Inconclusive
-from labs.simulation import guard
+from labs.simulation import breakpoints, guard
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import LIMIT, NOT_IMPORTED, NOT_REPEATABLE, Outcome, Test, run
 from labs.support.loading import load_tests
@@ -64,6 +65,12 @@ class SimJob(msgspec.Struct):
     """
     until_failure: bool = False
     """Whether to leave out the seeds after the first one that fails."""
+    terminal: str | None = None
+    """The device for the prompt of `breakpoint()`. If it is empty, a breakpoint is an error. If None, it is skipped."""
+    note_output: bool = False
+    """Whether the outcomes include all that the servers wrote."""
+    coverage: list[str] = []
+    """To measure coverage: the run's folder, and then the folders with the code."""
 
 
 def main() -> None:
@@ -85,6 +92,9 @@ def serve(work: Callable[[BinaryIO, BinaryIO], None]) -> NoReturn:
     os.dup2(2, 1)  # text that a submission prints goes to standard error, not between the answers
     jobs = os.fdopen(os.dup(0), "rb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    guard.capture_output()
+    if not guard.in_editor():
+        breakpoints.ignore()
     with guard.installed():
         work(jobs, answers)
     os._exit(0)  # skip Python's cleanup, which takes long after thousands of runs
@@ -94,7 +104,14 @@ def _jobs(jobs: BinaryIO, answers: BinaryIO) -> None:
     decoder = msgspec.json.Decoder(SimJob)
     for line in jobs:
         job = decoder.decode(line)
+        coverage = None
+        if job.coverage:
+            from labs.simulation.line_coverage import measuring  # it takes long to import
+
+            coverage = measuring(*job.coverage)
         for outcome in _outcomes(job):
+            if coverage is not None:
+                coverage.save()  # this process may be killed after any answer
             say(answers, outcome)
             if job.until_failure and outcome.is_wrong:
                 break
@@ -141,15 +158,18 @@ def _run(job: SimJob, test: Test, seed: int, after: Sequence[Callable[[Cluster],
 
     def once(folder: Path | None = None) -> Outcome:
         about = folder, job.patience, after, job.note_choices, job.schedule, job.header and _with_seed(job.header, seed)
-        return run(test, job.package, seed, job.limit, *about)
+        return run(test, job.package, seed, job.limit, *about, note_output=job.note_output)
 
-    if job.schedule is not None:  # no second run: callers compare the digest with that of an earlier run
+    # No second run: callers compare the digest of a schedule, and an editor would stop at its breakpoints again.
+    if job.schedule is not None or guard.in_editor():
         return once(None if job.folder is None else Path(job.folder) / str(seed))
-    outcome = once()
+    stops = breakpoints.Breakpoints(job.terminal or "")
+    with nullcontext() if job.terminal is None else stops.enabled():
+        outcome = once()
     failed = outcome.status == "failed"
     if (job.failed_twice if failed else first) and not outcome.runaway:
         again = once(Path(job.folder) / str(seed) if failed and job.folder is not None else None)
-        if again.digest != outcome.digest:
+        if again.digest != outcome.digest and stops.prompt is None:  # at a prompt, the user can change the run
             outcome.status = "error"
             outcome.message = f"{NOT_REPEATABLE}\n{outcome.message}"
     if outcome.status == "passed" and seed not in job.histories:

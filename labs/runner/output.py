@@ -1,0 +1,20 @@
+"""`lab test -s`: the lines that all servers of a test wrote, in one file."""
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+from labs.support.text import printable
+
+FILE: Final = "output.txt"
+
+
+def write(folder: Path, seed: int, lines: Iterable[tuple[float, str, str]]) -> None:
+    """Save lines, given as time, server and text, in the order of their times."""
+    text = "".join(f"{time:9.4f}  {name}  {said}\n" for time, name, said in sorted(lines, key=lambda line: line[0]))
+    (folder / FILE).write_text(f"With seed {seed}, the servers wrote" + (f":\n{text}" if text else " nothing.\n"))
+
+
+def read(folder: Path) -> str:
+    """Return the saved lines of a test, ready for a terminal. Return "" if none were saved."""
+    return printable((folder / FILE).read_text().rstrip()) if (folder / FILE).exists() else ""

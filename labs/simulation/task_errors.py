@@ -1,0 +1,18 @@
+"""Describe an exception that ended a server's task, and that the server has not noticed."""
+
+from collections.abc import Iterable
+
+from common.snapshot import read_trace
+from labs.support.tracebacks import is_own_code, own_lines
+
+
+def describe(errors: Iterable[tuple[str, str]]) -> str:
+    """Describe one of these pairs of server and traceback in one paragraph. Return "" if there is none.
+
+    Failed calls come last, because a server may leave those behind on purpose.
+    """
+    for name, text in sorted(errors, key=lambda error: "CallFailed" in error[1]):
+        if any(is_own_code(place.file) for place in read_trace(text.replace(", in ", " in "))):
+            lines = "".join(f"{line}\n" for line in own_lines(text).splitlines() if line)
+            return f"A task of {name} ended with this exception, and nothing has awaited the task:\n{lines}"
+    return ""
