@@ -344,7 +344,7 @@ def test_lab_3_uses_the_paxos_of_the_submission_if_there_is_one(tmp_path: Path, 
     seeds = ["--seeds", "1"] if world == "sim" else []
     words = ["shardmaster", "-k", "test_historical_queries", "--world", world, *seeds]
     shutil.copytree(ROOT / "lab3_shardkv", tmp_path / "mine" / "lab3_shardkv")
-    assert points(tmp_path, *words) == (1, ""), "it should use the Paxos of the reference solution"
+    assert points(tmp_path, *words) == (1.5, ""), "it should use the Paxos of the reference solution"
 
     shutil.copytree(ROOT / "lab2_kvpaxos", tmp_path / "mine" / "lab2_kvpaxos")
     rsm = tmp_path / "mine" / "lab2_kvpaxos" / "paxosrsm" / "rsm.py"
