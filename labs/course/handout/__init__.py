@@ -20,7 +20,17 @@ from labs.support.suites import BORROWS
 from labs.support.usage import BadUsage
 
 WORKFLOW: Final = ".github/workflows/classroom.yml"
-GUIDES: Final = ("asyncio", "debugging", "failing-test", "live", "report", "testing", "traces", "writing-tests")
+GUIDES: Final = (
+    "asyncio",
+    "debugging",
+    "failing-test",
+    "live",
+    "python-tools",
+    "report",
+    "testing",
+    "traces",
+    "writing-tests",
+)
 """The guides in `docs` that students need."""
 REPOSITORY: Final = (
     *("lab", "requirements.txt", "setup.cfg", "setup.py", "LICENSE", ".gitignore", ".gitattributes"),
