@@ -64,7 +64,7 @@ def limits(tests: Iterable[TestResult]) -> list[str]:
     """Explain why the total is less than the sum of the tests' points, with one text for each limited suite."""
     return [
         f"{score.suite} gives {score.points:g} points instead of {score.earned:g}, "
-        f'because the essential test "{score.failed_essential[0].title}" fails'
+        f'because the essential test "{score.failed_essential[0].title}" fails, which limits it to half'
         for score in by_suite(tests)
         if score.points < score.earned
     ]

@@ -46,7 +46,9 @@ def lines(plan):
         ("", grade("11", 1, max_points=3), "6.67", False),
         ("", grade("11", 0, "missing"), "0", False),
         ("", grade("11", 0, "refused"), "0", False),
-        ("3", grade("11", 4, "missing"), "10", False),  # a correction by staff
+        ("0", grade("11", 4, "missing"), "10", False),  # a correction by staff
+        ("10", grade("11", 4, "missing"), "10", False),
+        ("17.50", grade("11", 1, "missing"), "17.50", True),
         ("20.00", grade("11", 8), "20.00", False),
         ("EX", grade("11", 0, "missing"), "EX", False),
         ("EX", grade("11", 8), "EX", False),
@@ -62,6 +64,11 @@ def lines(plan):
 def test_a_cell_changes_only_for_a_reliable_grade(read, old, given, new, attention):
     plan = export.plan(read(canvas(old)), result(given))
     assert (lines(plan)[-1], plan.needs_attention) == (f"Ann Lee,11,A,{new}", attention)
+
+
+@pytest.mark.parametrize(("given", "text"), [(grade("11", 0, "refused"), "0 points"), (grade("11", 9), "Above the")])
+def test_a_surprising_grade_is_named(read, given, text):
+    assert export.plan(read(canvas()), result(given)).lines[-1].startswith(text)
 
 
 def test_the_column_the_scale_and_replaced_grades_are_announced(read):

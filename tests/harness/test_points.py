@@ -11,7 +11,7 @@ from labs.scoring.points import limits, max_points, total
 from labs.scoring.results import Attempt, assume
 from tests.commands import lab
 
-LIMIT = 'paxos gives 5 points instead of 8, because the essential test "Survives" fails'
+LIMIT = 'paxos gives 5 points instead of 8, because the essential test "Survives" fails, which limits it to half'
 TESTS = '''
 from labs.cluster.grading import graded
 

@@ -52,6 +52,7 @@ class Kept(Enum):
     EXCUSED = "excused"
     NO_WORK = "there is no work to grade"
     NO_NUMBER = "the cell has a text or formula. Empty it to get the points"
+    ONLY_CORRECTED = "there is no work to grade, only a correction. Change the grade in the gradebook itself"
     AMBIGUOUS = "it is unclear which work is theirs"
     NOT_GRADED = "the grading gave no reliable result. Grade them again"
     MAYBE_THEIRS = "the work without a row may be theirs"
@@ -81,6 +82,11 @@ def plan(table: Roster, result: ClassResult, wanted: str | None = None) -> Plan:
     if unsure := [_named(grade) for grade in grades.values() if grade.unclear and grade.points]:
         problems.append(f"May be too low, as some tests were inconclusive: {'; '.join(unsure)}")
     cells = {each.line: each.new for each in changes}
+    written = [grades[line] for line in cells]
+    if unusable := [_named(grade) for grade in written if grade.outcome == "refused" and not grade.points]:
+        lines.append(f"0 points, as the work could not be used (see the remarks): {'; '.join(unusable)}")
+    if above := [_named(grade) for grade in written if grade.points > grade.max_points]:
+        lines.append(f"Above the maximum, which your gradebook may refuse: {'; '.join(above)}")
     return Plan(target, *_files(table, target, cells, result), changes, lines + problems, bool(problems))
 
 
@@ -129,21 +135,22 @@ def _changes(
         factor = target.maximum / grade.max_points if target.maximum and grade.max_points else 1
         new = f"{round(grade.points * factor, 2):.10g}".replace(".", mark)
         handed_in = old.lower() == AWAITS_GRADE or table.cell(row, "status").startswith(("Submitted", "Ungraded"))
-        if why := _why_kept(grade, old, handed_in, has_strays):
+        if why := _why_kept(grade, old, new, handed_in, has_strays):
             kept[why].append(_named(grade) + ("" if is_blank(old) else f" keeps {old}"))
         elif number(old) != number(new):
             changes.append(Change(row.line, _named(grade), old, new))
     return changes, kept
 
 
-def _why_kept(grade: Grade, old: str, handed_in: bool, has_strays: bool) -> Kept | None:
-    """Return why the cell `old` must not get the points of a grade, or None if it gets them."""
+def _why_kept(grade: Grade, old: str, new: str, handed_in: bool, has_strays: bool) -> Kept | None:
+    """Return why the cell `old` must not get the points `new` of a grade, or None if it gets them."""
     no_work = grade.outcome in ("missing", "refused") and not grade.points  # staff may have given points by hand
     reasons = {
         Kept.EXCUSED: old.lower() in ("ex", "excused", "exempt"),
         Kept.NOT_GRADED: grade.harness_failed or (grade.unclear and not grade.points),
         Kept.AMBIGUOUS: no_work and (grade.unmatched or (grade.outcome == "refused" and not grade.source)),
         Kept.NO_WORK: no_work and not is_blank(old),
+        Kept.ONLY_CORRECTED: grade.outcome in ("missing", "refused") and number(old) not in (None, 0, number(new)),
         Kept.MAYBE_THEIRS: no_work and grade.outcome == "missing" and has_strays,
         Kept.NOT_DOWNLOADED: no_work and grade.outcome == "missing" and handed_in,
         Kept.NO_NUMBER: not is_blank(old) and number(old) is None,

@@ -37,7 +37,7 @@ def listed(file: Path, handed_in: list[StudentEntry], earlier: Collection[str]) 
             rows, f"the download seems to be from groups. Staff can add a column 'team' to {file.name}"
         )
     entries |= {line: _unmatched(entries[line], why) for line, why in doubts.items() if _has_nothing(entries.get(line))}
-    reason = f"{file.name} has no row for this submission. Staff can add its id there and run the same command again"
+    reason = f"{file.name} has no row for this submission. Staff can name it after the student's id, or add a row"
     several = f"several rows of {file.name} fit this submission. Staff can give it the student's id as its name"
     return [*entries.values(), *(_unmatched(each, several if owners.of(each)[1:] else reason) for each in unknown)]
 
