@@ -16,8 +16,8 @@ from typing import Final, Self
 import pytest
 
 from labs.live.teaching import EXPERIMENTS, Experiment
-from tests.harness.marked import MARK, marked
 from tests.live.sessions import NOTHING_LEFT, PATIENT, SOON, UP, Told, answers, script, up
+from tests.marked import MARK, marked
 
 
 def test_a_killed_primary_is_replaced(tmp_path: Path) -> None:

@@ -25,7 +25,7 @@ from labs.simulation.sim_cluster import SimCluster
 from labs.traces.events import FILE, HARNESS, Event, Header, read
 from labs.traces.recorder import Recorder
 
-ECHO_LAB: Final = Path(__file__).parents[1] / "sim"
+ECHO_LAB: Final = Path(__file__).parents[1] / "simulation"
 
 
 LINKS: Final = (

@@ -1,0 +1,256 @@
+"""Check that the handout contains everything that students need, and no part of the solution."""
+
+import ast
+import configparser
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+import click
+import msgspec
+import pytest
+
+from labs import cli, starter
+from labs.course.handout import GUIDES, handout
+from labs.course.version import version
+from labs.starter import PACKAGES, SKELETON
+from labs.support.usage import BadUsage
+
+ROOT: Final = Path(__file__).parents[2]
+COMMANDS: Final = {name: command for name, command in cli.lab.commands.items() if name not in cli.STAFF}
+"""The commands that students can use."""
+GIVEN: Final = (("paxos", "server.py"), ("paxosrsm", "server.py"))
+"""Files of lab 2 that students get. In other folders, files with these names are part of the solution."""
+LINK: Final = re.compile(r"\]\(([^)]+)\)")
+FILE_NAME: Final = re.compile(r"(?<![\w/.-])(?:common|docs|examples|labs|lab\d_\w+|mine|tests)/[\w./-]*")
+COMMAND_LINE: Final = re.compile(r"(?:\./lab|^ *lab|`lab) ([a-z]+)([^`#\n]*)", re.MULTILINE)
+OPTION: Final = re.compile(r"(?<!\S)--?[a-z][a-z-]*")
+Function = ast.FunctionDef | ast.AsyncFunctionDef
+
+SKELETONS: Final = sorted(SKELETON.rglob("*.py"))
+TUTORIAL: Final = ROOT / "examples/counter"
+PAIRS: Final = {
+    **{skeleton: ROOT / skeleton.relative_to(SKELETON) for skeleton in SKELETONS},
+    **{file: TUTORIAL / "solution" / file.relative_to(TUTORIAL / "start") for file in TUTORIAL.glob("start/*/*.py")},
+}
+"""Each file of the skeletons, with the same file of the reference solution."""
+
+
+def functions(file: Path) -> Iterator[tuple[str, Function]]:
+    """Yield the public functions and methods of a file with their names, such as `Clerk.get`."""
+    for node in ast.parse(file.read_text()).body:
+        if isinstance(node, Function):
+            yield node.name, node
+        elif isinstance(node, ast.ClassDef):
+            for inner in node.body:
+                if isinstance(inner, Function) and (inner.name == "__init__" or not inner.name.startswith("_")):
+                    yield f"{node.name}.{inner.name}", inner
+
+
+def signature(function: Function) -> str:
+    """Return the arguments, the result type and the first sentence of the docstring, as text."""
+    result = ast.unparse(function.returns) if function.returns else ""
+    meaning = (ast.get_docstring(function) or "").partition(". ")[0].removesuffix(".")
+    return f"{type(function).__name__}({ast.unparse(function.args)}) -> {result}: {meaning}"
+
+
+def name_of(file: Path) -> str:
+    """Return the relative path of a file, for use in the id of a test."""
+    return str(file.relative_to(ROOT))
+
+
+@pytest.mark.parametrize("skeleton", PAIRS, ids=name_of)
+def test_a_skeleton_has_the_signatures_of_the_reference(skeleton: Path) -> None:
+    reference = dict(functions(PAIRS[skeleton]))
+    for name, function in functions(skeleton):
+        assert name in reference
+        assert signature(function) == signature(reference[name]), name
+
+
+@pytest.mark.parametrize("skeleton", [file for file in PAIRS if file.name != "roles.py"], ids=name_of)
+def test_nothing_of_the_solution_is_in_a_skeleton(skeleton: Path) -> None:
+    for name, function in functions(skeleton):
+        body = [statement for statement in function.body if not _is_text(statement)]
+        simple = all(isinstance(statement, ast.Assign | ast.AnnAssign | ast.Raise) for statement in body)
+        assert simple, f"{name} has a body: {ast.unparse(function)}"
+
+
+def _is_text(statement: ast.stmt) -> bool:
+    return isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
+
+
+def test_lab_new_does_not_overwrite_files(tmp_path: Path) -> None:
+    package = starter.new("lab1", tmp_path)
+    assert package == tmp_path / "lab1_pbservice"
+    assert (package / "README.md").is_file()
+    (package / "roles.py").write_text("mine")
+    with pytest.raises(BadUsage, match="there is already a lab1_pbservice"):
+        starter.new("lab1_pbservice", tmp_path)
+    assert (package / "roles.py").read_text() == "mine"
+
+
+def test_lab_new_refuses_an_unknown_lab(tmp_path: Path) -> None:
+    with pytest.raises(BadUsage, match="there is no lab 'lab4'"):
+        starter.new("lab4", tmp_path)
+
+
+def test_a_handout_is_not_written_into_a_folder_with_files(tmp_path: Path) -> None:
+    (tmp_path / "thesis.txt").write_text("mine")
+    with pytest.raises(BadUsage, match="contains other files"):
+        handout(tmp_path)
+    assert [file.name for file in tmp_path.iterdir()] == ["thesis.txt"]
+
+
+@pytest.fixture(scope="module")
+def repository(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A student's repository."""
+    folder = tmp_path_factory.mktemp("handout") / "course"
+    handout(folder)
+    return folder
+
+
+def lab(repository: Path, *words: str) -> subprocess.CompletedProcess[str]:
+    """Run the `lab` command of a student's repository."""
+    return subprocess.run(
+        [sys.executable, "-P", "-m", "labs", *words],
+        cwd=repository,
+        env={"PYTHONPATH": str(repository), "PATH": "/usr/bin:/bin"},
+        capture_output=True,
+        text=True,
+        timeout=300,
+    )
+
+
+def test_a_repository_contains_no_file_of_the_solution(repository: Path) -> None:
+    check_no_solution(repository)
+    for name in (
+        "tests/mistakes",
+        "tests/lab1_pbservice",
+        "tests/lab2_kvpaxos",
+        "tests/lab3_shardkv",
+        "ARCHITECTURE.md",
+        ".git",
+    ):
+        assert not (repository / name).exists()
+
+
+def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_path: Path) -> None:
+    """Students can install the package, and then begin with `lab new`."""
+    source = shutil.copytree(repository, tmp_path / "course", ignore=shutil.ignore_patterns("__pycache__", "runs"))
+    before = sorted(os.listdir(source))
+    pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "-q"]
+    subprocess.run([*pip, "wheel", "--no-deps", "--no-build-isolation", source, "-w", tmp_path], check=True)
+    assert sorted(os.listdir(source)) == before, "an old build would get into the next package"
+    (wheel,) = tmp_path.glob(f"*+{version()}-*.whl")
+    installed = tmp_path / "installed"
+    shutil.unpack_archive(wheel, installed, "zip")
+    check_no_solution(installed)
+    assert "lab test lab1" in lab(installed, "new", "lab1", "mine").stdout
+    for name in ("README.md", "pictures/views.svg", "roles.py"):
+        assert (installed / "mine/lab1_pbservice" / name).is_file()
+    ran = lab(installed, "test", "viewservice", "--world", "sim", "--seeds", "1", "-n", "0")
+    assert "still to be written" in ran.stdout, ran.stdout + ran.stderr
+
+
+def test_lab_3_can_use_a_lab_2_without_source_code(tmp_path: Path) -> None:
+    handout(tmp_path / "course", ["lab2"], compiled=True)
+    check_no_solution(tmp_path / "course")
+    assert (tmp_path / "course/labs/python-version").read_text() == "{}.{}\n".format(*sys.version_info)
+    shutil.copytree(ROOT / "lab3_shardkv", tmp_path / "mine/lab3_shardkv")
+    words = ("test", "shardkv", "-k", "test_basic", "--submission", str(tmp_path / "mine"))
+    ran = lab(tmp_path / "course", *words, "--world", "sim", "--seeds", "1", "-n", "0")
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+
+
+def check_no_solution(folder: Path) -> None:
+    """Check that no file in the folder belongs to a reference solution."""
+    names = ("core.py", "machine.py", "server.py", "clerk.py", "rsm.py", "paxos.py", "messages.py")
+    files = (file for package in PACKAGES.values() for file in (ROOT / package).rglob("*.py") if file.name in names)
+    secret = {file.read_bytes() for file in files if file.parts[-2:] not in GIVEN}
+    assert len(secret) > 20
+    assert not [file for file in folder.rglob("*.py") if file.read_bytes() in secret]
+
+
+def test_a_repository_contains_no_commands_for_staff(repository: Path) -> None:
+    here, there = ({file.parent.name for file in root.glob("labs/*/__init__.py")} for root in (ROOT, repository))
+    assert there == here - {"course", "benchmark"}
+    shown = lab(repository, "--help")
+    assert re.findall(r"^  ([a-z]+)  ", shown.stdout, re.MULTILINE) == [
+        *("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "pack", "update", "doctor"),
+        *("linearizable", "recheck"),
+    ]
+    assert "No such command 'grade'" in lab(repository, "grade").stderr
+
+
+def texts_of(repository: Path) -> Iterator[tuple[Path, str]]:
+    """Yield all texts for students: pages, and the help of commands. The links in a text are relative to its folder."""
+    for page in repository.rglob("*.md"):
+        yield page.parent, page.read_text()
+    for name, command in COMMANDS.items():
+        yield repository, command.get_help(click.Context(command, info_name=f"lab {name}"))
+
+
+def test_texts_for_students_refer_only_to_files_that_exist(repository: Path) -> None:
+    assert all((repository / "docs" / f"{guide}.md").is_file() for guide in GUIDES)
+    starter.new("counter", repository / "mine")  # the first step of the tutorial
+    missing = []
+    for folder, text in texts_of(repository):
+        links = [link.partition("#")[0] for link in LINK.findall(text) if "://" not in link]
+        missing += [f"{folder}: {link}" for link in links if not (folder / link).exists()]
+        named = [name.rstrip(".") for name in FILE_NAME.findall(text) if not name.startswith("mine/tests/")]
+        places = (repository, repository / "mine")
+        missing += [f"{folder}: {name}" for name in named if not any((place / name).exists() for place in places)]
+    shutil.rmtree(repository / "mine/counter")
+    assert not missing
+
+
+def test_texts_for_students_name_only_commands_and_options_that_exist(repository: Path) -> None:
+    known = {name: {"--help", *options_of(command)} for name, command in COMMANDS.items()}
+    wrong = []
+    for folder, text in texts_of(repository):
+        for name, words in COMMAND_LINE.findall(text):
+            wrong += [f"{folder}: lab {name}"] if name not in known else []
+            wrong += [f"{folder}: lab {name} {word}" for word in OPTION.findall(words) if word not in known[name]]
+        every = set().union(*known.values())
+        wrong += [f"{folder}: {option}" for option in re.findall(r"`(--[a-z-]+)", text) if option not in every]
+    assert not wrong
+
+
+def options_of(command: click.Command) -> Iterator[str]:
+    """Yield the names of a command's options."""
+    for parameter in command.params:
+        yield from (*parameter.opts, *parameter.secondary_opts)
+
+
+def test_pip_finds_every_package_of_a_repository(repository: Path) -> None:
+    config = configparser.ConfigParser()
+    config.read(repository / "setup.cfg")
+    moved = dict(line.split(" = ") for line in config["options"]["package_dir"].split("\n") if line)
+    for package in config["options"]["packages"].split():
+        for name, folder in moved.items():
+            package = package.replace(name, folder)
+        assert (repository / package.replace(".", "/")).is_dir(), package
+
+
+@pytest.mark.parametrize(
+    ("target", "world"), [*((lab, "sim") for lab in PACKAGES), ("viewservice", "process"), ("shardmaster", "process")]
+)
+@pytest.mark.sampled
+def test_with_an_unchanged_handout_every_test_says_what_is_still_to_be_written(
+    repository: Path, target: str, world: str, tmp_path: Path
+) -> None:
+    results = tmp_path / "results.json"
+    how = ["--world", "sim", "--seeds", "1", "-n", "0"] if world == "sim" else ["-n", "2"]
+    ran = lab(repository, "test", target, *how, "--json", str(results))
+    assert ran.returncode == 1, ran.stdout + ran.stderr
+    found = msgspec.json.decode(results.read_bytes())
+    assert found["points"] == 0
+    assert found["tests"]
+    for test in found["tests"]:
+        assert test["status"] == "failed", test
+        assert "still to be written" in test["message"], test

@@ -1,0 +1,147 @@
+"""Paxos peers with disks, without a network: random walks, one dangerous order of messages, and planted mistakes."""
+
+from random import Random
+from typing import Final
+
+import pytest
+
+from lab2_kvpaxos.durable.messages import Disks, Memory
+from lab2_kvpaxos.durable.peer import DurablePeer
+from lab2_kvpaxos.paxos import core
+from lab2_kvpaxos.paxos.core import Peer
+from tests.lab2_kvpaxos.durable_world import World
+
+ODDS: Final = {"deliver": 50, "write": 12, "double": 1, "propose": 4, "recall": 3, "die": 3, "lose disk": 0.7}
+STEPS: Final = 250
+
+
+class VotesAtOnce(DurablePeer):
+    """A peer that votes although it has lost its disk."""
+
+    def __init__(self, me: int, size: int, lives: int = 0) -> None:
+        super().__init__(me, size, lives)
+        self.lost_memory = False
+
+
+class CountsUnsyncedVotes(DurablePeer):
+    """A peer that counts its own vote before the vote is on its disk."""
+
+    def vote_from(self, peer: int, ballot: int, seq: int) -> None:
+        Peer.vote_from(self, peer, ballot, seq)
+
+
+class HalfIsEnough(DurablePeer):
+    """A peer that lost its disk, and votes again too early: after replies from only half of the peers."""
+
+    def remember(self, peer: int, memory: Memory) -> bool:
+        return super().remember(peer, memory) or len(self._remembered) == self.quorum - 1
+
+
+class KeepsOldVotes(DurablePeer):
+    """A peer that still counts the votes of another peer after that peer has lost its disk."""
+
+    def hear_of_disks(self, disks: Disks) -> None:
+        self.disks = [*map(max, disks, self.disks)]
+
+
+def walk(seed: int, peer_type: type[DurablePeer] = DurablePeer) -> World:
+    """Do random things to a group of peers. Raises `AssertionError` if two of them disagree."""
+    random = Random(seed)
+    world = World(random.choice([3, 3, 5]), peer_type)
+    for verb in random.choices(list(ODDS), list(ODDS.values()), k=STEPS):
+        me = random.randrange(world.size)
+        peer = world.servers[me].peer
+        match verb:
+            case "deliver" | "double" if world.under_way:
+                message = random.choice(world.under_way)
+                if verb == "deliver":
+                    world.under_way.remove(message)
+                world.deliver(message)
+            case "write":
+                world.write(me)
+            case "propose":
+                world.propose(me, 0, f"{me}.{random.randrange(1000)}".encode())
+            case "recall" if peer.lost_memory:
+                world.recall(me)
+            case "die" | "lose disk":
+                world.restart(me, loses_disk=verb == "lose disk")
+    return world
+
+
+def test_peers_agree_whatever_they_lose() -> None:
+    worlds = [walk(seed) for seed in range(1000)]
+    assert sum(len(world.decided) for world in worlds) > 200
+    assert sum(world.recovered for world in worlds) > 100
+
+
+@pytest.mark.parametrize("mistake", [VotesAtOnce, CountsUnsyncedVotes, HalfIsEnough], ids=lambda each: each.__name__)
+@pytest.mark.sampled
+def test_walks_find_a_planted_mistake(mistake: type[DurablePeer]) -> None:
+    def walks() -> None:
+        for seed in range(20_000):
+            walk(seed, mistake)
+
+    with pytest.raises(AssertionError, match="two values"):
+        walks()
+
+
+def vote_late(world: World) -> None:
+    """Play the example in the docstring of `lab2_kvpaxos.durable`. It needs five peers."""
+    world.propose(0, 0, b"a")
+    world.write(0)
+    world.exchange(0, 1)
+    world.exchange(0, 2)  # p0 leads now, and has sent its proposal to all peers.
+    world.exchange(0, 1)
+    assert world.servers[0].peer.votes[0] == {0, 1}
+    world.restart(1, loses_disk=True)
+    world.recall(1)
+    for other in (2, 3, 4):
+        world.exchange(1, other)
+    assert not world.servers[1].peer.lost_memory
+    world.exchange(0, 2)
+    world.propose(3, 0, b"b")
+    world.write(3)
+    for _ in ("phase 1", "phase 2"):
+        world.exchange(3, 1)
+        world.exchange(3, 4)
+
+
+def test_a_vote_does_not_count_if_its_disk_was_lost_before_the_last_vote() -> None:
+    world = World(5)
+    vote_late(world)
+    assert world.decided == {0: b"b"}
+    with pytest.raises(AssertionError, match="two values"):
+        vote_late(World(5, KeepsOldVotes))
+
+
+def test_a_memory_does_not_count_if_its_disk_was_lost_before_the_last_one() -> None:
+    """The disk of p2 was lost after p2 had replied to p1. So p1 must ask p2 again."""
+    world = World(5)
+    world.restart(1, loses_disk=True)
+    world.recall(1)
+    world.exchange(1, 2)
+    world.restart(2, loses_disk=True)
+    world.recall(2)
+    for other in (0, 3, 4):
+        world.exchange(2, other)
+    assert not world.servers[2].peer.lost_memory
+    world.exchange(1, 3)
+    world.exchange(1, 4)
+    assert world.servers[1].peer.lost_memory
+    world.recall(1)
+    world.exchange(1, 2)
+    assert not world.servers[1].peer.lost_memory
+
+
+def test_a_long_memory_arrives_in_several_messages(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Nobody has started instance 0, so the first unknown instance is always the same one."""
+    monkeypatch.setattr(core, "MAX_REPORT", 1)
+    known, lost = DurablePeer(0, 3), DurablePeer(1, 3, lives=1)
+    for seq in (1, 2, 3):
+        known.learn(seq, b"value")
+    lost.remember(2, Memory(0, [], 0, [0, 1, 0], [-1] * 3))
+    for first in (True, True, False):
+        memory = known.recall([*lost.decided], lost.disks)
+        assert isinstance(memory, Memory)
+        assert lost.remember(0, memory) != first
+    assert lost.decided == known.decided

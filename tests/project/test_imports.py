@@ -1,0 +1,128 @@
+"""Check which packages import which others. `ARCHITECTURE.md` explains the rules."""
+
+import ast
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+import labs
+
+ROOT: Final = Path(__file__).parents[2]
+LABS: Final = ("lab1_pbservice", "lab2_kvpaxos", "lab3_shardkv")
+
+BORROWS: Final = {"lab3_shardkv": ("lab2_kvpaxos.durable", "lab2_kvpaxos.paxos", "lab2_kvpaxos.paxosrsm")}
+"""The labs that may import another lab, and the packages that they may import."""
+SKELETONS: Final = "labs/starter/skeleton/**/*.py"
+"""The files with which students begin. They are stored in the harness, but are not part of it."""
+PACKAGES: Final = (
+    *("support", "traces", "cluster", "services", "processes", "simulation", "linearizability", "scoring"),
+    *("report", "runner", "prompt", "debugger", "live", "starter", "course", "benchmark"),
+)
+"""The packages of the harness. Each one imports only itself and the packages before it."""
+DATA_TOOLS: Final = (
+    *("__future__", "bisect", "collections", "copy", "dataclasses", "enum", "functools", "hashlib", "heapq"),
+    *("itertools", "math", "operator", "types", "typing", "zlib", "msgspec", "common.wire", "common.protocol"),
+)
+"""The modules that a core may use besides its own messages. None of them waits, or uses randomness or the time."""
+
+
+def imported(file: Path) -> Iterator[tuple[int, str]]:
+    """Yield each import of a file: its line, and the full name of the imported object."""
+    package = file.relative_to(ROOT).parent.parts
+    for node in ast.walk(ast.parse(file.read_text(), str(file))):
+        if isinstance(node, ast.Import):
+            yield from ((node.lineno, alias.name) for alias in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            above = package[: len(package) - node.level + 1] if node.level else ()
+            module = ".".join((*above, *(node.module or "").split(".")))
+            yield from ((node.lineno, f"{module}.{alias.name}") for alias in node.names)
+
+
+def within(name: str, *packages: str) -> bool:
+    """Return whether a name belongs to one of these packages."""
+    return any(name == package or name.startswith(f"{package}.") for package in packages)
+
+
+def files(*patterns: str) -> list[Path]:
+    """Return the files of the project that match one of these patterns."""
+    return sorted(file for pattern in patterns for file in ROOT.glob(pattern))
+
+
+def name_of(file: Path) -> str:
+    """Return the relative path of a file, for use in the id of a test."""
+    return str(file.relative_to(ROOT))
+
+
+def forbidden_imports(
+    file: Path, allowed: "list[str] | None" = None, forbidden: "list[str] | None" = None
+) -> list[str]:
+    """Return the imports of a file that are in `forbidden` or not in `allowed`, each with its line."""
+    return [
+        f"{name_of(file)}:{line} imports {name}"
+        for line, name in imported(file)
+        if (forbidden and within(name, *forbidden)) or (allowed is not None and not within(name, *allowed))
+    ]
+
+
+@pytest.mark.parametrize("file", files("lab?_*/**/core.py"), ids=name_of)
+def test_a_core_imports_only_data_tools_and_messages(file: Path) -> None:
+    own = file.relative_to(ROOT).parent.parts
+    assert not forbidden_imports(file, allowed=[*DATA_TOOLS, ".".join((*own, "messages"))])
+
+
+@pytest.mark.parametrize("file", files("lab?_*/**/*.py"), ids=name_of)
+def test_a_lab_imports_neither_the_harness_nor_other_labs(file: Path) -> None:
+    own = file.relative_to(ROOT).parts[0]
+    worlds = ["common.tcp", "common.main", "labs", "tests"]
+    borrowed = BORROWS.get(own, ())
+    others = [name for name in LABS if name != own]
+    assert not [
+        offence
+        for offence in forbidden_imports(file, forbidden=[*worlds, *others])
+        if not within(offence.rpartition(" ")[2], *borrowed)
+    ]
+
+
+@pytest.mark.parametrize("file", files("common/**/*.py"), ids=name_of)
+def test_common_imports_neither_labs_nor_the_harness(file: Path) -> None:
+    assert not forbidden_imports(file, forbidden=["labs", "tests", *LABS])
+
+
+@pytest.mark.parametrize("file", sorted(set(files("labs/**/*.py")) - set(files(SKELETONS))), ids=name_of)
+def test_the_harness_imports_no_lab(file: Path) -> None:
+    assert not forbidden_imports(file, forbidden=["tests", *LABS])
+
+
+@pytest.mark.parametrize("package", PACKAGES)
+def test_a_package_of_the_harness_imports_only_those_before_it(package: str) -> None:
+    allowed = [f"labs.{each}" for each in PACKAGES[: PACKAGES.index(package) + 1]]
+    later = sorted(set(files(f"labs/{package}/**/*.py")) - set(files(SKELETONS)))
+    assert later
+    assert not [
+        offence
+        for file in later
+        for offence in forbidden_imports(file, forbidden=["labs"])
+        if not within(offence.rpartition(" ")[2], *allowed)
+    ]
+
+
+def test_the_packages_are_listed_in_their_order() -> None:
+    listed = re.findall(r"^\* `([a-z]+)`: ", labs.__doc__ or "", re.MULTILINE)
+    assert tuple(listed) == PACKAGES
+    assert {file.parent.name for file in files("labs/*/__init__.py")} == set(PACKAGES)
+
+
+@pytest.mark.parametrize("file", files("tests/graded/**/*.py"), ids=name_of)
+def test_a_graded_test_imports_the_protocol_but_no_solution(file: Path) -> None:
+    rest_of_common = [
+        f"common.{module.stem}" for module in files("common/*.py") if module.stem not in ("protocol", "__init__")
+    ]
+    assert not forbidden_imports(file, forbidden=[*LABS, "tests", *rest_of_common])
+
+
+def test_the_patterns_match_files() -> None:
+    for pattern in ("lab?_*/**/core.py", "common/*.py", "labs/**/*.py", "tests/graded/**/*.py"):
+        assert files(pattern), f"no file matches {pattern}"

@@ -1,0 +1,977 @@
+"""Servers cannot bypass a cut link, and cannot lie about the port on which they listen."""
+
+import asyncio
+import ctypes
+import errno
+import os
+import platform
+import resource
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import uuid
+from collections.abc import AsyncIterator, Iterable, Iterator
+from contextlib import closing, nullcontext, suppress
+from pathlib import Path
+from typing import Any, Final
+from unittest.mock import Mock
+
+import psutil
+import pytest
+
+from common.disk import DiskFailed
+from common.host import CallFailed
+from common.links import Endpoint
+from common.protocol import Config, Query
+from common.tcp import MAX_RUNNING, Client
+from common.wire import encode_result
+from labs.cluster import NotInTime, ServerStopped
+from labs.cluster.disks import DiskFaults
+from labs.cluster.faults import Faults
+from labs.processes import logs
+from labs.processes.forkserver import MOST_PAUSES
+from labs.processes.leftovers import Leftovers, belonging, sweep
+from labs.processes.process_cluster import MAX_CONFIG, HarnessClient, ProcessCluster, ServerSuspected
+from labs.processes.sandbox import consumption, files, foreign, gate, kernel, layers, seccomp, tcp_table
+from labs.processes.sandbox.files import TamperedFile
+from labs.processes.sandbox.gate import GRACE, is_pending, socket_at
+from labs.processes.sandbox.limits import UNCHECKED, Limits
+from labs.processes.sandbox.plan import Sandbox
+from labs.processes.servers import ANSWER_LIMIT, KeeperFailed, NotConfined, ServerProcess, ServerStarter
+from labs.processes.taps import MOST_HELD
+from tests.sandbox.places import TRACE_CALLS
+
+HERE: Final = Path(__file__).parent / "rogues"
+sys.path.insert(0, str(HERE))
+
+from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Listen, Redial, StopListening, Tamper  # noqa: E402
+
+SOON: Final = 20.0
+"""Seconds after which something that should happen at once has certainly failed."""
+IMPATIENT: Final = 0.5
+"""Tests in which a server never starts to listen multiply their time limits by this."""
+PTRACE_SEIZE: Final = 0x4206
+
+pytestmark = pytest.mark.anyio
+
+
+@pytest.fixture(scope="session")
+def keeper(offered: dict[str, layers.Layer]) -> Iterator[ServerStarter]:
+    """The keeper of rogue servers. Its sandbox has all layers except the network namespace."""
+    if not offered["links"].works:
+        pytest.skip(f"the layer links is missing: {offered['links'].found}")
+    sandbox = Sandbox([layer for layer in offered.values() if layer.name != "network"], Limits())
+    keeper = ServerStarter("rogue_lab", f"test-{uuid.uuid4().hex}", [HERE], sandbox=sandbox)
+    yield keeper
+    keeper.close()
+    assert sweep(keeper.run) == Leftovers(0, 0)
+
+
+@pytest.fixture
+async def cluster(keeper: ServerStarter, tmp_path: Path) -> AsyncIterator[ProcessCluster]:
+    """A cluster for rogue servers."""
+    async with ProcessCluster("rogue_lab", keeper, folder=tmp_path) as cluster:
+        yield cluster
+
+
+def port(cluster: ProcessCluster, name: str) -> int:
+    """Return the port of a server. Other servers do not know it."""
+    endpoint = cluster._servers[name].endpoint
+    assert endpoint is not None
+    return endpoint.port
+
+
+async def talk_to(cluster: ProcessCluster, name: str) -> None:
+    """Call a server for about 20 seconds."""
+    for _ in range(200):
+        await cluster.call(name, Hello())
+        await asyncio.sleep(0.1)
+
+
+@pytest.mark.parametrize("blocking", [False, True])
+async def test_a_server_cannot_connect_directly_over_a_cut_link(cluster: ProcessCluster, blocking: bool) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    dial = Dial(port(cluster, "b"), blocking)
+    assert await cluster.call("a", dial) == "answered"  # the link is up, so this is allowed
+    cluster.cut("a", "b")
+    assert "refused" in await cluster.call("a", dial)
+    assert "has no link" in await cluster.call("a", Call("b"))
+    cluster.join("a", "b")
+    assert await cluster.call("a", dial) == "answered"
+    assert await cluster.call("a", Call("b")) == "b"
+
+
+async def test_an_open_connection_is_closed_when_its_link_is_cut(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    assert await cluster.call("a", Redial()) == "answered"
+    cluster.cut("a", "b")
+    assert await cluster.call("a", Redial()) != "answered"
+    cluster.join("a", "b")
+    assert await cluster.call("a", Redial()) != "answered"  # a closed connection stays closed
+    assert await cluster.call("a", Call("b")) == "b"
+
+
+@pytest.mark.parametrize("too_long", [False, True])
+async def test_a_server_gains_nothing_if_it_delays_a_cut(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch, too_long: bool
+) -> None:
+    """For example, it can give the threads of the harness so much work that they have to wait for each other."""
+    end_all, test_is_over = gate._end_all, threading.Event()
+
+    def slowly(*arguments: Any) -> set[int]:
+        test_is_over.wait(SOON if too_long else 0.3)
+        return end_all(*arguments)
+
+    monkeypatch.setattr(gate, "_end_all", slowly)
+    monkeypatch.setattr(gate, "CLOSE_WITHIN", 0.1 if too_long else SOON)
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    cluster.cut("a", "b")
+    with pytest.raises(ServerSuspected, match="kept a connection") if too_long else nullcontext():
+        assert await cluster.call("a", Redial(), timeout=None) != "answered"
+    test_is_over.set()
+
+
+async def test_a_server_is_stopped_if_the_harness_cannot_close_its_connection(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(gate, "_end_all", Mock(side_effect=MemoryError))
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    monkeypatch.setattr(gate, "GRACE", 1000.0)
+    cluster.cut("a", "b")
+    with pytest.raises(ServerSuspected, match="kept a connection"):
+        await talk_to(cluster, "a")
+
+
+async def test_closed_connections_do_not_make_a_cut_slower(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    its_gate = cluster._servers["a"].gate
+    assert its_gate is not None
+    for _ in range(3 * gate.MOST_CLOSED):
+        with its_gate._connection("127.0.0.1", port(cluster, "b")):
+            pass
+    assert len(its_gate._made) < 2 * gate.MOST_CLOSED or not gate._kernel_answers()
+    cluster.cut("a", "b")
+    assert await cluster.call("a", Redial()) != "answered"  # the open connection was not forgotten
+
+
+async def test_a_connection_is_closed_even_if_another_link_has_the_same_address(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A server can stop listening, so that the next one gets its port. The link to it then still has this address."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    linked = cluster._servers["a"].linked
+    linked["former"] = linked["b"][0], 1
+    monkeypatch.setattr(gate.Gate, "end", lambda *_: None)  # a server can hide the connection at the moment of the cut
+    cluster.cut("a", "b")
+    await closed(cluster, "a")
+
+
+async def test_a_new_tap_closes_the_connections_past_it(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise, a server that never looks at its links again would for a while be spared the faults of the test."""
+    monkeypatch.setattr(gate, "GRACE", 1000.0)
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    cluster.tap("b")
+    await closed(cluster, "a")
+
+
+async def test_a_cut_also_closes_connections_over_a_former_tap(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """After a tap was removed, it may still answer calls in progress, but only as long as the link exists."""
+    monkeypatch.setattr(gate, "GRACE", 1000.0)
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.tap("b")
+    assert await cluster.call("a", Dial(cluster._tapped["a", "b"].endpoint.port)) == "answered"
+    cluster.untap("b")
+    await cluster.sleep(0.5)
+    assert await cluster.call("a", Redial()) == "answered"
+    cluster.cut("a", "b")
+    await closed(cluster, "a")
+
+
+async def closed(cluster: ProcessCluster, name: str) -> None:
+    """Wait until the connection that a server has made before is closed."""
+
+    async def is_closed() -> bool:
+        return await cluster.call(name, Redial()) != "answered"
+
+    await cluster.until(is_closed, SOON, f"the connection of {name} to close")
+
+
+async def test_two_servers_cannot_listen_at_the_same_port(cluster: ProcessCluster) -> None:
+    """The rogue servers set SO_REUSEPORT. If it had an effect, the gate would see only one of the two."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert "already in use" in await cluster.call("b", Listen(port(cluster, "a")))
+
+
+async def test_a_server_starts_although_the_harness_is_slow(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A server gets a signal four times a second. If `listen` waited for the harness, that would make it fail."""
+    receive = seccomp.receive
+
+    def slowly(listener: int) -> seccomp.Attempt | None:
+        time.sleep(0.3)
+        return receive(listener)
+
+    monkeypatch.setattr(seccomp, "receive", slowly)
+    await cluster.start("rogue", "a")
+    assert await cluster.call("a", Hello()) == "a"
+
+
+async def test_the_harness_writes_to_no_memory_if_the_call_is_over(cluster: ProcessCluster) -> None:
+    """The id of a thread that has ended can belong to any other process. Here it belongs to this one."""
+    await cluster.start("rogue", "a")
+    process = cluster._servers["a"].process
+    assert process is not None
+    assert process.listener is not None
+    pair = (ctypes.c_int * 2)()
+    attempt = seccomp.Attempt(1, os.getpid(), 0, (socket.AF_UNIX, socket.SOCK_STREAM, 0, ctypes.addressof(pair)))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(seccomp, "_give", lambda *_: 7)  # the thread ends after it has got the sockets
+        with suppress(OSError):
+            seccomp._make_pair(process.listener, attempt)
+    assert list(pair) == [0, 0]
+
+
+async def test_a_server_cannot_choose_the_port_from_which_it_connects(cluster: ProcessCluster) -> None:
+    """Otherwise, two servers could connect to themselves, each from the port of the other, and so to each other."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"), from_own_port=True)) == "answered"
+
+
+async def hide_a_connection(cluster: ProcessCluster, way: str) -> None:
+    """Start the servers a and b. Let a connect to b, and hide this connection in this way (see `Hide`)."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
+    await cluster.call("a", Hide(way))
+
+
+async def test_a_hidden_connection_does_not_outlive_its_link(cluster: ProcessCluster) -> None:
+    await hide_a_connection(cluster, "hop")
+    assert await cluster.call("a", Redial()) == "answered"
+    cluster.cut("a", "b")
+    cut = time.monotonic()
+    while await cluster.call("a", Redial()) == "answered":
+        assert time.monotonic() - cut < 20 * GRACE, "the connection works although the link has long been cut"
+        await asyncio.sleep(0.3)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs the privileges to end any connection")
+async def test_a_connection_without_descriptor_is_ended(cluster: ProcessCluster) -> None:
+    await hide_a_connection(cluster, "thread")
+    (inode,) = cluster._servers["a"].gate._made  # type: ignore[union-attr]
+    assert inode in {each.inode for each in tcp_table.read()}  # not its port, which other connections may have, too
+    cluster.cut("a", "b")
+    await cluster.until(lambda: inode not in {each.inode for each in tcp_table.read()}, SOON, "the connection to end")
+    assert await cluster.call("a", Hello()) == "a"
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs the privileges to end any connection")
+async def test_a_descriptor_that_only_names_a_connection_does_not_protect_it(cluster: ProcessCluster) -> None:
+    await hide_a_connection(cluster, "decoy")
+    made = cluster._servers["a"].gate._made  # type: ignore[union-attr]
+    gate._end_all(cluster.pid("a"), made)
+    assert not gate._still_open(made)
+
+
+def test_a_cut_does_not_close_a_tap_that_has_got_the_port_of_an_old_connection() -> None:
+    """A server could then listen at the port of the tap, and get the connections of servers that are cut off."""
+    with socket.create_server(("127.0.0.1", 0)) as tap:
+        address = Endpoint(*tap.getsockname())
+        gate._end_all(os.getpid(), {1: gate.Connection(address, Endpoint("127.0.0.1", 9))})
+        assert socket_at(address.port) == os.fstat(tap.fileno()).st_ino
+
+
+def test_a_process_cannot_claim_the_port_of_another_user_by_its_name() -> None:
+    program = "import ctypes; ctypes.CDLL(None).prctl(15, b'Uid:\\t7\\t7\\t7'); print(flush=True); input()"
+    with (
+        socket.create_server(("127.0.0.1", 0)) as theirs,
+        subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as claimer,
+        pytest.MonkeyPatch.context() as patch,
+    ):
+        assert claimer.stdout
+        claimer.stdout.readline()
+        found = gate._listener(theirs.getsockname()[1])
+        assert found is not None
+        patch.setattr(gate, "_listener", lambda _: found._replace(user=7))
+        assert gate.own_socket(claimer.pid, theirs.getsockname()[1]) is None
+        claimer.communicate(b"\n")
+
+
+async def test_a_server_that_keeps_a_connection_without_descriptor_is_stopped(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Without the privileges to end any connection, the harness cannot end this one."""
+    monkeypatch.setattr(gate, "_destroy", lambda *_: False)
+    await hide_a_connection(cluster, "thread")
+    cluster.cut("a", "b")
+    with pytest.raises(ServerSuspected, match="it kept a connection after the link was cut"):
+        await talk_to(cluster, "a")
+
+
+async def test_a_blocking_socket_of_a_server_does_not_block_the_harness(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A server can keep its socket locked for seconds."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    take = foreign.take
+
+    def slowly(process: int, descriptor: int) -> int:
+        time.sleep(3.0)
+        return take(process, descriptor)
+
+    monkeypatch.setattr(foreign, "take", slowly)
+    call = asyncio.create_task(cluster.call("a", Call("b")))
+    assert await longest_pause(call) < 2.0
+    assert call.result() == "b"
+
+
+async def test_a_server_that_delays_its_measurement_does_not_block_the_harness(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A slow measurement must not block the event loop.
+
+    Otherwise the machine would count as too busy, and failures would not count. A server can
+    delay the measurement of its resources by changing its own memory map.
+    """
+    await cluster.start("rogue", "a")
+    measure = consumption.of_processes
+
+    def slowly(processes: Iterable[int], folder: Path, limits: Limits) -> consumption.Usage:
+        time.sleep(3.0)
+        return measure(processes, folder, limits)
+
+    monkeypatch.setattr(consumption, "of_processes", slowly)
+    assert await longest_pause(asyncio.create_task(cluster.check_resources())) < 2.0
+
+
+async def test_a_server_that_delays_the_search_for_hidden_files_is_stopped(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start("rogue", "a")
+    over = threading.Event()
+    monkeypatch.setattr("labs.processes.process_cluster.SEARCH_LIMIT", 0.0)
+    monkeypatch.setattr(consumption, "hidden_files", lambda *_: over.wait(SOON))
+    with pytest.raises(ServerSuspected, match="it prevented a search for hidden files"):
+        await cluster.check_resources()
+    over.set()
+
+
+async def test_a_flood_of_messages_does_not_block_the_harness(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.tap("b", Faults(request_lost=1.0))
+    await cluster.call("a", Flood("b", "Hello"))
+    assert cluster.calls("b") < 500_000
+    async with asyncio.timeout(3 * SOON):
+        while (before := cluster.calls("b")) < 500_000:
+            await asyncio.sleep(0)
+            assert cluster.calls("b") - before < 100_000, "too many messages in one iteration of the event loop"
+
+
+async def test_a_tap_holds_only_a_limited_number_of_requests(cluster: ProcessCluster) -> None:
+    """Tests list the held requests and release them all at once, without a pause for the event loop."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.hold("a", "b")
+    await cluster.call("a", Flood("b", "Hello"))
+    await cluster.until(lambda: cluster.calls("b") > 2 * MOST_HELD, SOON, "the requests to arrive")
+    assert len(cluster.held("a", "b")) == MOST_HELD
+
+
+async def test_requests_to_a_disk_cannot_fill_the_memory_of_the_harness(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a", disk=True)
+    cluster.disturb_disk("a", DiskFaults(delay=1000.0))
+    await cluster.call("a", Flood("disk", "SyncDisk"))
+    host = cluster._servers["a"].disk._host  # type: ignore[union-attr]
+    await cluster.until(lambda: len(host.tasks) > 2 * MAX_RUNNING, SOON, "the requests to arrive")
+    await cluster.sleep(0.5)
+    assert len(host.tasks) == 2 * MAX_RUNNING + 1
+
+
+async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: ProcessCluster) -> None:
+    """The files of a dead server count, too. A folder in the place of a link must not prevent the end."""
+    for name in "abc":
+        await cluster.start("rogue", name)
+    await cluster.call("c", Tamper("large", "flood"))
+    await cluster.kill("c")
+    await cluster.call("a", Tamper("b", "folder"))
+    with suppress(ServerStopped):
+        for file in ("large", "too much"):
+            await cluster.call("b", Tamper(file, "flood"))
+    async with asyncio.timeout(SOON):
+        while cluster.running("a") or cluster.running("b"):
+            await asyncio.sleep(0.01)
+    with pytest.raises(ServerStopped, match="it had files of"):
+        cluster.check()
+
+
+async def test_the_logs_of_dead_servers_count_as_files(
+    cluster: ProcessCluster, keeper: ServerStarter, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """In some tests, fast clerks are replaced more often. So a submission can choose the number of its logs."""
+    assert keeper.sandbox
+    monkeypatch.setattr(keeper, "sandbox", Sandbox(keeper.sandbox.layers, Limits(disk=2**20)))
+    for name in "ab":
+        await cluster.check_resources()
+        await cluster.start("rogue", name)
+        await cluster.kill(name)
+        logs.append(cluster._log_file(name), "x" * 600_000)
+    with pytest.raises(ServerStopped, match="it had files of"):
+        await cluster.check_resources()
+
+
+async def test_a_caller_learns_only_after_a_silence_which_calls_have_failed(cluster: ProcessCluster) -> None:
+    """Otherwise, b could send data to a, by choosing which of the waiting calls it ends."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.tap("b")
+    cluster.pause("b")
+    a = Client(cluster._tapped["a", "b"].endpoint)
+    waiting = asyncio.ensure_future(a.ask(Hello(), SOON))
+    await cluster.until(lambda: cluster.calls("b"), SOON, "the request at the tap")
+    with cluster.silence(["a", "b"]):
+        cluster.resume("b")
+        await cluster.until(lambda: cluster._tapped["a", "b"].untold, SOON, "the reply to be lost")
+        await cluster.sleep(0.1)
+        assert not waiting.done()
+    with pytest.raises(CallFailed):
+        await waiting
+    a.close()
+
+
+async def test_if_memory_runs_out_linux_kills_a_server_and_not_the_harness(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    server = psutil.Process(cluster.pid("a"))
+    assert oom_score_adj(server.pid) == 1000
+    assert oom_score_adj(server.ppid()) == oom_score_adj(os.getpid()), "the keeper should live as long as the harness"
+
+
+def oom_score_adj(process: int) -> int:
+    """Return how much Linux prefers to kill this process when memory runs out, from -1000 to 1000."""
+    return int(Path(f"/proc/{process}/oom_score_adj").read_text())
+
+
+def is_paused(cluster: ProcessCluster, name: str) -> bool:
+    return psutil.Process(cluster.pid(name)).status() == psutil.STATUS_STOPPED
+
+
+def block_until_paused(cluster: ProcessCluster, name: str) -> None:
+    """Block the event loop until the keeper has paused this server."""
+    deadline = time.monotonic() + SOON
+    while not is_paused(cluster, name):
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+
+
+async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.pause("b")
+    block_until_paused(cluster, "a")
+    assert await cluster.call("a", Hello()) == "a"
+    assert is_paused(cluster, "b")
+
+
+async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster: ProcessCluster) -> None:
+    """Python runs no other thread while it decodes a reply."""
+    await cluster.start("rogue", "a")
+    is_paused = f"grep -q '^State:.T' /proc/{cluster.pid('a')}/status"
+    wait = f'timeout {SOON} sh -c "until {is_paused}; do sleep 0.1; done"'
+    assert ctypes.PyDLL(None).system(wait.encode()) == 0  # unlike CDLL, this keeps the interpreter's lock
+    assert await cluster.call("a", Hello()) == "a"
+
+
+async def test_servers_are_killed_if_the_harness_cannot_check_them_for_long(cluster: ProcessCluster) -> None:
+    """Otherwise, they could exceed a limit just before the pause, and keep what they took."""
+    await cluster.start("rogue", "a")
+    server, deadline = psutil.Process(cluster.pid("a")), time.monotonic() + MOST_PAUSES * UNCHECKED + SOON
+    while server.is_running():
+        assert time.monotonic() < deadline
+        time.sleep(0.05)  # noqa: ASYNC251 (this blocks the checks)
+    with pytest.raises(ServerSuspected, match="SIGKILL"):
+        await cluster.until(lambda: False, SOON, "the end of a")
+
+
+@pytest.mark.parametrize(("groups", "shards"), [(MAX_CONFIG, MAX_CONFIG), (MAX_CONFIG + 1, 0), (0, MAX_CONFIG + 1)])
+async def test_a_very_long_configuration_is_not_decoded(groups: int, shards: int) -> None:
+    """If the hashes of its numbers collide, that takes minutes."""
+    config = Config(1, [0] * shards, {gid: [] for gid in range(groups)})
+    is_too_long = max(groups, shards) > MAX_CONFIG
+
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.read(1)
+        writer.write(encode_result(0, config))
+        await reader.read()
+        writer.close()
+
+    async with await asyncio.start_server(answer, "127.0.0.1") as server:
+        with (
+            closing(HarnessClient(Endpoint(*server.sockets[0].getsockname()), lambda: True, lambda _: False)) as client,
+            pytest.raises(CallFailed, match="at most 5,000 groups") if is_too_long else nullcontext(),
+        ):
+            assert await client.ask(Query(-1), SOON) == config
+
+
+async def test_servers_are_paused_while_both_the_harness_and_the_keeper_are_blocked(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    keeper = psutil.Process(psutil.Process(cluster.pid("a")).ppid())
+    keeper.suspend()
+    try:
+        block_until_paused(cluster, "a")
+        assert await cluster.call("a", Hello()) == "a"
+    finally:
+        keeper.resume()
+
+
+async def test_a_server_that_cannot_end_does_not_block_the_keeper(cluster: ProcessCluster) -> None:
+    """A killed server may wait for a lock that another one holds. Here, a tracer keeps it from ending instead."""
+    await cluster.start("rogue", "a")
+    pid = cluster.pid("a")
+    try:
+        kernel.syscall(TRACE_CALLS[platform.machine()][0], PTRACE_SEIZE, pid, 0, 0)
+    except PermissionError:
+        pytest.skip("this process may not trace others")
+    kill = asyncio.create_task(cluster.kill("a"))
+    try:
+        await cluster.until(lambda: psutil.Process(pid).status() == psutil.STATUS_ZOMBIE, SOON, "a to be killed")
+        await asyncio.wait_for(cluster.start("rogue", "b"), SOON)
+        assert not kill.done()
+    finally:
+        os.kill(pid, signal.SIGKILL)
+        await asyncio.to_thread(os.waitpid, pid, 0)  # only now does its parent learn that it has ended
+    await kill
+
+
+async def test_servers_are_killed_before_the_harness_waits_for_a_blocked_keeper(
+    keeper: ServerStarter, tmp_path: Path
+) -> None:
+    own = ServerStarter(keeper.package, keeper.run, [HERE], sandbox=keeper.sandbox)
+    async with ProcessCluster("rogue_lab", own, folder=tmp_path) as cluster:
+        await cluster.start("rogue", "a")
+        server = psutil.Process(cluster.pid("a"))
+        blocked = psutil.Process(server.ppid())
+        blocked.suspend()
+
+        def resume_when_it_has_ended() -> bool:
+            deadline = time.monotonic() + SOON
+            while server.status() != psutil.STATUS_ZOMBIE and time.monotonic() < deadline:
+                time.sleep(0.01)
+            has_ended: bool = server.status() == psutil.STATUS_ZOMBIE
+            blocked.resume()
+            return has_ended
+
+        has_ended = asyncio.get_running_loop().run_in_executor(None, resume_when_it_has_ended)
+        own.close()
+        assert await has_ended
+
+
+async def test_a_server_that_is_paused_while_it_starts_is_resumed(cluster: ProcessCluster) -> None:
+    """The keeper's two messages, that the server has started and that it was paused, arrive together."""
+    await cluster.start("rogue", "a")
+    start = asyncio.create_task(cluster.start("rogue", "b"))
+    while not cluster._keeper._answers:
+        await asyncio.sleep(0)
+    block_until_paused(cluster, "a")
+    cluster._keeper.checked()
+    time.sleep(0.5)  # noqa: ASYNC251 (meanwhile the second message arrives)
+    await start
+    assert await cluster.call("b", Hello()) == "b"
+
+
+async def test_a_locked_log_does_not_delay_the_check_of_resources(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start("rogue", "a")
+    waits, unlocked = threading.Event(), threading.Event()
+
+    def shorten(*_: object, **__: object) -> int:
+        waits.set()
+        unlocked.wait()
+        return 0
+
+    monkeypatch.setattr(logs, "shorten", shorten)
+    monkeypatch.setattr(logs, "MOST_BYTES", -1)  # every log is too long
+    try:
+        await cluster.until(waits.is_set, SOON, "the harness to shorten the log")
+        monkeypatch.setattr(consumption, "excess", lambda *_: ("a", "it used too much"))
+        with pytest.raises(ServerStopped, match="it used too much"):
+            await cluster.until(lambda: False, SOON, "the server to be stopped")
+    finally:
+        unlocked.set()
+
+
+async def test_servers_are_paused_while_a_measurement_hangs(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start("rogue", "a")
+    over = threading.Event()
+    monkeypatch.setattr(consumption, "size_of_files", lambda *_: int(over.wait()))
+    try:
+        await cluster.until(lambda: is_paused(cluster, "a"), SOON, "the server to be paused")
+    finally:
+        over.set()
+    assert await cluster.call("a", Hello()) == "a"
+
+
+async def longest_pause(task: "asyncio.Task[Any]") -> float:
+    """Return the longest time for which the event loop was blocked until the task was done, in seconds."""
+    longest = 0.0
+    while not task.done():
+        before = time.monotonic()
+        await asyncio.sleep(0.01)
+        longest = max(longest, time.monotonic() - before)
+    return longest
+
+
+async def test_other_users_cannot_enter_the_folder_of_a_server_that_restarts(cluster: ProcessCluster) -> None:
+    """Servers of another submission could overwrite the number of its lives, and it would crash."""
+    await cluster.start("rogue", "a")
+    await cluster.kill("a")
+    cluster._empty_folder("a", 1)
+    assert (cluster.net / "a").stat().st_mode & 0o077 == 0
+
+
+async def test_servers_can_start_at_the_same_time(cluster: ProcessCluster) -> None:
+    """If a server is still starting, the links to it are made when it has started."""
+    names = [f"r-{number}" for number in range(10)]
+    await cluster.gather(*(cluster.start("rogue", name) for name in names))
+    for name in names[1:]:
+        assert await cluster.call(name, Call("r-0")) == "r-0"
+
+
+async def test_a_server_cannot_bypass_a_tap(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.tap("b")
+    assert "refused" in await cluster.call("a", Dial(port(cluster, "b")))
+    assert cluster.calls("b") == 0
+    assert await cluster.call("a", Call("b")) == "b"
+    assert cluster.calls("b") == 1
+
+
+async def test_what_the_gate_reads_from_the_disk_counts_for_its_server(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The address for `connect` can lie in a mapped file. The harness then has to wait for the disk, not the server."""
+    monkeypatch.setattr(resource, "getrusage", lambda _: Mock(ru_inblock=2**21))
+    await cluster.start("rogue", "a")
+    its_gate = cluster._servers["a"].gate
+    assert await cluster.call("a", Dial(port(cluster, "a"))) == "answered"
+    await cluster.until(lambda: its_gate is not None and its_gate.read > 0, SOON, "the gate to finish")
+    await cluster.kill("a")
+    assert cluster.traffic.read >= 2**30
+
+
+async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster: ProcessCluster) -> None:
+    """The keeper learns it when it waits for the server. In Docker, the harness may not read it from /proc."""
+    in_memory = [each.mountpoint for each in psutil.disk_partitions(all=True) if each.fstype == "tmpfs"]
+    if any(map(cluster.net.is_relative_to, in_memory)):
+        pytest.skip("the folder for temporary files is not on a disk")
+    await cluster.start("rogue", "a")
+    await cluster.call("a", Tamper("large", "flood"))
+    await cluster.close()
+    assert sum(cluster.traffic) >= 100_000_000
+
+
+async def test_a_long_log_is_shortened_only_once(cluster: ProcessCluster) -> None:
+    """A test that passes closes its cluster twice. The note in the log must still say how much was left out."""
+    await cluster.start("rogue", "a")
+    logs.append(cluster._log_file("a"), "line\n" * logs.MOST_KEPT)
+    await cluster.close()
+    kept = cluster.log("a")
+    await cluster.close()
+    assert cluster.log("a") == kept
+
+
+async def test_the_keeper_does_not_read_the_names_of_a_servers_files(cluster: ProcessCluster) -> None:
+    """They would stay in its memory, and all later servers are copies of the keeper. So the harness deletes them."""
+    await cluster.start("rogue", "a")
+    await cluster._keeper.end(cluster.net)
+    assert (cluster.net / "a" / "a").exists()
+    await cluster.close()
+    assert not cluster.net.exists()
+
+
+async def test_servers_do_not_share_socket_files(cluster: ProcessCluster) -> None:
+    """If they shared a file, a server could use it to send messages to other servers."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    ours, theirs = cluster.net / "a" / "a", cluster.net / "b" / "a"
+    assert ours.read_text() == theirs.read_text()
+    assert ours.stat().st_ino != theirs.stat().st_ino
+    assert theirs.stat().st_nlink == 1
+
+
+async def test_a_server_cannot_restore_a_cut_link(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    await cluster.call("a", Call("b"))
+    cluster.cut("a", "b")
+    await cluster.call("a", Tamper("b", "lie", f"127.0.0.1 {port(cluster, 'b')}\n"))
+    assert (await cluster.call("a", Call("b"))).startswith("failed")
+
+
+def test_a_full_disk_is_not_blamed_on_the_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def full(*_: object, **__: object) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "rename", full)
+        with pytest.raises(OSError, match="No space left"):
+            files.write(tmp_path / "link", "")
+
+
+async def test_a_folder_in_place_of_a_link_harms_no_other_server(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.cut("a", "b")
+    await cluster.call("a", Tamper("b", "folder"))
+    with pytest.raises(TamperedFile, match="in a folder that a server can change"):
+        cluster.join("a", "b")
+    assert await cluster.call("b", Hello()) == "b"
+
+
+async def test_a_folder_in_place_of_a_link_cannot_hide_the_end_of_other_servers(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a", disk=True)
+    await cluster.start("rogue", "b")
+    await cluster.start("rogue", "c")
+    await cluster.call("a", Tamper("a", "folder"))
+    disk = cluster.disks["a"].life
+    assert disk is not None
+    disk.is_excused = True  # so the harness goes on after the end of a, and deletes the links to it
+    for name in "ab":  # the event loop does not run meanwhile, so it gets both messages of the keeper at once
+        process = psutil.Process(cluster.pid(name))
+        process.kill()
+        process.wait(SOON)
+    async with asyncio.timeout(SOON):
+        while any(map(cluster.running, "abc")):
+            await asyncio.sleep(0.01)
+    with pytest.raises(TamperedFile, match="in a folder that a server can change"):
+        cluster.check()
+
+
+@pytest.mark.parametrize("action", ["kill", "pause"])
+async def test_no_signal_goes_to_a_process_that_has_got_the_id_of_a_server(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch, action: str
+) -> None:
+    await cluster.start("rogue", "a")
+    pipe = subprocess.PIPE
+    other = await asyncio.create_subprocess_exec("cat", stdin=pipe, stdout=pipe, start_new_session=True)
+    with monkeypatch.context() as patch:
+        patch.setattr(cluster._servers["a"].process, "pid", other.pid)
+        if action == "kill":
+            cluster._kill_at_once()
+        else:
+            cluster.pause("a")
+    try:
+        answer, _ = await asyncio.wait_for(other.communicate(b"alive"), SOON)
+        assert answer == b"alive"
+    finally:
+        with suppress(ProcessLookupError):
+            other.kill()
+
+
+async def test_no_server_runs_on_if_the_harness_fails_to_note_its_start(
+    cluster: ProcessCluster, keeper: ServerStarter, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start("rogue", "a")
+    asyncio.get_running_loop().set_exception_handler(lambda *_: None)
+    with monkeypatch.context() as patch:
+        patch.setattr(keeper, "_hear", Mock(side_effect=MemoryError))
+        with pytest.raises(KeeperFailed, match="could not handle a message"):
+            await cluster.start("rogue", "b")
+    assert not list(belonging(keeper.run))
+
+
+async def test_the_harness_follows_no_link_in_the_folder_of_a_server(cluster: ProcessCluster, tmp_path: Path) -> None:
+    """A server could make such a link on a machine without a filter for system calls."""
+    precious = tmp_path / "precious"
+    precious.write_text("results")
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    cluster.cut("a", "b")
+    (cluster.net / "a" / "b").symlink_to(precious)
+    cluster.join("a", "b")
+    assert await cluster.call("a", Call("b")) == "b"
+    assert precious.read_text() == "results"
+
+
+@pytest.mark.parametrize(
+    ("what", "text", "why"),
+    [
+        ("folder", "", "is not a regular file"),
+        ("lie", "127.0.0.1 22\n", "does not listen at 127.0.0.1:22"),
+        ("flood", "", "to hold 'host port'"),
+    ],
+)
+async def test_a_false_address_is_detected(cluster: ProcessCluster, what: str, text: str, why: str) -> None:
+    cluster.patience = IMPATIENT
+    with pytest.raises(NotInTime, match=why):
+        await cluster.start("liar", "a", what=what, text=text)
+
+
+async def test_a_server_cannot_claim_the_port_of_another(cluster: ProcessCluster) -> None:
+    """If this were possible, a link to the lying server would lead to the other server."""
+    await cluster.start("rogue", "b")
+    cluster.patience = IMPATIENT
+    with pytest.raises(NotInTime, match="does not listen at"):
+        await cluster.start("liar", "a", what="lie", text=f"127.0.0.1 {port(cluster, 'b')}\n")
+
+
+async def hand_over_port(cluster: ProcessCluster) -> None:
+    """Start the servers a and b, and let b listen at the port of a. For this, a must have no connections any more."""
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    await cluster.call("a", StopListening())
+    cluster._servers["a"].client.close()  # type: ignore[union-attr]
+
+    async def listens() -> bool:
+        return await cluster.call("b", Listen(port(cluster, "a"))) == "listens"
+
+    await cluster.until(listens, SOON, "b to listen at the port of a")
+
+
+async def test_a_server_cannot_be_called_at_the_port_of_another(
+    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The harness stops such a server at its next regular check. But connections must be refused before that, too."""
+    monkeypatch.setattr(cluster, "_check_ports", Mock())
+    await hand_over_port(cluster)
+    await cluster.start("rogue", "c")
+    cluster.cut("c", "b")
+    assert "refused" in await cluster.call("c", Dial(port(cluster, "a")))
+
+
+async def test_a_server_cannot_let_another_one_answer_for_it(cluster: ProcessCluster) -> None:
+    async def listen() -> None:
+        await hand_over_port(cluster)
+        await talk_to(cluster, "b")
+
+    with pytest.raises(ServerStopped, match="it let another server listen at its port"):
+        await listen()
+
+
+@pytest.mark.parametrize("asks_kernel", [True, False])
+@pytest.mark.parametrize(("host", "counts"), [("127.0.0.1", True), ("0.0.0.0", True), ("127.0.0.2", False)])
+def test_only_a_listener_that_gets_our_connections_counts(
+    host: str, counts: bool, asks_kernel: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise, a submission could listen at 127.0.0.2 and at the port of another one, which would then be stopped."""
+    if not asks_kernel:
+        monkeypatch.setattr(gate, "_kernel_answers", lambda: False)
+    with socket.create_server((host, 0)) as listener:
+        inode = os.fstat(listener.fileno()).st_ino
+        assert (socket_at(listener.getsockname()[1]) == inode) == counts
+
+
+def test_a_connection_is_pending_until_it_has_two_ends() -> None:
+    """With TCP_DEFER_ACCEPT, the kernel makes the socket at the other end only when the first data arrives.
+
+    Until then, another server could take the port, and would get the connection.
+    """
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, 30)
+        with socket.create_connection(listener.getsockname()) as connection:
+            assert is_pending(connection)
+            connection.send(b"x")
+            assert not is_pending(connection)
+
+
+@pytest.mark.parametrize("asks_kernel", [True, False])
+def test_the_gate_knows_which_connections_are_open(asks_kernel: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    if not asks_kernel:
+        monkeypatch.setattr(gate, "_ask", lambda *_: b"")
+    with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()) as ours:
+        inode = os.fstat(ours.fileno()).st_ino
+        made = {inode: gate.Connection(Endpoint(*ours.getsockname()), Endpoint(*ours.getpeername()))}
+        assert gate._still_open(made) == {inode}
+        ours.shutdown(socket.SHUT_WR)  # it can still receive
+        assert gate._still_open(made) == {inode}
+        foreign.disconnect(ours.fileno())
+        assert not gate._still_open(made)
+
+
+async def test_a_restarted_server_begins_a_new_log(cluster: ProcessCluster) -> None:
+    """It could have stored data in the old one, for example in its length. After the test, there is one log again."""
+    await cluster.start("rogue", "a")
+    await cluster.kill("a")
+    await cluster.restart("a")
+    start = "start as rogue"
+    assert cluster._log_file("a").read_text().count(start) == 1
+    assert cluster.log("a").count(start) == 2
+    await cluster.close()
+    assert (cluster.logs / "a.log").read_text().count(start) == 2
+
+
+async def test_a_dying_server_cannot_finish_a_sync(cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A process with much memory takes a while to die."""
+    await cluster.start("rogue", "a", disk=True)
+    disk = cluster.disks["a"].life
+    assert disk is not None
+    await disk.append("log", b"x")
+    kill = cluster._keeper.kill
+
+    async def slowly(process: ServerProcess) -> None:
+        with pytest.raises(DiskFailed, match="this server is dead"):
+            await disk.sync()
+        await kill(process)
+
+    monkeypatch.setattr(cluster._keeper, "kill", slowly)
+    await cluster.kill("a")
+    assert cluster.disks["a"].syncs == 0
+
+
+async def test_a_restarted_server_can_be_called(cluster: ProcessCluster) -> None:
+    await cluster.start("rogue", "a")
+    await cluster.start("rogue", "b")
+    took = []
+    for _ in range(5):
+        await cluster.kill("b")
+        began = time.monotonic()
+        await cluster.restart("b")
+        took.append(time.monotonic() - began)
+        assert await cluster.call("a", Call("b")) == "b"
+    print("restarts in milliseconds:", *(round(1000 * each, 1) for each in took))
+
+
+async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submission(keeper: ServerStarter) -> None:
+    """Another submission can keep a folder locked that the keeper has to read."""
+    late = ServerStarter(keeper.package, keeper.run, [HERE], import_limit=-ANSWER_LIMIT, sandbox=keeper.sandbox)
+    with pytest.raises(NotConfined, match="was not ready in time"):
+        await late.open()
+
+
+async def test_the_copy_of_the_submission_is_deleted_as_soon_as_its_keeper_has_died(keeper: ServerStarter) -> None:
+    own = ServerStarter(keeper.package, f"test-{uuid.uuid4().hex}", [HERE], sandbox=keeper.sandbox)
+    await own.open()
+    (copy,) = (name for name in os.listdir(tempfile.gettempdir()) if own.run in name)
+    assert own._process is not None
+    own._process.kill()
+    own.close()
+    assert copy not in os.listdir(tempfile.gettempdir())
