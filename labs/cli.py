@@ -12,10 +12,20 @@ from typing import Any, NoReturn
 import click
 
 from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, PATIENCE, TestOptions, with_options
+from labs.support.course import VARIABLE, choose
 from labs.support.usage import BAD_USAGE, INTERRUPTED, PASSED, BadUsage, discard
 
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 hidden_patience = click.option("--patience", type=PATIENCE, default=1.0, metavar="F", hidden=True)
+course_option = click.option(
+    "--course",
+    type=FOLDER,
+    envvar=VARIABLE,
+    is_eager=True,
+    expose_value=False,
+    callback=lambda _context, _option, path: path and choose(path),
+    help=f"For staff: a course.toml, or the folder of your own lab. You can also set {VARIABLE}.",
+)
 STEPS = "Stop a search after this many steps. Without this option it continues until it has a result."
 
 
@@ -38,7 +48,12 @@ STAFF = {
 
 
 class Subcommand(click.Command):
-    """A command whose `--submission` may also name the package of one lab."""
+    """A command whose `--submission` may also name the package of one lab, and which accepts `--course`."""
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        if self.name not in ("linearizable", "update", *SECTIONS["For this project"], "mistakes"):
+            course_option(self)
 
     def invoke(self, ctx: click.Context) -> Any:
         """Use the folder around such a package. If the user has chosen no tests, choose those of the package."""

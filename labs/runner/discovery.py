@@ -5,8 +5,7 @@ from pathlib import Path
 from labs.cluster.grading import grade_of
 from labs.runner.one_test import GradedItem
 from labs.support.loading import load_tests
-from labs.support.paths import tests_of
-from labs.support.suites import EVERY_SUITE, Suite, find_suites
+from labs.support.suites import EVERY_SUITE, Suite, find_suites, tests_of
 
 
 def graded_items(suite: Suite) -> dict[str, GradedItem]:

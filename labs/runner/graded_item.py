@@ -9,8 +9,8 @@ from labs.cluster.grading import GradedTest, GradingInfo
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Decision
 from labs.scoring.results import Failure, Status, worst
-from labs.support.paths import command, short, tests_of
-from labs.support.suites import Suite
+from labs.support.paths import command, short
+from labs.support.suites import Suite, tests_of
 
 World = Literal["process", "sim"]
 

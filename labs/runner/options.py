@@ -15,7 +15,7 @@ from typing import Any, Final, Literal, TypeVar
 import click
 
 from labs.scoring.confidence import POLICIES, Policy
-from labs.support.paths import own_code
+from labs.support.submission import own_code
 from labs.support.usage import BadUsage
 
 C = TypeVar("C", bound=Callable[..., Any])

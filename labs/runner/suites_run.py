@@ -22,9 +22,9 @@ from labs.runner.pytest_plugin import blank_attempt
 from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, Attempt, RunResult, TestResult
 from labs.simulation.guard import in_editor
-from labs.support.paths import command, packages_folder, root, runs_folder, tests_of
+from labs.support.paths import command, packages_folder, root, runs_folder
 from labs.support.submission import check_offered, module_path, packages
-from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, Suite, find_suites
+from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, Suite, find_suites, tests_of
 from labs.support.usage import FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
 
 _SUITE: Final = re.compile(r"""^SUITE = ["'](\w+)["']$""", re.MULTILINE)

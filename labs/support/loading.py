@@ -1,9 +1,10 @@
-"""Import a file of graded tests."""
+"""Import files that are in no package: graded tests, and the files that a manifest names."""
 
 import ast
 import itertools
 import sys
 from functools import cache
+from importlib import import_module
 from pathlib import Path
 from types import ModuleType
 
@@ -27,3 +28,15 @@ def load_tests(file: Path) -> ModuleType:
     sys.modules[module.__name__] = module
     exec(compile(tree, file, "exec"), vars(module))
     return module
+
+
+@cache
+def load_module(module: Path | str, importable: bool = False) -> ModuleType:
+    """Import a module by its name or file, once. If `importable`, other code can then import the file `x.py` as `x`."""
+    if isinstance(module, str):
+        return import_module(module)
+    loaded = ModuleType(module.stem if importable else f"lab_{next(_numbers)}_{module.stem}")
+    loaded.__file__ = str(module)
+    sys.modules[loaded.__name__] = loaded
+    exec(compile(module.read_bytes(), module, "exec"), vars(loaded))
+    return loaded

@@ -6,8 +6,6 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from labs.support.suites import SUITES, TUTORIAL, Suite
-
 LABS: Final = Path(__file__).parents[1]
 """The package `labs`, which is the harness."""
 
@@ -42,23 +40,9 @@ def graded_folder() -> Path:
     return root() / "tests" / "graded" if is_checkout() else root() / "graded"
 
 
-def own_code() -> Path | None:
-    """Return the folder of the student's code, or None if this project contains the reference solutions."""
-    has_reference = (packages_folder() / SUITES[0].package).is_dir()
-    if has_reference:
-        return None
-    return Path(short(root() / "mine")) if is_checkout() else Path("mine")
-
-
 def tutorial_folder() -> Path:
     """Return the folder of the tutorial, with its tests, starting point and solution."""
     return root() / "examples" / "counter" if is_checkout() else root() / "tutorial"
-
-
-def tests_of(suite: Suite) -> tuple[Path, ...]:
-    """Return the files with a suite's graded tests: `test_SUITE.py`, and every `test_SUITE_TOPIC.py` beside it."""
-    folder = tutorial_folder() if suite is TUTORIAL else graded_folder() / suite.lab
-    return (folder / f"test_{suite.name}.py", *sorted(folder.glob(f"test_{suite.name}_*.py")))
 
 
 def runs_folder() -> Path:

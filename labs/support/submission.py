@@ -21,14 +21,14 @@ from typing import Annotated, Any, Final, NamedTuple
 
 import msgspec
 
-from labs.support.paths import tutorial_folder
-from labs.support.suites import BORROWS, SUITES, TUTORIAL
+from labs.support import paths
+from labs.support.course import built_in, course
 from labs.support.usage import BadUsage
 
 FILE: Final = "lab.toml"
 LARGEST: Final = 8 * 2**10
 """The maximum length of a `lab.toml`. `tomllib` can take quadratic time: half a minute for a key of 64 KiB."""
-PACKAGES: Final = tuple(dict.fromkeys(suite.package for suite in (*SUITES, TUTORIAL)))
+PACKAGES: Final = tuple(dict.fromkeys(lab.package for lab in built_in()))
 
 
 class SubmissionCommand(NamedTuple):
@@ -60,12 +60,12 @@ def packages(folder: Path) -> list[str]:
     if not folder.is_dir():
         raise BadUsage(f"there is no folder {folder}. Name the folder of a submission.")
     by_command = commands(folder)
-    found = [package for package in PACKAGES if _is_python(folder, package) or package in by_command]
+    found = [package for package in course().packages if _is_python(folder, package) or package in by_command]
     if not found and (around := submission_around(folder)):
         raise BadUsage(f"{folder} is the package of one lab. Name the folder that contains it: {around}")
     if not found:
         raise BadUsage(
-            f"there is no lab in {folder}. It needs a package ({', '.join(PACKAGES)}) with a roles.py, or a {FILE} "
+            f"there is no lab in {folder}. It needs a package ({', '.join(course().packages)}) with a roles.py, or a {FILE} "
             f"that names a command for one."
         )
     return found
@@ -74,8 +74,12 @@ def packages(folder: Path) -> list[str]:
 def submission_around(folder: Path) -> Path | None:
     """If `folder` is the package of a lab and no submission itself, return the submission that contains it."""
     package = Path(os.path.abspath(folder))
-    is_package = package.name in PACKAGES and (package / "roles.py").is_file()
-    if not is_package or (package / FILE).exists() or any((package / each / "roles.py").exists() for each in PACKAGES):
+    is_package = package.name in course().packages and (package / "roles.py").is_file()
+    if (
+        not is_package
+        or (package / FILE).exists()
+        or any((package / each / "roles.py").exists() for each in course().packages)
+    ):
         return None
     return Path(os.path.normpath(folder / ".."))
 
@@ -101,8 +105,8 @@ def commands(folder: Path) -> dict[str, SubmissionCommand]:
 
 def _command(folder: Path, package: str, section: object) -> SubmissionCommand:
     where = f"{folder / FILE}, [{package}]"
-    if package not in PACKAGES:
-        raise BadUsage(f"{where}: this is not a lab package. Choose one of {', '.join(PACKAGES)}.")
+    if package not in course().packages:
+        raise BadUsage(f"{where}: this is not a lab package. Choose one of {', '.join(course().packages)}.")
     try:
         words = msgspec.convert(section, _Section).command
     except msgspec.ValidationError as error:
@@ -143,7 +147,7 @@ def _is_python(folder: Path, package: str) -> bool:
     """Whether the submission contains the lab as a Python package. Raises `BadUsage` if Python would not find it."""
     if not (folder / package / "roles.py").is_file():
         return False
-    for each in (package, *BORROWS.get(package, ())):
+    for each in (package, *course().borrows(package)):
         if any((folder / each).glob("*.py")) and not (folder / each / "__init__.py").is_file():
             file = folder / each / "__init__.py"
             raise BadUsage(f"{file} is missing. Without it, Python looks for {each} elsewhere.")
@@ -151,7 +155,16 @@ def _is_python(folder: Path, package: str) -> bool:
 
 
 def module_path(submission: Path | None, package: str) -> list[Path]:
-    """Return the folders in which servers look for a lab's packages before they use the reference solution."""
+    """Return the folders in which servers look for a lab's packages before they look beside the harness."""
+    labs = course().used_labs(package)
     if submission is not None:
         return [submission.absolute()]
-    return [tutorial_folder() / "solution"] if package == TUTORIAL.package else []
+    return list(dict.fromkeys(lab.solution for lab in labs if lab.solution != paths.packages_folder().resolve()))
+
+
+def own_code() -> Path | None:
+    """Return the folder of the student's code, or None if this project contains the reference solutions."""
+    labs = [lab for lab in built_in() if not lab.tutorial]
+    if labs and all((lab.solution / lab.package).is_dir() for lab in labs):
+        return None
+    return Path(paths.short(paths.root() / "mine")) if paths.is_checkout() else Path("mine")

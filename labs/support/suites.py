@@ -1,56 +1,35 @@
-"""The graded suites, and how to find them by the name of a lab, a package or a suite."""
+"""Find the course's graded suites by the name of a lab, a package or a suite."""
 
-from dataclasses import dataclass
+from pathlib import Path
 from typing import Final
 
+from labs.support.course import built_in, course
+from labs.support.manifest import Suite as Suite
 
-@dataclass(frozen=True, slots=True)
-class Suite:
-    """The graded tests of one service. `labs.support.paths.tests_of(suite)` returns their files."""
-
-    name: str
-    lab: str
-    package: str
-    """The package whose servers are tested."""
-    title: str
-
-
-SUITES: Final = (
-    Suite("viewservice", "lab1", "lab1_pbservice", "The view service"),
-    Suite("pbservice", "lab1", "lab1_pbservice", "The primary/backup key/value service"),
-    Suite("paxos", "lab2", "lab2_kvpaxos", "Paxos"),
-    Suite("paxosrsm", "lab2", "lab2_kvpaxos", "The replicated state machine on Paxos"),
-    Suite("kvpaxos", "lab2", "lab2_kvpaxos", "The key/value service on Paxos"),
-    Suite("shardmaster", "lab3", "lab3_shardkv", "The shard master"),
-    Suite("shardkv", "lab3", "lab3_shardkv", "The sharded key/value service"),
-)
-
-
-TUTORIAL: Final = Suite("counter", "counter", "counter", "The tutorial: a counter")
-"""The tutorial. It belongs to no lab. Its files are in `labs.support.paths.tutorial_folder()`."""
-
-DURABILITY: Final = Suite("durability", "durability", "lab2_kvpaxos", "Durability: lab 2 with disks")
-"""An optional part of lab 2 with separate points. It only runs if the user names it, so a course can leave it out."""
-
-SHARD_DURABILITY: Final = Suite("sharddurability", "sharddurability", "lab3_shardkv", "Durability: lab 3 with disks")
-"""The same for lab 3."""
-OPTIONAL: Final = (DURABILITY, SHARD_DURABILITY)
-
-EVERY_SUITE: Final = (*SUITES, *OPTIONAL, TUTORIAL)
-
+SUITES: Final = tuple(suite for lab in built_in() if not lab.optional and not lab.tutorial for suite in lab.suites)
+"""The main suites that come with the harness, whatever the course is. Commands for any lab use `course()`."""
+OPTIONAL: Final = tuple(suite for lab in built_in() if lab.optional for suite in lab.suites)
+EVERY_SUITE: Final = tuple(suite for lab in built_in() for suite in lab.suites)
+TUTORIAL: Final = EVERY_SUITE[-1]
 BORROWS: Final = {"lab3_shardkv": ("lab2_kvpaxos",)}
-"""For each lab, the packages of other labs that it uses. Lab 3 uses lab 2: the submission's own, or else the reference
-solution."""
 
 
 def find_suites(name: str) -> tuple[Suite, ...]:
-    """Return the suites of a lab ("lab1") or a package ("lab1_pbservice"), or the one suite with this name.
+    """Return the suites of a lab or a package, or the one suite with this name.
 
     Raises `ValueError`, with a text for the user, if there is none.
     """
-    found = tuple(suite for suite in EVERY_SUITE if name in (suite.name, suite.lab))
-    found = found or tuple(suite for suite in SUITES if name == suite.package)
+    every = course().suites
+    found = tuple(suite for suite in every if name in (suite.name, suite.lab))
+    if not found and (lab := course().lab_of(name)) and lab in course().labs:
+        return lab.suites
     if not found:
-        names = dict.fromkeys([*(suite.lab for suite in EVERY_SUITE), *(suite.name for suite in EVERY_SUITE)])
+        names = dict.fromkeys([*(suite.lab for suite in every), *(suite.name for suite in every)])
         raise ValueError(f"there is no lab or suite named {name!r}. Choose one of {', '.join(names)}.")
     return found
+
+
+def tests_of(suite: Suite) -> tuple[Path, ...]:
+    """Return the files with a suite's graded tests."""
+    lab = course().known.get(suite.lab)
+    return lab.test_files(suite) if lab else ()

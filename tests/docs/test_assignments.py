@@ -10,8 +10,7 @@ import pytest
 from docs.pictures import PICTURES, draw
 from labs import starter
 from labs.runner.discovery import graded_items
-from labs.support import paths
-from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, TUTORIAL
+from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, TUTORIAL, tests_of
 
 ROOT: Final = Path(__file__).parents[2]
 ASSIGNMENTS: Final = sorted(ROOT.glob("lab?_*/*.md"))
@@ -23,7 +22,7 @@ TITLE: Final = re.compile(r'^async def test_\w+\(cluster: Cluster\) -> None:\n  
 
 def titles(package: str) -> set[str]:
     """Return the titles of a lab's graded tests."""
-    files = [file for suite in EVERY_SUITE if suite.package == package for file in paths.tests_of(suite)]
+    files = [file for suite in EVERY_SUITE if suite.package == package for file in tests_of(suite)]
     return {title for file in files for title in TITLE.findall(file.read_text())}
 
 
