@@ -1,4 +1,4 @@
-"""`lab check`: everything that must pass before a change is finished. CI runs `lab check --quick`."""
+"""`lab check`: everything that must pass before a change is finished. CI runs it, too."""
 
 import subprocess
 import sys
@@ -15,21 +15,13 @@ def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
     """Return the commands in order. The tests come last, because their last line is the most interesting one."""
     tests = f"pytest -q -n {workers} --dist worksteal --world both --seeds {seeds} tests"
     if quick:
-        tests += f" --sample {_sample()}"
+        tests += " --quick"
     return {
         "lint": ["ruff", "check", "."],
         "format": ["ruff", "format", "--check", "."],
         "types": ["mypy"],
         "tests": tests.split(),
     }
-
-
-def _sample() -> int:
-    """Return a number that depends on the current commit. So all cases of the slow tests get their turn."""
-    try:
-        return int(subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=root())[:4], 16)
-    except (OSError, subprocess.CalledProcessError):
-        return 0
 
 
 def run(workers: int, seeds: int, quick: bool) -> int:

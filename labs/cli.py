@@ -396,12 +396,13 @@ def debug(**options: Any) -> int:
 @lab.command()
 @click.option("-n", "workers", type=click.IntRange(min=0), default=5, show_default=True, help="Tests to run at once.")
 @click.option("--seeds", type=click.IntRange(min=1), default=1, show_default=True, help="Seeds for each graded test.")
-@click.option("--quick", is_flag=True, help="Run only a fifth of the cases of the slowest tests, as CI does.")
-def check(workers: int, seeds: int, quick: bool) -> int:
-    """Check this project: lint, types and all tests."""
+@click.option("--full", is_flag=True, help="Also run the long studies, such as all mistakes and all solutions.")
+@click.option("--quick", is_flag=True, hidden=True)  # the default
+def check(workers: int, seeds: int, full: bool, quick: bool) -> int:
+    """Check this project: lint, types and tests."""
     from labs import checking
 
-    return checking.run(workers, seeds, quick)
+    return checking.run(workers, seeds, quick or not full)
 
 
 @lab.command()

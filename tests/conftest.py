@@ -4,37 +4,37 @@ import inspect
 import os
 import signal
 from functools import partial
-from typing import Any, Final
+from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, settings
 
 from common.main import new_event_loop
+from labs.cluster.grading import grade_of
 from labs.simulation.one_run import run
-from labs.support.suites import OPTIONAL
-
-SAMPLES: Final = 5
-"""With `--sample`, the cases of each test marked `sampled` are divided into this many samples."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the option that `lab check --quick` uses."""
-    parser.addoption("--sample", type=int, metavar="N", help="Run one of the samples of the slowest tests.")
+    """Add the option that `lab check` uses."""
+    parser.addoption("--quick", action="store_true", help="Leave out the long studies, as `lab check` does.")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """With `--sample`, leave out the cases of slow tests that belong to other samples."""
-    if (sample := config.getoption("sample")) is not None:
-        cases = [item for item in items if _is_sampled(item)]
-        others = set(cases) - set(cases[sample % SAMPLES :: SAMPLES])
-        config.hook.pytest_deselected(items=list(others))
-        items[:] = [item for item in items if item not in others]
+    """With `--quick`, leave out the tests marked `slow`, and keep only the first test of each group."""
+    if config.getoption("quick"):
+        first = {}
+        for item in items:
+            if not item.get_closest_marker("slow"):
+                first.setdefault(_group(item), item)
+        config.hook.pytest_deselected(items=list(set(items) - set(first.values())))
+        items[:] = first.values()
 
 
-def _is_sampled(item: pytest.Item) -> bool:
-    """Whether a test is marked `sampled`, or runs an optional part of a lab in real processes."""
-    is_optional = item.path.parent.name in {suite.lab for suite in OPTIONAL}
-    return bool(item.get_closest_marker("sampled")) or (is_optional and item.name.endswith("[process]"))
+def _group(item: pytest.Function) -> object:
+    """Return the same value for the cases of a `sampled` test, and for a file's graded tests in real processes."""
+    if item.get_closest_marker("sampled"):
+        return item.function
+    return item.path if grade_of(item.function) and item.name.endswith("[process]") else item
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -52,7 +52,8 @@ def pytest_configure(config: pytest.Config) -> None:
     # On a busy machine, a single example of Hypothesis can take very long.
     settings.register_profile("any machine", deadline=None, suppress_health_check=[HealthCheck.too_slow])
     settings.load_profile("any machine")
-    config.addinivalue_line("markers", "sampled: a slow test, of which `lab check --quick` runs only some cases")
+    config.addinivalue_line("markers", "sampled: only the first case runs without `lab check --full`")
+    config.addinivalue_line("markers", "slow: a long study, for `lab check --full`")
     config.addinivalue_line(
         "markers", "simulated(package): run a coroutine test in the simulation, with servers of this package"
     )

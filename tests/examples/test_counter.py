@@ -1,4 +1,4 @@
-"""Test the tutorial: its solution passes, its tests notice typical mistakes, and its text is up to date."""
+"""Test the tutorial: its solution passes, and its text is up to date."""
 
 import re
 import subprocess
@@ -78,34 +78,6 @@ def test_at_the_start_every_test_says_what_is_still_to_be_written(lab: Lab, mine
     found = lab(TUTORIAL.name, "--submission", mine, "--world", world, "-n0")
     assert [test.status for test in found.tests] == ["failed"] * 7
     assert all("the server is still to be written: counter/server.py" in test.message for test in found.tests)
-
-
-@pytest.mark.parametrize(
-    ("file", "before", "after", "noticed"),
-    [
-        ("server.py", "if request.number > newest:", "if True:", [6, 7]),
-        ("server.py", "if request.number > newest:", "if request.number != newest:", [7]),
-        ("server.py", "return Count(answer)", "return Count(self.value)", [6]),
-        ("clerk.py", "except CallFailed:", "except ZeroDivisionError:", [5, 6, 7]),
-        (
-            "clerk.py",
-            "self.number += 1\n        return",
-            "self.number += 1\n        self.client += 1\n        return",
-            [],
-        ),
-        ("clerk.py", "getrandbits(62)", "getrandbits(1)", [4]),
-    ],
-)
-@pytest.mark.sampled
-def test_typical_mistakes_are_noticed(
-    lab: Lab, mine: Path, file: str, before: str, after: str, noticed: list[int]
-) -> None:
-    solve(mine)
-    change(mine / "counter" / file, before, after)
-    found = lab("counter", "--submission", mine, "--world", "sim", "--seeds", "20", "-n0")
-    failed = [number for number, test in enumerate(found.tests, 1) if test.status != "passed"]
-    assert set(noticed) <= set(failed), found
-    assert bool(failed) == bool(noticed)
 
 
 def test_the_text_contains_the_titles_of_all_tests() -> None:

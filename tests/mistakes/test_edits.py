@@ -19,6 +19,10 @@ def test_replaced_lines_keep_their_indentation() -> None:
     assert edit.apply(TEXT) == "class Door:\n    def open(self) -> None:\n        if True:\n            return\n"
 
 
+def test_without_old_lines_the_new_ones_are_appended() -> None:
+    assert Edit("door.py", "", "  front = Door()").apply(TEXT) == f"{TEXT}\nfront = Door()\n"
+
+
 def test_a_part_of_a_line_does_not_match() -> None:
     with pytest.raises(ValueError, match="holds this 0 times, expected once"):
         Edit("door.py", "if self.lock", "if True").apply(TEXT)

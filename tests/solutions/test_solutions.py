@@ -1,35 +1,77 @@
-"""Test that correct solutions with other designs pass all graded tests.
+"""The graded tests fail wrong solutions, and accept correct ones with other designs."""
 
-Language models wrote these solutions from the assignments alone, without knowledge of the reference solutions.
-"""
-
-from pathlib import Path
-from typing import Final
+import uuid
+from contextlib import closing
+from functools import cache
 
 import pytest
 
-from tests.commands import lab
-
-HERE: Final = Path(__file__).parent
-SOLUTIONS: Final = {
-    "lab1_one_at_a_time": "lab1",
-    "lab1_pulling_backup": "lab1",
-    "lab1_states": "lab1",
-    "lab2_leader_of_batches": "lab2",
-    "lab2_three_phases": "lab2",
-    "lab2_registers": "durability",
-    "lab3_conversations": "lab3",
-    "lab3_pulled_shards": "lab3",
-}
-"""Each solution, and the lab or suite whose tests it passes."""
+from labs.course.mistakes import Mistake, changed_files, plant
+from labs.runner.discovery import find_item, graded_items
+from labs.runner.one_test import Runner
+from labs.runner.options import TestOptions as Options
+from labs.simulation.workers import SimWorker
+from labs.support.suites import find_suites
+from tests.commands import ROOT
+from tests.solutions.table import HERE, NOT_REPLICATED, QUICK, VARIANTS
 
 
-@pytest.mark.parametrize(("solution", "tests"), SOLUTIONS.items())
-@pytest.mark.sampled
-def test_a_correct_solution_passes_all_tests(solution: str, tests: str) -> None:
-    done = lab("test", tests, "--world", "sim", "--seeds", 1, "--submission", HERE / solution)
-    assert done.returncode == 0, done.stdout + done.stderr
+def changes(variant):
+    """Return the changes of a variant, and the package to which they apply."""
+    package = find_suites(variant.suite)[0].package
+    reference = ROOT / "examples/counter/solution" if package == "counter" else ROOT
+    return Mistake("", variant.name, "", variant.edits, ()), (variant.source or reference) / package
 
 
-def test_every_solution_is_tested() -> None:
-    assert {folder.name for folder in HERE.iterdir() if folder.is_dir()} - {"__pycache__"} == {*SOLUTIONS}
+@cache
+def item_of(suite, test):
+    return graded_items(find_suites(suite)[0]).get(test) or find_item(suite, test)
+
+
+def results(variant, item, worker, folder):
+    """Yield the status and the message of each run of a test."""
+    if variant.world == "process":
+        options = Options(submission=folder, record=False, patience=variant.patience)
+        with closing(Runner(uuid.uuid4().hex, options)) as runner:
+            report = runner.run(item, "process", variant.seeds, folder.with_name(item.name))
+        yield report.status, report.failure.text() if report.failure else ""
+        return
+    limit = item.grade.within / variant.patience  # only the waits are shorter, not the whole test
+    for outcome in worker.run(
+        item.file, item.name, item.suite.package, variant.seeds, [folder], variant.patience, limit, failed_twice=False
+    ):
+        yield outcome.status, outcome.message
+
+
+@pytest.mark.parametrize(
+    "variant",
+    [pytest.param(each, marks=() if each in QUICK else pytest.mark.slow) for each in VARIANTS],
+    ids=lambda variant: f"{variant.suite}-{variant.name}",
+)
+def test_a_solution_gets_its_expected_results(variant, tmp_path):
+    plant(*changes(variant), tmp_path / "mine")
+    tests = variant.expected or dict.fromkeys(graded_items(*find_suites(variant.suite)), "passed")
+    with SimWorker() as worker:
+        for test, expected in tests.items():
+            with closing(results(variant, item_of(variant.suite, test), worker, tmp_path / "mine")) as runs:
+                status, message = next((run for run in runs if run[0] != "passed"), ("passed", ""))
+            assert "could not be imported" not in message
+            assert status != "passed" if expected == "noticed" else status == expected, f"{test}: {status}\n{message}"
+            assert status == "passed" or variant.message in message
+
+
+def test_all_changes_fit_the_reference_and_name_existing_tests():
+    for variant in VARIANTS:
+        for file, text in changed_files(*changes(variant)).items():
+            compile(text, f"{file} ({variant.name})", "exec")
+        assert all(item_of(variant.suite, test) for test in variant.expected or ())
+
+
+def test_a_service_without_replication_must_fail_an_essential_test():
+    for variant in NOT_REPLICATED:
+        (failed,) = (test for test, result in variant.expected.items() if result == "failed")
+        assert item_of(variant.suite, failed).grade.essential, variant.name
+
+
+def test_every_design_is_tested():
+    assert {file.stem for file in HERE.glob("designs/*.py")} <= {variant.name for variant in VARIANTS}

@@ -44,12 +44,15 @@ class Edit(NamedTuple):
     file: str
     """The path inside the lab's package."""
     old: str
-    """The lines to replace. They must occur exactly once in the file."""
+    """The lines to replace. They must occur exactly once in the file. With "", `new` is added at the end of the
+    file, which need not exist."""
     new: str
 
     def apply(self, text: str) -> str:
         """Return the text of the file with this change. Raises `ValueError` if `old` does not occur exactly once."""
         old, new = (dedent(lines).strip("\n") for lines in (self.old, self.new))
+        if not old:
+            return f"{text}\n{new}\n"
         pattern = "\n".join(rf"(?P=indent){re.escape(line)}" if line else "" for line in old.split("\n"))
         pattern = pattern.replace("(?P=indent)", "^(?P<indent> *)", 1) + "$"
         found = list(re.finditer(pattern, text, re.MULTILINE))
@@ -111,7 +114,9 @@ def changed_files(mistake: Mistake, package: Path) -> dict[Path, str]:
     texts: dict[Path, str] = {}
     for edit in mistake.edits:
         file = package / edit.file
-        texts[file] = edit.apply(texts[file] if file in texts else file.read_text())
+        if file not in texts:
+            texts[file] = file.read_text() if edit.old or file.exists() else ""
+        texts[file] = edit.apply(texts[file])
     return texts
 
 
