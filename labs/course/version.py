@@ -4,16 +4,26 @@ import hashlib
 from functools import cache
 
 from labs import starter
-from labs.support.paths import LABS, graded_folder, packages_folder
+from labs.support.course import Course, course
+from labs.support.paths import LABS, packages_folder
+
+
+def version() -> str:
+    """Return a hash of all code that decides about points. It is the same in a checkout, a wheel and their handouts."""
+    return _version(course())
 
 
 @cache
-def version() -> str:
-    """Return a hash of all code that decides about points. It is the same in a checkout and in its handouts."""
-    found = hashlib.sha256()
-    staff = [LABS / name for name in ("course", "benchmark", "checking.py", "graded", "tutorial", "starter/skeleton")]
-    for folder in (packages_folder() / "common", LABS, graded_folder()):
-        for file in starter.all_files(folder):
-            if file.suffix == ".py" and (folder != LABS or not any(file.is_relative_to(each) for each in staff)):
-                found.update(f"{folder.name}/{file.relative_to(folder)}\0".encode() + file.read_bytes())
-    return found.hexdigest()[:8]
+def _version(chosen: Course) -> str:
+    others = ("course", "benchmark", "checking.py", "graded", "tutorial", "starter/skeleton", "runner/pytest_entry")
+    files = {
+        str(file.relative_to(packages_folder())): file
+        for file in (*starter.all_files(packages_folder() / "common"), *starter.all_files(LABS))
+        if file.suffix == ".py" and not any(file.is_relative_to(LABS / name) for name in others)
+    }
+    for lab in chosen.labs:
+        tests = (file for suite in lab.suites for file in lab.test_files(suite))
+        code = (*tests, lab.file(lab.messages), lab.file(lab.history))
+        files |= {f"{lab.name}/{file.name}": file for file in code if file and file.is_file()}
+    content = b"".join(f"{name}\0".encode() + files[name].read_bytes() for name in sorted(files))
+    return hashlib.sha256(content).hexdigest()[:8]

@@ -11,9 +11,10 @@ from tempfile import TemporaryDirectory
 
 from labs.starter import unpacking
 from labs.starter.apart import SubmissionRefused, apart
+from labs.support.course import course
 from labs.support.paths import short
 from labs.support.submission import check_offered, commands, packages
-from labs.support.suites import BORROWS, find_suites
+from labs.support.suites import find_suites
 from labs.support.usage import FAILED, PASSED, BadUsage
 
 
@@ -64,7 +65,7 @@ def _needed(submission: Path, package: str) -> tuple[set[str], list[str]]:
     """Return the files and folders at the top of a submission that a package needs, and their syntax errors."""
     parts: set[str] = set()
     errors = []
-    modules = {package, *BORROWS.get(package, ())}
+    modules = {package, *course().borrows(package)}
     there = {path.name for path in submission.iterdir()} - {"common", "labs"}  # the grader has its own
     while new := {name for name in there - parts if name.removesuffix(".py") in modules}:
         parts |= new

@@ -22,7 +22,8 @@ from typing import IO, Final, NamedTuple, NoReturn
 from common import platforms
 from labs.starter.apart import SubmissionRefused, is_fault_of_machine
 from labs.starter.update import HARNESS, LIST
-from labs.support.submission import FILE, PACKAGES
+from labs.support.course import course
+from labs.support.submission import FILE
 from labs.support.text import readable, shown_part
 
 MOST_BYTES: Final = 100 * 2**20
@@ -46,7 +47,7 @@ LEFT_OUT: Final = re.compile(
 """Paths that are not part of a student's work."""
 EVERY_PART: Final = ("",)
 """With this value for `only`, `items` returns the files of all students in the download of a class."""
-_OWN_IMPORT: Final = re.compile(rf"^[ \t]*(?:from|import) ({'|'.join(PACKAGES)})\b", re.MULTILINE)
+_IMPORT: Final = re.compile(r"^[ \t]*(?:from|import) (\w+)", re.MULTILINE)
 
 
 class Item(NamedTuple):
@@ -389,7 +390,7 @@ def _labs_in(tree: Path) -> list[tuple[Path, str]]:
     """
     roles = [file for file in tree.rglob("roles.py") if file.is_file()]
     found = {file.parent: name for file in roles if (name := _own_package(file))}
-    found |= {file.parents[1]: "" for file in roles if file.parent.name in PACKAGES}
+    found |= {file.parents[1]: "" for file in roles if file.parent.name in course().packages}
     found |= {file.parent: "" for file in tree.rglob(FILE)}
     found = {folder: name for folder, name in found.items() if not (folder / LIST).is_file()}  # official solutions
     ranked = sorted((len(folder.parts), name != "", folder, name) for folder, name in found.items())
@@ -404,10 +405,12 @@ def _other_copies(tree: Path, labs: list[tuple[Path, str]]) -> str:
     """Name the folders that have a lab but are not graded, or return "". The student may have meant one of them."""
     used = {folder for folder, _ in labs}
     found = sorted(file.parent for file in tree.rglob("roles.py") if file.is_file())
-    graded = [folder for folder in found if folder in used or (folder.parent in used and folder.name in PACKAGES)]
+    graded = [
+        folder for folder in found if folder in used or (folder.parent in used and folder.name in course().packages)
+    ]
     packages = {folder.name for folder in graded} | {name for _, name in labs if name}
     handouts = [folder for file in tree.rglob(str(LIST)) for folder in file.parents if folder / LIST == file]
-    official = [handout / name for handout in handouts for name in (*HARNESS, *PACKAGES, "examples", "runs")]
+    official = [handout / name for handout in handouts for name in (*HARNESS, *course().packages, "examples", "runs")]
     others = [
         folder
         for folder in found
@@ -437,5 +440,6 @@ def _check_unused(tree: _Tree, parts: Iterable[str], used: list[Path]) -> None:
 
 def _own_package(roles: Path) -> str:
     """Return the package that a `roles.py` belongs to, judging by its imports, or "" if they do not show it."""
-    named = _OWN_IMPORT.findall(roles.read_text(errors="replace"))
-    return max(named, default="")  # a lab imports only itself and earlier labs
+    named = _IMPORT.findall(roles.read_text(errors="replace"))
+    ours = set(named).intersection(course().packages)
+    return max(ours.difference(*map(course().borrows, ours)), default="")

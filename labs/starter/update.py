@@ -22,7 +22,7 @@ LIST: Final = "labs/handout.sha256"
 """The list of a handout's files, in the format of `sha256sum`."""
 HARNESS: Final = (
     *("common", "labs", "tests", "lab", "requirements.txt", "setup.cfg", "setup.py", "pyproject.toml"),
-    *starter.PACKAGES.values(),  # later labs import the official solutions of earlier ones
+    "course.toml",
 )
 """Files and folders that are always replaced. All other files are replaced only if the student has not changed them."""
 BEFORE: Final = "runs/before-update"
@@ -119,7 +119,8 @@ def _is_own(name: str, repository: Path, handed_out: dict[str, str]) -> bool:
 
     As soon as the student has changed any code of a lab, all of its code belongs to the student.
     """
-    if name.partition("/")[0] in HARNESS:
+    top = name.partition("/")[0]
+    if top in HARNESS or f"{top}/__init__.py" in handed_out:  # later labs import the official solutions of earlier ones
         return False
     files = [repository / name]
     if _owner(name) != name:

@@ -10,7 +10,7 @@ import pytest
 from docs.pictures import PICTURES, draw
 from labs import starter
 from labs.runner.discovery import graded_items
-from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, TUTORIAL, tests_of
+from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, tests_of
 
 ROOT: Final = Path(__file__).parents[2]
 ASSIGNMENTS: Final = sorted(ROOT.glob("lab?_*/*.md"))
@@ -52,7 +52,7 @@ def test_an_assignment_has_no_lines_that_are_too_long_for_a_terminal(assignment:
     assert max(map(len, assignment.read_text().splitlines())) <= 130
 
 
-@pytest.mark.parametrize("lab", [*starter.PACKAGES, TUTORIAL.lab])
+@pytest.mark.parametrize("lab", ["lab1", "lab2", "lab3", "counter"])
 def test_an_assignment_is_handed_out_with_its_pictures(lab: str, tmp_path: Path) -> None:
     text = (starter.new(lab, tmp_path) / "README.md").read_text()
     shown = {picture for _, picture in PICTURE.findall(text)}

@@ -18,10 +18,12 @@ import pytest
 from labs import cli, starter
 from labs.course.handout import GUIDES, handout
 from labs.course.version import version
-from labs.starter import PACKAGES, SKELETON
+from labs.starter import SKELETON
+from labs.support.course import course
 from labs.support.usage import BadUsage
 
 ROOT: Final = Path(__file__).parents[2]
+PACKAGES: Final = {lab.name: lab.package for lab in course().main_labs}
 COMMANDS: Final = {name: command for name, command in cli.lab.commands.items() if name not in cli.STAFF}
 """The commands that students can use."""
 GIVEN: Final = (("paxos", "server.py"), ("paxosrsm", "server.py"))

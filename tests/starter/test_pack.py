@@ -20,7 +20,7 @@ LAB1 = MINE / "lab1_pbservice"
 @pytest.fixture(autouse=True)
 def skeletons(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    for name in starter.PACKAGES:
+    for name in ("lab1", "lab2", "lab3"):
         starter.new(name, MINE)
 
 

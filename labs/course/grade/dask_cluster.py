@@ -1,8 +1,8 @@
 """Grade on other machines: each submission is a Dask task. If a worker dies, Dask gives its task to another worker.
 
 A submission is sent as an archive, and its results are sent back as JSON. So a worker only needs the same version of
-this project. It needs no shared disk and no access to the grader's machine. Twice a second, each task checks whether
-its result is still needed. So if the grader is interrupted, its tasks stop too.
+this project and of the course. It needs no shared disk and no access to the grader's machine. Twice a second, each task
+checks whether its result is still needed. So if the grader is interrupted, its tasks stop too.
 """
 
 import io
@@ -24,6 +24,7 @@ from labs.course.version import version
 from labs.processes.sandbox.limits import Limits
 from labs.processes.sandbox.plan import Sandbox
 from labs.starter import unpacking
+from labs.support.course import VARIABLE, course
 from labs.support.usage import BadUsage
 
 CONNECT_SECONDS: Final = 30.0
@@ -97,13 +98,14 @@ def _check(client: Client, address: str) -> int:
             f"the Dask scheduler at {address} has no workers: start some with dask worker {address}"
         ) from None
     try:
-        told = client.run(version)
+        told = client.run(identity)
     except Exception as error:  # for example, the worker does not have this module
         raise BadUsage(f"a Dask worker cannot grade, since it lacks this project or a part of it: {error!r}") from None
-    others = [worker for worker, found in told.items() if found != version()]
+    others = [worker for worker, found in told.items() if found != identity()]
     if others:
         raise BadUsage(
-            f"the Dask worker at {others[0]} has another version of the project: install the same as on this machine"
+            f"the Dask worker at {others[0]} has another version of the project, or another course. Install the same "
+            f"as on this machine. If you use --course, copy the course there, and start the worker with {VARIABLE}=PATH"
         )
     return sum(client.nthreads().values())
 
@@ -116,6 +118,11 @@ def _check_sandboxes(client: Client) -> None:
 
 
 # --- on the worker ---------------------------------------------------------------------------------------------------
+
+
+def identity() -> tuple[str, bytes]:
+    """Return what must be the same on all machines: the version of the tests, and the course's settings."""
+    return version(), msgspec.json.encode(msgspec.structs.replace(course().settings, labs=()), order="sorted")
 
 
 def why_unsafe() -> str:

@@ -1,11 +1,11 @@
 """Make a repository for students: each lab's starting point, the harness, the graded tests, guides and the tutorial.
 
 It has neither the solution nor anything that only staff need. The students' code is in the folder `mine`.
-`autograders.py` makes the files with which Gradescope and GitHub Actions run `lab grade`.
+`course_files.py` adds the labs. `autograders.py` makes the files with which Gradescope and GitHub Actions run
+`lab grade`. `new_lab.py` writes a small lab from which staff can start their own.
 """
 
-import py_compile
-import re
+import configparser
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -13,12 +13,15 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from labs import starter
+from labs.course.handout.course_files import SKELETONS, add_course, place
 from labs.course.version import version
 from labs.starter.update import LIST, Changes, apply, write_list
 from labs.support import paths
-from labs.support.suites import BORROWS
+from labs.support.course import course
+from labs.support.manifest import MANIFEST, Lab
 from labs.support.usage import BadUsage
 
+HERE: Final = Path(__file__).parent
 WORKFLOW: Final = ".github/workflows/classroom.yml"
 GUIDES: Final = (
     "asyncio",
@@ -34,10 +37,10 @@ GUIDES: Final = (
 """The guides in `docs` that students need."""
 REPOSITORY: Final = (
     *("lab", "requirements.txt", "setup.cfg", "setup.py", "LICENSE", ".gitignore", ".gitattributes"),
-    *("common", "labs", "tests/graded", "examples/counter", "docs/pictures"),
+    "docs/pictures",
     *(f"docs/{guide}.md" for guide in GUIDES),
 )
-"""The files and folders of this repository that students get."""
+"""The files and folders that students get besides the harness and the labs. `setup.py` puts them into a wheel."""
 SETTINGS: Final = {
     "student.toml": "pyproject.toml",
     "settings.json": ".vscode/settings.json",
@@ -45,15 +48,7 @@ SETTINGS: Final = {
 }
 """The settings of students' tools: each file in `labs/starter/skeleton/settings`, and its name in a handout."""
 STAFF: Final = ("labs/benchmark", "labs/checking.py", "labs/course/handout", "labs/course/mistakes")
-"""Parts of `REPOSITORY` that only staff need. Students get neither these parts nor the commands that use them."""
-
-
-_ONLY_FOR: Final = """
-import sys
-
-if sys.version_info[:2] != ({0}, {1}):
-    raise ImportError("This code is compiled for Python {0}.{1}. Install it, and run: LAB_PYTHON=python{0}.{1} ./lab")
-"""
+"""Parts of the harness that only staff need. Students get neither these parts nor the commands that use them."""
 
 
 def handout(folder: Path, references: Sequence[str] = (), compiled: bool = False, workflow: str = "") -> Changes:
@@ -66,6 +61,9 @@ def handout(folder: Path, references: Sequence[str] = (), compiled: bool = False
     there = [file.name for file in folder.iterdir()] if folder.is_dir() else []
     if set(there) - {".git"} and not (folder / LIST).is_file():
         raise BadUsage(f"{folder} contains other files. Choose an empty folder or an earlier handout")
+    for lab in course().labs:
+        if lab.solution.is_relative_to(folder.resolve()):
+            raise BadUsage(f"the solution of {lab.name} is inside {folder}. Move it out before you publish this folder")
     with TemporaryDirectory() as scratch:
         fresh = Path(scratch)
         build(fresh, references, compiled, grading=bool(workflow))
@@ -78,62 +76,85 @@ def handout(folder: Path, references: Sequence[str] = (), compiled: bool = False
 
 def build(folder: Path, references: Sequence[str] = (), compiled: bool = False, grading: bool = False) -> None:
     """Write all files for students into `folder`. If `grading` is true, add `lab grade`, for an autograder."""
-    if not paths.is_checkout():
-        raise BadUsage("run this in a checkout of the project: an installed package lacks files that students need")
-    useful = [lab for lab, package in starter.PACKAGES.items() if any(package in each for each in BORROWS.values())]
-    unknown = [lab for lab in references if lab not in useful]
-    if unknown:
-        raise BadUsage(f"no other lab builds on {unknown[0]!r}. For --reference, choose from {', '.join(useful)}")
-    root = paths.root()
-    skeleton = str(starter.SKELETON.relative_to(root))
-    left_out = STAFF if grading else (*STAFF, "labs/course")
-    for name in REPOSITORY:
-        for source in [root / name] if (root / name).is_file() else starter.all_files(root / name):
-            inside = source.relative_to(root)
-            if not str(inside).startswith((*left_out, skeleton)):
-                starter.copy(source, folder / inside)
+    add_course(folder, references, compiled)
+    starter.copy_all(_harness(STAFF if grading else (*STAFF, "labs/course")), folder)
+    (folder / "lab").chmod(0o755)
     for template, name in SETTINGS.items():
         starter.copy(starter.SKELETON / "settings" / template, folder / name)
-    readme = (Path(__file__).parent / "student.md").read_text()
-    missing = [name.replace("/", ".") for name in left_out]
-    for lab, package in starter.PACKAGES.items():
-        given = starter.new(lab, folder / skeleton)  # for `lab new`, because a handout has no reference solution
-        if lab in references:
-            _add_solution(root / package, given, folder / package, compiled)
-            readme = readme.replace(f"mine/{package}/", f"{package}/")
-        else:
-            starter.new(lab, folder / "mine")
-            missing.append(package)
     if compiled:
         (folder / "labs" / "python-version").write_text("{}.{}\n".format(*sys.version_info))  # ./lab reads this
-    _adapt(folder / "setup.cfg", missing)
-    (folder / "README.md").write_text(readme)
+    _adapt_setup(folder)
+    _adapt_tools(folder / "pyproject.toml")
+    first = (course().main_labs or course().labs)[0]
+    rows = "\n".join(_row(lab, folder) for lab in sorted(course().labs, key=lambda lab: not lab.tutorial))
+    blanks = {"@LABS@": rows, "@LAB@": first.name, "@SUITE@": first.suites[0].name, "@MESSAGES@": _messages(first)}
+    (folder / "README.md").write_text(filled(HERE / "student.md", blanks))
 
 
-def _adapt(setup: Path, missing: list[str]) -> None:
-    """Write the version into setup.cfg, and delete the names of packages that are not in the handout.
-
-    Otherwise pip would look for these packages.
-    """
-    lines = setup.read_text().splitlines(keepends=True)
-    text = "".join(line for line in lines if not line.strip().startswith(tuple(missing)))
-    setup.write_text(re.sub(r"(?m)^version = .*", rf"\g<0>+{version()}", text))
+def filled(template: Path, blanks: dict[str, str]) -> str:
+    """Return the text of a file, with each blank replaced by its value."""
+    text = template.read_text()
+    for blank, value in blanks.items():
+        text = text.replace(blank, value)
+    return text
 
 
-def _add_solution(reference: Path, skeleton: Path, package: Path, compiled: bool) -> None:
-    """Add the solution of a lab.
+def _harness(left_out: Sequence[str]) -> dict[Path, Path]:
+    """Return the source of each file of a handout that belongs to no lab."""
+    project, packages = paths.root() if paths.is_checkout() else HERE / "project", paths.packages_folder().resolve()
+    sources = {name: project / name for name in REPOSITORY} | {name: packages / name for name in ("common", "labs")}
+    if not paths.is_checkout():
+        sources["labs/runner/pytest_entry"] = packages / "distributed_systems_labs_pytest"
+    skipped = {packages / name for name in (*left_out, SKELETONS, "labs/graded", "labs/course.toml")}
+    # Staff may keep their labs in the harness's folder, also labs that are not in this course.
+    skipped |= {file.parent for file in sources["labs"].glob(f"*/**/{MANIFEST}")}
+    skipped |= {lab.solution / lab.package for lab in course().known.values()}
+    return {
+        name / file.relative_to(source): file
+        for name, source in sources.items()
+        for file in (starter.all_files(source) if source.is_dir() else [source])
+        if skipped.isdisjoint((file, *file.parents))
+    }
 
-    If `compiled` is true, leave out the source code of all files that students would have to write.
-    """
-    for source in starter.all_files(reference):
-        inside = source.relative_to(reference)
-        given = skeleton / inside
-        if not compiled or (given.is_file() and given.read_bytes() == source.read_bytes()):
-            starter.copy(source, package / inside)
-        else:
-            file = str((package / inside).with_suffix(".pyc"))
-            py_compile.compile(str(source), file, dfile=source.name, doraise=True, optimize=2)
-    if compiled:
-        with (package / "__init__.py").open("a") as init:
-            init.write(_ONLY_FOR.format(*sys.version_info))
-        (package / ".gitignore").write_text("!*.pyc\n")  # these files may be in the user's global .gitignore
+
+def _row(lab: Lab, folder: Path) -> str:
+    """Return a lab's row in the README's table. An optional part links to the page that shows how to test it."""
+    homes = (place(lab), f"mine/{lab.package}", lab.package)
+    pages = [page for home in homes for page in sorted(folder.glob(f"{home}/*.md"))]
+    own = [page for page in pages if page.stem != "README" and f"test {lab.name}".encode() in page.read_bytes()]
+    pages.sort(
+        key=lambda page: (page.stem != lab.name.upper(), lab.optional and page not in own, page.stem != "README")
+    )
+    link = f"[the {'tutorial' if lab.tutorial else 'assignment'}]({pages[0].relative_to(folder)})" if pages else ""
+    return f"| `{lab.name}`{', optional' * lab.optional} | {lab.title} | {link} |"
+
+
+def _messages(lab: Lab) -> str:
+    """Return the path of a lab's official messages in a handout."""
+    file = lab.file(lab.messages)
+    return f"{place(lab)}/{file.name}" if file else f"{lab.messages.replace('.', '/')}.py"
+
+
+def _adapt_tools(settings: Path) -> None:
+    """Let pytest, pyright and mypy find the labs' own files of messages."""
+    for path in (place(lab) for lab in course().labs if lab.file(lab.messages)):
+        mypy = '"$MYPY_CONFIG_FILE_DIR'
+        settings.write_text(filled(settings, {'"."]': f'"{path}", "."]', f'{mypy}"]': f'{mypy}/{path}", {mypy}"]'}))
+
+
+def _adapt_setup(folder: Path) -> None:
+    """Write the handout's version and packages into its setup.cfg."""
+    setup = configparser.ConfigParser(interpolation=None)
+    setup.read(folder / "setup.cfg")
+    moved = dict(line.split(" = ") for line in setup["options"]["package_dir"].strip().splitlines())
+    tops = {name: name for name in ("common", "labs", *course().packages)} | moved
+    packages = {  # by folder, so that a moved package keeps only its new name
+        file.parent: ".".join((name, *file.parent.relative_to(folder / top).parts))
+        for name, top in tops.items()
+        for file in starter.all_files(folder / top)
+        if file.suffix in (".py", ".pyc", ".toml") and not file.is_relative_to(folder / SKELETONS)
+    }
+    setup["options"]["packages"] = "\n".join(["", *sorted(packages.values())])
+    setup["metadata"]["version"] += f"+{version()}"
+    with (folder / "setup.cfg").open("w") as out:
+        setup.write(out)

@@ -13,11 +13,11 @@ from typing import Final
 import click
 
 from labs import starter
-from labs.course.handout import build
+from labs.course.handout import HERE, build, filled
+from labs.support.course import course
 from labs.support.suites import find_suites
 from labs.support.usage import BadUsage
 
-HERE: Final = Path(__file__).parent
 GRADESCOPE_SECONDS: Final = 540.0
 """By default Gradescope stops an autograder after 600 seconds. The remaining seconds are for starting and stopping."""
 GRADESCOPE_MOST_SECONDS: Final = 2340.0
@@ -50,7 +50,7 @@ def gradescope(folder: Path, labs: Sequence[str], seconds: float | None, referen
         folder.mkdir(parents=True, exist_ok=True)
         with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:
             for script in sorted((HERE / "gradescope").iterdir()):
-                _add(archive, script.name, _filled(script, told).encode(), executable=True)
+                _add(archive, script.name, filled(script, told).encode(), executable=True)
             for each in starter.all_files(project):
                 executable = os.access(each, os.X_OK)
                 _add(archive, str(each.relative_to(scratch)), each.read_bytes(), executable)
@@ -67,7 +67,7 @@ def github(labs: Sequence[str], seconds: float | None, references: Sequence[str]
         "@MINUTES@": f"{min(seconds / 60 + 10, 360):.0f}",  # GitHub allows six hours
         "@PYTHON@": f"{sys.version_info.major}.{sys.version_info.minor}",  # a compiled reference needs this version
     }
-    return _filled(HERE / "github" / "classroom.yml", told)
+    return filled(HERE / "github" / "classroom.yml", told)
 
 
 def _fit_gradescope(seconds: float) -> float:
@@ -87,19 +87,12 @@ def _options(labs: Sequence[str], references: Sequence[str]) -> str:
 
 def _check(labs: Sequence[str]) -> None:
     if not labs:
-        raise BadUsage("choose at least one lab or suite to grade, for example with --lab lab1")
+        raise BadUsage(f"choose at least one lab or suite to grade, for example with --lab {course().labs[0].name}")
     for lab in labs:
         try:
             find_suites(lab)
         except ValueError as error:
             raise BadUsage(str(error)) from None
-
-
-def _filled(template: Path, told: dict[str, str]) -> str:
-    text = template.read_text()
-    for blank, value in told.items():
-        text = text.replace(blank, value)
-    return text
 
 
 def _add(archive: zipfile.ZipFile, name: str, content: bytes, executable: bool) -> None:

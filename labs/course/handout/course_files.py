@@ -1,0 +1,113 @@
+"""Write the course into a handout. Only files that a manifest names are copied, never a lab's whole folder.
+
+Wherever staff keep a lab, it gets the same places as the labs that come with the harness. So students need no option.
+"""
+
+import json
+import py_compile
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+
+from labs import starter
+from labs.support.course import COURSE, built_in, course
+from labs.support.manifest import MANIFEST, Lab
+from labs.support.usage import BadUsage
+
+SKELETONS: Final = "labs/starter/skeleton"
+_ONLY_FOR: Final = """
+import sys
+
+if sys.version_info[:2] != ({0}, {1}):
+    raise ImportError("This code is compiled for Python {0}.{1}. Install it, and run: LAB_PYTHON=python{0}.{1} ./lab")
+"""
+
+
+def add_course(folder: Path, references: Sequence[str], compiled: bool) -> None:
+    """Add the course's settings and labs, and the solutions of the labs in `references`. Raises `BadUsage`."""
+    needed = dict.fromkeys(each for lab in course().labs for each in course().used_labs(lab.package))
+    useful = sorted({name for lab in needed for name in lab.builds_on})
+    for name in set(references).difference(useful):
+        advice = f"For --reference, choose from {', '.join(useful)}" if useful else "Leave out --reference"
+        raise BadUsage(f"no other lab builds on {name!r}. {advice}")
+    for lab in {*course().labs, *needed}:
+        _add_tests(lab, folder / place(lab))
+    for lab in needed:
+        start = starter.starting_files(lab)
+        if lab.tutorial:
+            _add_tutorial(lab, start, folder / place(lab))
+            continue
+        starter.copy_all(start, folder / SKELETONS / lab.package)  # for `lab new`
+        if lab.name in references:
+            _add_solution(lab, folder / lab.package, compiled)
+        else:
+            starter.copy_all(start, folder / "mine" / lab.package)
+    if course().file:
+        names = [lab.name for lab in course().labs]
+        _write_toml(folder / COURSE, msgspec.to_builtins(course().settings) | {"labs": names})
+
+
+def place(lab: Lab) -> str:
+    """Return the folder of a lab's manifest and tests in a handout."""
+    return f"examples/{lab.name}" if lab.tutorial and lab in built_in() else f"tests/graded/{lab.name}"
+
+
+def _add_tests(lab: Lab, target: Path) -> None:
+    """Add a lab's manifest and the code that it names. A lab that the course only builds on gets no tests."""
+    manifest = msgspec.to_builtins(lab, enc_hook=str)
+    for key in ("folder", "tests", "solution", "skeleton"):
+        del manifest[key]
+    if not lab.tutorial:
+        manifest |= {"solution": "{project}", "skeleton": f"{{project}}/{SKELETONS}", "assignment": []}
+    files = {file for suite in lab.suites for file in lab.test_files(suite) if lab in course().labs}
+    for key in ("messages", "layout", "history"):
+        if code := lab.file(manifest[key]):
+            manifest[key] = code.name
+            files.add(code)
+    _write_toml(target / MANIFEST, manifest)
+    for file in files:
+        if not file.is_file():
+            raise BadUsage(f"{file} is missing. Write it, or correct the suites in {lab.folder / MANIFEST}")
+        if (target / file.name).exists():
+            raise BadUsage(f"{lab.folder / MANIFEST} names two files called {file.name}. Rename one of them")
+        starter.copy(file, target / file.name)
+
+
+def _add_tutorial(lab: Lab, start: dict[Path, Path], target: Path) -> None:
+    texts = starter.matching(lab.folder, lab.assignment)
+    starter.copy_all(texts, target)
+    starter.copy_all({name: start[name] for name in start.keys() - texts}, target / "start" / lab.package)
+    starter.copy_all(starter.matching(lab.solution / lab.package), target / "solution" / lab.package)
+
+
+def _add_solution(lab: Lab, target: Path, compiled: bool) -> None:
+    """Add the solution of a lab. If `compiled` is true, leave out the source of all files that students write."""
+    start, solution = starter.starting_files(lab), starter.matching(lab.solution / lab.package)
+    if not solution:
+        raise BadUsage(f"--reference {lab.name} needs a solution in {lab.solution / lab.package}")
+    starter.copy_all(starter.assignment(lab), target)
+    for name, source in solution.items():
+        if not compiled or (name in start and start[name].read_bytes() == source.read_bytes()):
+            starter.copy(source, target / name)
+        elif name.suffix == ".py":
+            py_compile.compile(str(source), f"{target / name}c", dfile=source.name, doraise=True, optimize=2)
+    if compiled:
+        if (init := target / "__init__.py").is_file():
+            init.write_text(init.read_text() + _ONLY_FOR.format(*sys.version_info))
+        (target / ".gitignore").write_text("!*.pyc\n")  # these files may be in the user's global .gitignore
+
+
+def _write_toml(file: Path, content: dict[str, Any]) -> None:
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text("".join(f"{key} = {_toml(value)}\n" for key, value in content.items()), encoding="utf-8")
+
+
+def _toml(value: object) -> str:
+    if isinstance(value, dict):
+        return "{" + ", ".join(f"{_toml(key)} = {_toml(each)}" for key, each in value.items()) + "}"
+    if isinstance(value, list | tuple):
+        return "[" + ", ".join(map(_toml, value)) + "]"
+    return json.dumps(value, ensure_ascii=False)
