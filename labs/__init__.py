@@ -6,7 +6,8 @@ Its packages. Each one imports only those above it:
 * `traces`: What happened in a run: events, the clients' history, and exports for other tools.
 * `cluster`: What a graded test uses: servers, links, faults and clerks, the same in both worlds.
 * `services`: What the graded tests of each service share, such as its starting state.
-* `processes`: The real world: one operating-system process per server, links, lost messages, the sandbox.
+* `processes`: The real world: one operating-system process per server, links, lost messages.
+* `sandbox`: Confines the servers of a submission for grading. A student's `lab test` does not import it.
 * `simulation`: The simulated world: servers as coroutines, virtual time, one seed.
 * `linearizability`: Checks whether a history is linearizable. If not, it finds the answers that prove this.
 * `scoring`: The points of a test, and how certain its result is. `course/grade` adds up the points for a class.

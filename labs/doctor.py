@@ -18,7 +18,7 @@ import psutil
 
 from common import platforms
 from labs.processes import busyness, quota
-from labs.processes.sandbox import layers
+from labs.sandbox import layers
 
 PRESSURE_SECONDS: Final = 0.2
 """Seconds for which the load is measured."""

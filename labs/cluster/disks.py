@@ -8,13 +8,11 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import Final, Protocol, TypeVar
 
 from common.disk import CAPACITY, DiskFailed
 from labs.cluster.stored_files import KEPT, LOST, Change, DataChange, Fate, StoredFiles
-
-if TYPE_CHECKING:
-    from labs.cluster.cluster import Cluster
+from labs.traces.events import Kind
 
 T = TypeVar("T")
 
@@ -55,10 +53,20 @@ SOUND: Final = DiskFaults()
 """A disk without faults."""
 
 
+class World(Protocol):
+    """The parts of a `Cluster` that a disk needs."""
+
+    seed: int
+
+    def now(self) -> float: ...
+    def choose(self, of: str, draw: Callable[[], T], simplest: T) -> T: ...
+    def record(self, kind: Kind, src: str, *, text: str) -> None: ...
+
+
 class ServerDisk:
     """The disk of one server, as the test sees it."""
 
-    def __init__(self, cluster: "Cluster", name: str) -> None:
+    def __init__(self, cluster: World, name: str) -> None:
         self.files = StoredFiles()
         self.faults = SOUND
         self.syncs = 0

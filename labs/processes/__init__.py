@@ -1,16 +1,19 @@
 """The real world: each server is a process, and the links between servers are files that name a TCP port.
 
+* `launcher`: The interface through which the runner starts servers, plain or confined.
 * `process_cluster`: The cluster of a graded test, made of processes.
 * `forkserver`: The keeper: a process that starts the servers of one lab, and kills them.
 * `servers`: The harness's connection to the keeper: starts and kills servers.
 * `taps`: A tap sits on one link. It counts, delays, loses, duplicates, reorders or holds the messages.
 * `pacing`: Keeps a flood of messages from blocking the harness.
-* `logs`: Reads the servers' logs, and cuts those that grow too long.
+* `harness_client`: The harness's own calls to servers.
+* `logs`, `cluster_logs`: Read the servers' logs, and cut those that grow too long.
+* `snapshots`, `measuring`: Find out what a server is doing, and how much memory and processor time it uses.
 * `busyness`: Decides whether the machine was so busy that a failed test does not count.
 * `interruption`: Lets a test clean up after Ctrl-C or SIGTERM.
 * `leftovers`: Counts and removes the processes and socket files that a run has left behind.
 * `system`: Process control on Linux: kills a process when its parent dies, and adopts orphans.
-* `sandbox`: Confines the servers of a submission.
+* `files`: Reads, writes and deletes files in folders that a server can write to.
 
 How it works, and why:
 

@@ -30,8 +30,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
+from labs.processes import tcp_table
 from labs.processes.quota import cores
-from labs.processes.sandbox import tcp_table
 
 TICK: Final = 0.05
 """Seconds between two measurements of the delay."""

@@ -5,34 +5,20 @@ so the keeper does not use asyncio. It inherits the processes that its servers l
 is not a server. The harness talks to it over a socket, with one line of JSON per message. When the socket closes,
 because the harness has finished or died, the keeper kills all servers, deletes the socket files, and ends.
 
-    python -m labs.processes.forkserver PACKAGE SOCKET SECONDS PLAN [FOLDER …]
+    python -m labs.processes.forkserver PACKAGE SOCKET SECONDS [FOLDER …]
 
 SOCKET is an inherited file descriptor. SECONDS is the time limit for importing PACKAGE. Each FOLDER is put at the front
 of the module path, so that the packages of a submission are found before those of the reference. If the servers are
 started by a command, PACKAGE is empty and nothing is imported.
 
-PLAN says how the sandbox confines the servers (labs/processes/sandbox). It is empty if there is no sandbox. In the
-sandbox, each server imports PACKAGE itself, and the keeper does not. So all code of a submission runs in servers, where
-the harness watches it.
-
-In the sandbox, the keeper also pauses the servers if the harness has not checked their resources for a while. A server
-may find a way to delay this check, or a reply that takes very long to decode. While such a reply is decoded, no thread
-of the harness can run, so only another process can do this. The harness resumes the servers after its next check.
-If no check comes for a long time, the keeper kills them.
-
     to the keeper     {"id": 1, "do": "start", "role", "name", "net", "log", "arguments"}
                       {"id": 1, "do": "start", "argv", "folder", "name", "net", "log"}      for a command
                       {"id": 2, "do": "kill", "pid": 2345}
                       {"id": 3, "do": "end", "net"}
-                      {"do": "checked"}
     to the harness    {"ready": true} or {"failed": "reason and traceback"}, if the import fails
                       {"id": 1, "pid": 2345, "net"} or {"id": 1, "failed": "reason"}
                       {"id": 2}
-                      {"paused": true}, after "checked", if the servers have to be resumed
                       {"ended": 2345, "how": "exit status 1", "read": 0, "written": 4096}
-
-If the sandbox cannot confine a server, the answer contains "unconfined" instead of "failed". An open file is sent
-with each message that contains "listener": true (labs/processes/sandbox/seccomp.py).
 """
 
 import contextlib
@@ -48,55 +34,36 @@ import sys
 import threading
 import time
 import traceback
-from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NoReturn
-
-import msgspec
+from typing import Any, Final, NoReturn
 
 from common import main as common_main
 from common import platforms
 from labs.processes import system
-from labs.processes.sandbox.confine import Unconfined
-from labs.processes.sandbox.files import remove_tree
-from labs.processes.sandbox.limits import UNCHECKED
+from labs.processes.files import remove_tree
 from labs.support.suites import BORROWS
 from labs.support.tracebacks import own_traceback
 
-if TYPE_CHECKING:
-    from labs.processes.sandbox.cell import Cell
-
 BLOCK: Final = 512
 """The unit in which the system counts what a process reads from the disk and writes to it, in bytes."""
-MOST_PAUSES: Final = 8
-"""If this many checks in a row are missing, the servers are killed. Paused servers still hold what they have taken."""
 
 
 class ForkServer:
     """Forks servers on request, and kills them with all processes that they started."""
 
-    def __init__(self, package: str, control: socket.socket, cell: "Cell | None" = None) -> None:
+    def __init__(self, package: str, control: socket.socket) -> None:
         self._package = package
-        self._cell = cell
         self._control = control
         self._pid = os.getpid()
         self._servers: dict[int, str] = {}
         """The folder of socket files of each server, by process id."""
         self._nets: set[str] = set()
-        """All folders of socket files. The harness deletes each after its test, unless it is interrupted.
-
-        The keeper does that only at its end. Otherwise, the names of the files would stay in its memory, and the
-        servers of the next test could read them there.
-        """
+        """All folders of socket files. The harness deletes each after its test, unless it is interrupted."""
         self._awaited: dict[int, list[int]] = {}
         """The servers that were killed for each unanswered command, by the command's id.
 
         We do not wait for them. One server can keep another one from ending, and meanwhile we could pause nobody.
         """
-        self._pause_at = 0.0
-        """When the servers in the sandbox are paused, unless the harness has checked them by then."""
-        self._pauses = 0
-        """How often the servers were paused since the last check."""
         self._received = b""
         self._signals, self._wakeup = os.pipe()
         for end in (self._signals, self._wakeup):
@@ -110,6 +77,9 @@ class ForkServer:
     def run(self) -> None:
         """Execute commands until the socket closes or SIGTERM arrives, then clean up."""
         try:
+            gc.collect()
+            gc.freeze()  # otherwise, garbage collection in a server would copy these shared pages
+            self.say(ready=True)
             while self._turn():
                 pass
         except (BrokenPipeError, ConnectionResetError):
@@ -124,13 +94,9 @@ class ForkServer:
         system.kill_children(lambda _: True)
         for net in self._nets:
             remove_tree(Path(net))
-        if self._cell is not None:
-            self._cell.remove()
 
     def _turn(self) -> bool:
-        ready, _, _ = select.select([self._control.fileno(), self._signals], [], [], self._until_pause())
-        if self._control.fileno() not in ready and self._until_pause() == 0:  # else "checked" may be waiting for us
-            self._pause()
+        ready = self._wait()
         if self._signals in ready:
             if signal.SIGTERM in os.read(self._signals, 4096):
                 return False
@@ -148,21 +114,9 @@ class ForkServer:
                 self.say(id=number)
         return True
 
-    def _until_pause(self) -> float | None:
-        """Return the seconds until the check of the servers is late, or None if no check is needed."""
-        return None if self._cell is None or not self._servers else max(0.0, self._pause_at - time.monotonic())
-
-    def _pause(self) -> None:
-        self._pause_at = time.monotonic() + UNCHECKED
-        self._pauses += 1
-        for pid in self._servers:
-            if self._pauses < MOST_PAUSES:
-                system.pause(pid)
-            else:
-                system.kill(pid)
-
-    def _await_check(self) -> None:
-        self._pause_at, self._pauses = time.monotonic() + UNCHECKED, 0
+    def _wait(self, timeout: float | None = None) -> list[int]:
+        """Wait for a command or a signal. Return the descriptors that can be read."""
+        return select.select([self._control.fileno(), self._signals], [], [], timeout)[0]
 
     def say(self, descriptor: int | None = None, **message: Any) -> None:
         """Send a message to the harness.
@@ -178,19 +132,14 @@ class ForkServer:
 
     def _obey(self, command: dict[str, Any]) -> None:
         if command["do"] == "start":
+            self._nets.add(command["net"])
             try:
                 pid, listener = self._start(command)
-            except Unconfined as error:
-                self.say(id=command["id"], unconfined=str(error))
             except OSError as error:
                 self.say(id=command["id"], failed=str(error))
             else:
+                self._servers[pid] = command["net"]
                 self.say(listener, id=command["id"], pid=pid, net=command["net"])
-            return
-        if command["do"] == "checked":
-            if self._pauses:
-                self.say(paused=True)
-            self._await_check()
             return
         doomed = [pid for pid, net in self._servers.items() if pid == command.get("pid") or net == command.get("net")]
         for pid in doomed:
@@ -199,19 +148,11 @@ class ForkServer:
         self._awaited[command["id"]] = doomed
 
     def _start(self, command: dict[str, Any]) -> tuple[int, int | None]:
-        """Start a server. Return its process id and, in the sandbox, its listener (sandbox/seccomp.py) or None."""
-        self._nets.add(command["net"])
-        if self._cell is not None:
-            folder = self._cell.make_folder(Path(command["net"], command["name"]))
-            pid, listener = self._cell.start(folder, Path(command["log"]), partial(self._serve, command))
-        else:
-            pid, listener = os.fork(), None
-            if pid == 0:
-                self._become(command)
-        if not self._servers:
-            self._await_check()
-        self._servers[pid] = command["net"]
-        return pid, listener
+        """Start a server. Return its process id and its `ServerProcess.listener`."""
+        pid = os.fork()
+        if pid == 0:
+            self._become(command)
+        return pid, None
 
     def _become(self, command: dict[str, Any]) -> NoReturn:
         """Turn this new child process into the server.
@@ -242,11 +183,7 @@ class ForkServer:
         try:
             for number in (signal.SIGINT, signal.SIGTERM, signal.SIGCHLD):
                 signal.signal(number, signal.SIG_DFL)
-            if "argv" in command:
-                folder = command["folder"]
-                _execute(command["argv"], folder if self._cell is None else self._cell.copy_of(folder))
-            if self._cell is not None and (failure := _import(self._package)):
-                sys.exit(failure)
+            self._load(command)
             common_main.run(self._package, command["role"], command["name"], Path(command["net"]), command["arguments"])
         except SystemExit as end:
             status = end.code if isinstance(end.code, int) else int(end.code is not None)
@@ -258,6 +195,11 @@ class ForkServer:
             sys.stdout.flush()
             sys.stderr.flush()
             os._exit(status & 0xFF)
+
+    def _load(self, command: dict[str, Any]) -> None:
+        """Load the server's code. A program replaces this process, and a package is imported already."""
+        if "argv" in command:
+            execute(command["argv"], command["folder"])
 
     def _reap(self) -> None:
         """Kill the processes that servers have left behind when they ended. Then report these servers."""
@@ -273,7 +215,7 @@ class ForkServer:
             self.say(ended=pid, how=how, read=BLOCK * usage.ru_inblock, written=BLOCK * usage.ru_oublock)
 
 
-def _execute(argv: list[str], folder: str) -> NoReturn:
+def execute(argv: list[str], folder: str) -> NoReturn:
     """Replace this process by another program. Raises `SystemExit` with a message if it cannot be run."""
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)  # Python ignores these signals, and the program would inherit that
@@ -288,7 +230,7 @@ def _execute(argv: list[str], folder: str) -> NoReturn:
         time.sleep(0.001)
 
 
-def _import(package: str) -> str | None:
+def import_lab(package: str) -> str | None:
     """Import everything that servers of the package need. Return the error as text, or None."""
     try:
         common_main.prepare(package)
@@ -307,7 +249,7 @@ def load(package: str, seconds: float) -> str | None:
     If it takes longer than `seconds`, this process ends, and a traceback on standard error shows where it was.
     """
     faulthandler.dump_traceback_later(seconds, exit=True)
-    failure = _import(package)
+    failure = import_lab(package)
     faulthandler.cancel_dump_traceback_later()
     if failure is None and threading.active_count() > 1:
         names = ", ".join(thread.name for thread in threading.enumerate() if thread is not threading.main_thread())
@@ -320,27 +262,18 @@ def load(package: str, seconds: float) -> str | None:
 
 def main() -> None:
     """Run the command."""
-    package, descriptor, seconds, plan, *folders = sys.argv[1:]
+    package, descriptor, seconds, *folders = sys.argv[1:]
     system.become_subreaper()
-    cell = failure = None
-    if plan:
-        from labs.processes.sandbox.cell import Cell
-        from labs.processes.sandbox.confine import SandboxSettings
-
-        packages = [package, *BORROWS.get(package, ())] if package else []
-        cell = Cell(msgspec.json.decode(plan, type=SandboxSettings), folders, packages)
-    elif package:
+    failure = None
+    if package:
         # The keeper's own modules are already imported, so modules with the same names cannot replace them.
         sys.path[:0] = folders
         system.die_with_parent(os.getppid())  # during the import, the keeper would not notice that the socket closes
         failure = load(package, float(seconds))
         system.outlive_parent()  # from now on, the keeper notices when the socket closes, and then cleans up
     with socket.socket(fileno=int(descriptor)) as control:
-        keeper = ForkServer(package, control, cell)
+        keeper = ForkServer(package, control)
         if failure is None:
-            gc.collect()
-            gc.freeze()  # otherwise, garbage collection in a server would copy these shared pages
-            keeper.say(ready=True)
             keeper.run()
         else:
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the harness may have ended

@@ -2,6 +2,7 @@
 
 import contextlib
 import tempfile
+import zlib
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -10,11 +11,14 @@ from typing import Final
 import psutil
 
 from labs.processes import system
-from labs.processes.sandbox.files import remove_tree
-from labs.processes.sandbox.users import group_of
+from labs.processes.files import remove_tree
 
-KEEPER: Final = "labs.processes.forkserver"
-"""The module that a keeper runs."""
+KEEPERS: Final = frozenset({"labs.processes.forkserver", "labs.sandbox.confined_forkserver"})
+"""The modules that a keeper can run."""
+HIGH: Final = 0x60000000
+"""The ids of users and groups from here on are not used on any machine."""
+LOW: Final = 20_000
+"""The first id to use in containers that have only 65,536 ids."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +107,7 @@ def kill_servers(harness: int) -> None:
     """Kill the servers of another process of the harness. Its keepers stay, because they have to delete files."""
     for child in system.children(harness):
         with contextlib.suppress(psutil.Error):  # it has just ended
-            if KEEPER not in psutil.Process(child).cmdline():
+            if KEEPERS.isdisjoint(psutil.Process(child).cmdline()):
                 kill_servers(child)
                 continue
             for server in system.children(child):
@@ -119,3 +123,19 @@ def _belongs(pid: int, run: str) -> bool:
         return process.gids().real == group_of(run) or process.environ().get("LAB_RUN") == run
     except (psutil.Error, OSError):  # the process has ended, or belongs to another user: it is not ours
         return False
+
+
+def group_of(run: str) -> int:
+    """Return the group of a run's servers, if the sandbox runs them as other users."""
+    first, room = free_ids()
+    return first + zlib.crc32(run.encode()) % room
+
+
+def free_ids() -> tuple[int, int]:
+    """Return the first free id, and the number of free ids."""
+    map_ = Path("/proc/self/uid_map")
+    for line in map_.read_text().splitlines() if map_.exists() else ():
+        first, _, number = map(int, line.split())
+        if first <= HIGH < first + number:
+            return HIGH, HIGH
+    return LOW, 40_000

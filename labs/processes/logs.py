@@ -2,7 +2,6 @@
 
 import os
 import re
-import shutil
 from datetime import datetime, time, timedelta
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -14,8 +13,6 @@ KEPT_END: Final = 64 * 1024
 """The number of bytes that are kept at the start and at the end of a log that is too long."""
 MOST_KEPT: Final = KEPT_START + KEPT_END
 """The maximum length of a submission's log after the test, so that all logs together do not fill the disk."""
-LIVE: Final = "logs-"
-"""During a test in the sandbox, the logs are in a subfolder of the run. Its name begins like this."""
 MOST_AT_ONCE: Final = 64 * 1024
 """The maximum number of new bytes of a log that are added to the trace at a time. If there are more, only the last are
 added."""
@@ -46,7 +43,7 @@ class Follower:
     def lines(self) -> list[LogLine]:
         """Return the complete lines that the server has written since the last call."""
         size = size_of(self._log)
-        if size < self._place:  # the server has shortened its log, or begun a new one after a restart
+        if size < self._place:  # the server has shortened its log
             self._place = 0
         if size == self._place:
             return []
@@ -96,34 +93,6 @@ def ending(log: Path, most: int) -> str:
     with log.open("rb") as file:
         file.seek(max(0, file.seek(0, os.SEEK_END) - most))
         return file.read(most).decode(errors="replace")
-
-
-def earlier(log: Path) -> Path:
-    """Return the file for the log of the server's earlier lives, see `set_aside`."""
-    return log.with_suffix(".earlier")
-
-
-def set_aside(log: Path) -> int:
-    """Move the content of a log to another file. Return its size in bytes.
-
-    After a restart, a server must not get its old log again. It could have stored data there, for example in the length
-    of the log.
-    """
-    shorten(log, MOST_BYTES)
-    with log.open("rb") as file, earlier(log).open("ab") as others:
-        shutil.copyfileobj(file, others)
-        size = file.tell()
-    new = log.with_suffix(".new")
-    new.touch()
-    new.rename(log)  # there is always a log, because others may look at it now
-    return size
-
-
-def put_back(log: Path) -> None:
-    """Undo `set_aside`: the log then contains all lives of the server."""
-    if earlier(log).exists():
-        set_aside(log)
-        earlier(log).rename(log)
 
 
 def shorten(log: Path, most: int) -> int:

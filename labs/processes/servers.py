@@ -8,20 +8,14 @@ import socket
 import subprocess
 import sys
 import tempfile
-import threading
-import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from signal import SIGCONT, Signals
+from signal import Signals
 from typing import Any, ClassVar, Final
-
-import msgspec
 
 from common import links, platforms
 from labs.processes import leftovers, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
-from labs.processes.sandbox.limits import UNCHECKED
-from labs.processes.sandbox.plan import Sandbox, harmless
 from labs.support.paths import python_path
 from labs.support.submission import SubmissionCommand
 
@@ -111,6 +105,8 @@ class ServerStarter:
 
     _pids: ClassVar[set[int]] = set()
     """The pids of all living keepers that this process has started."""
+    _late: ClassVar[type[Exception]] = KeeperFailed
+    """The error if the keeper is not ready in time."""
 
     def __init__(
         self,
@@ -119,15 +115,12 @@ class ServerStarter:
         folders: Iterable[Path] = (),
         import_limit: float = IMPORT_LIMIT,
         command: SubmissionCommand | None = None,
-        sandbox: Sandbox | None = None,
     ) -> None:
         self.package = package
         self.command = command
         """The command that starts a server, or None if the lab is a Python package."""
         self.run = run
         """The run's id. Every process that the keeper starts has it in its environment as LAB_RUN."""
-        self.sandbox = sandbox
-        """The sandbox for the servers, or None."""
         self._folders = [folder.absolute() for folder in folders]
         self._import_limit = import_limit
         self._process: subprocess.Popen[bytes] | None = None
@@ -145,10 +138,6 @@ class ServerStarter:
         self._descriptors: list[int] = []
         """The open files from messages that were received, but not processed yet."""
         self._is_ready = False
-        self._checks = 0
-        """How often the servers' resources were checked."""
-        self._has_paused = False
-        """Whether `_pause_unchecked` has paused servers since the last check."""
 
     # --- for the cluster ---------------------------------------------------------------------------------------------
 
@@ -170,9 +159,7 @@ class ServerStarter:
         except TimeoutError:
             self.close()
             self._ready.exception()  # otherwise, asyncio would report that nobody has looked at this error
-            # In the sandbox, no code of this submission has run yet. But another one may keep a folder locked.
-            error = KeeperFailed if self.sandbox is None else NotConfined
-            raise error(f"the keeper of {self.package} was not ready in time: {self._output}") from None
+            raise self._late(f"the keeper of {self.package} was not ready in time: {self._output}") from None
 
     async def start(self, role: str, name: str, arguments: dict[str, Any], net: Path, log: Path) -> ServerProcess:
         """Start a role as a process. Its output is appended to `log`.
@@ -198,18 +185,6 @@ class ServerStarter:
             self._attach()
             await self._ask(do="kill", pid=process.pid)
 
-    def checked(self) -> None:
-        """Tell the keeper that the servers' resources were checked. If it has paused them, they are resumed soon.
-
-        This does not wait for the keeper, because a server can delay it, and with it the next check.
-        """
-        self._checks += 1
-        if self._has_paused:
-            self._has_paused = False
-            self._resume()
-        if self._processes:
-            self._send(do="checked")
-
     async def end(self, net: Path) -> None:
         """Kill all servers of a network. Servers whose start was cancelled are killed, too."""
         if self._process is not None:
@@ -225,24 +200,29 @@ class ServerStarter:
 
     # --- the connection ----------------------------------------------------------------------------------------------
 
+    def _program(self) -> tuple[list[str], dict[str, str]]:
+        """Return the keeper's module with its first arguments, and its environment."""
+        return ["labs.processes.forkserver"], {**os.environ, links.ADDRESS: system.own_address()}
+
+    def _never_ready(self, reason: str) -> PackageNotImported | NotConfined:
+        """Return the error for a keeper that has ended before it was ready."""
+        return PackageNotImported(f"importing {self.package} ended the process:\n{self._output}")
+
     def _spawn(self) -> None:
         system.become_subreaper()  # if the keeper is killed, we inherit its servers and can kill them
         platforms.raise_file_limit()  # each tap needs three open files
         self._socket, theirs = socket.socketpair()
         self._socket.setblocking(False)
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 (it lives as long as the keeper)
-        environment = dict(harmless(os.environ) if self.sandbox else os.environ, LAB_RUN=self.run)
+        program, environment = self._program()
+        environment["LAB_RUN"] = self.run
         environment["TMPDIR"] = tempfile.gettempdir()  # if the keeper is killed, we look for its files there
-        if self.sandbox is None:
-            environment[links.ADDRESS] = system.own_address()
         environment["PYTHONPATH"] = python_path()
         package = "" if self.command else self.package
-        plan = self.sandbox.plan(self.package, self._folders, self.command) if self.sandbox else None
-        said = msgspec.json.encode(plan).decode() if plan else ""
-        arguments = [package, str(theirs.fileno()), str(self._import_limit), said, *map(str, self._folders)]
+        arguments = [package, str(theirs.fileno()), str(self._import_limit), *map(str, self._folders)]
         with theirs:
             self._process = subprocess.Popen(
-                [sys.executable, "-P", "-m", leftovers.KEEPER, *arguments],
+                [sys.executable, "-P", "-m", *program, *arguments],
                 env=environment,
                 stdin=subprocess.DEVNULL,
                 stdout=self._log,
@@ -256,27 +236,6 @@ class ServerStarter:
         self._descriptors.clear()
         self._loop = None
         self._is_ready = False
-        if self.sandbox is not None:
-            threading.Thread(target=self._pause_unchecked, args=(self._process,), daemon=True).start()
-
-    def _pause_unchecked(self, keeper: "subprocess.Popen[bytes]") -> None:
-        """Pause servers whose resources were not checked for a while. This runs in a thread, as long as the keeper.
-
-        The keeper does this, too. But servers can hold a lock of the kernel that the keeper needs to start a server.
-        """
-        while self._process is keeper:
-            checks, processes = self._checks, list(self._processes.values())
-            time.sleep(UNCHECKED)
-            if processes and self._checks == checks and self._process is keeper:
-                for process in processes:
-                    process.pause()
-                self._has_paused = True
-
-    def _resume(self) -> None:
-        """Resume all servers, except those that the test has paused."""
-        for process in self._processes.values():
-            if not process.paused:
-                process.signal(SIGCONT)
 
     def _attach(self) -> None:
         """Read the keeper's messages on the running event loop."""
@@ -352,8 +311,6 @@ class ServerStarter:
                 _abandon(message)
         elif "ended" in message:
             self._processes.pop(message["ended"]).end(message["how"], Traffic(message["read"], message["written"]))
-        elif "paused" in message:
-            self._resume()
         elif "ready" in message:
             self._is_ready = True
             self._ready.set_result(None)
@@ -410,11 +367,7 @@ class ServerStarter:
         answers, self._answers = self._answers, {}
         waiting: list[asyncio.Future[Any]] = list(answers.values())
         if not self._is_ready:
-            self._failure = self._failure or (
-                PackageNotImported(f"importing {self.package} ended the process:\n{self._output}")
-                if self.sandbox is None
-                else NotConfined(f"{reason}\n{self._output}")  # this keeper runs no code of the submission
-            )
+            self._failure = self._failure or self._never_ready(reason)
             if not self._ready.done():
                 self._ready.set_exception(self._failure)
         for future in waiting:
@@ -437,9 +390,9 @@ def _abandon(answer: dict[str, Any]) -> None:
 class Keepers:
     """The keepers of one harness process, one for each lab and submission. Tests share them."""
 
-    def __init__(self, run: str, sandbox: Sandbox | None = None) -> None:
+    def __init__(self, run: str, starter: Callable[..., ServerStarter] = ServerStarter) -> None:
         self.run = run
-        self._sandbox = sandbox
+        self._starter = starter
         self._keepers: dict[tuple[str, tuple[Path, ...], SubmissionCommand | None], ServerStarter] = {}
 
     def get(
@@ -451,7 +404,7 @@ class Keepers:
         """
         key = (package, tuple(folder.absolute() for folder in folders), command)
         if key not in self._keepers:
-            self._keepers[key] = ServerStarter(package, self.run, key[1], command=command, sandbox=self._sandbox)
+            self._keepers[key] = self._starter(package, self.run, key[1], command=command)
         return self._keepers[key]
 
     def close(self) -> None:

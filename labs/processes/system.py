@@ -15,18 +15,19 @@ from typing import Final
 import psutil
 
 from common import platforms
-from labs.processes.sandbox import kernel, system_calls
 
 PR_SET_PDEATHSIG: Final = 1
 PR_SET_CHILD_SUBREAPER: Final = 36
 CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
 """A process ends with one of these signals if it crashes. With any other signal, somebody has killed it."""
+TGKILL: Final = {"x86_64": 234, "aarch64": 131}.get(os.uname().machine)
+"""The number of the system call that signals one thread. Not every C library has a function for it."""
 
-_prctl = ctypes.CDLL(None, use_errno=True).prctl if platforms.LINUX else None
+_libc = ctypes.CDLL(None, use_errno=True) if platforms.LINUX else None
 
 
 def _set(option: int, value: int) -> None:
-    if _prctl is not None and _prctl(option, value, 0, 0, 0) != 0:
+    if _libc is not None and _libc.prctl(option, value, 0, 0, 0) != 0:
         raise OSError(ctypes.get_errno(), f"prctl({option}, {value}) failed")
 
 
@@ -114,9 +115,9 @@ def pause(pid: int) -> None:
     """
     with contextlib.suppress(OSError):
         platforms.signal_group(pid, signal.SIGSTOP)
-        for thread in os.listdir(f"/proc/{pid}/task"):
-            with contextlib.suppress(ProcessLookupError):
-                kernel.syscall(system_calls.number_of("tgkill"), pid, int(thread), signal.SIGSTOP)
+        if _libc is not None and TGKILL is not None:
+            for thread in os.listdir(f"/proc/{pid}/task"):
+                _libc.syscall(*map(ctypes.c_long, (TGKILL, pid, int(thread), signal.SIGSTOP)))
 
 
 def kill_children(is_doomed: Callable[[int], bool]) -> None:

@@ -92,10 +92,6 @@ class Tap:
         self._held: dict[int, TappedCall] = {}
         self._holds = False
         self._held_ever = 0
-        self.distrusts = False
-        """Whether the servers may try to talk during a silence."""
-        self.untold: list[TappedCall] = []
-        """The calls that have failed during a silence, if `distrusts` is true. Their callers are told afterwards."""
         listener = socket.create_server(("127.0.0.1", 0), backlog=1024)
         self.endpoint = links.Endpoint(*listener.getsockname())
         links.publish(net / FOLDER, src, dst, self.endpoint)
@@ -109,17 +105,9 @@ class Tap:
     def release(self) -> None:
         """Forward the held requests, in the order in which they arrived."""
         self._holds = False
-        untold, self.untold = self.untold, []
-        for call in untold:
-            call.fail()
         held, self._held = self._held, {}
         for call in held.values():
             self._carry_out(call)
-
-    @property
-    def is_silent(self) -> bool:
-        """Whether nothing may pass in either direction, as in `Cluster.silence`."""
-        return self._holds and self.slowdown is not None and self.slowdown.is_over
 
     def held(self) -> list[Held]:
         """Return the held requests, oldest first."""
@@ -253,9 +241,7 @@ class TappedCall:
 
     def fail(self) -> None:
         """Tell the caller that no reply will come, as if the connection had closed."""
-        if not self._over and self._tap.distrusts and self._tap.is_silent:  # dst can choose which calls fail
-            self._tap.untold.append(self)
-        elif not self._over:
+        if not self._over:
             assert self.frame.msgid is not None
             self._over = True
             self.tell("fail", text=LOST)

@@ -1,9 +1,7 @@
 """Run a graded test in real processes. Repeat it if a busy machine may have made it fail."""
 
 import asyncio
-import math
 import os
-import secrets
 import time
 import traceback
 from contextlib import AbstractContextManager, nullcontext, suppress
@@ -18,9 +16,9 @@ from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, stuc
 from labs.cluster.grading import Inconclusive
 from labs.processes.busyness import Watch, wait_for_ports, wait_for_tcp_memory
 from labs.processes.interruption import run
+from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
-from labs.processes.sandbox.plan import Sandbox, original_paths
-from labs.processes.servers import Keepers, NotConfined, PackageNotImported
+from labs.processes.servers import NotConfined, PackageNotImported
 from labs.runner import output
 from labs.runner.failures import (
     frames_of,
@@ -51,20 +49,10 @@ PROOF: Final = 5
 Take a solution that is right in 40 % of its runs. If one pass were enough, this solution would pass 78 % of its tests
 on a busy machine. Because it needs five passes in a row, it passes only 41 %. A correct solution always passes.
 """
-SEED_BITS: Final = 48
-"""In the sandbox, each run gets a new seed of this length, unless the user has chosen one.
-
-So servers cannot know a test's random numbers in advance, even if earlier servers have found a way to leave them data.
-"""
 PAUSE: Final = 3.0
 """Seconds to wait before a run that failed on a busy machine is repeated."""
 LARGE_TRACE: Final = 1024**2
 """If a test passes in real processes, a trace with more bytes than this is deleted, unless the user asked for it."""
-MOST_KEPT: Final = 512 * 1024**2
-"""In the sandbox, a process keeps this many bytes of its tests' logs, traces and histories. It deletes further ones.
-
-Each of these files has a limit, but all together could fill the disk. The reference solution needs about 120 MiB.
-"""
 RECORDED_AGAIN: Final = 5
 """How many failed tests a process runs again to record all messages. If more fail, the first few traces are enough."""
 HARNESS_FAILED: Final = "The harness or the test itself failed, so this is no verdict on the solution."
@@ -84,23 +72,19 @@ def _always_counts(error: AssertionError) -> bool:
 class ProcessRunner:
     """Runs tests in real processes. They share their keepers (`Keepers`)."""
 
-    def __init__(self, run: str, options: TestOptions, turns: RunLock | None, sandbox: Sandbox | None) -> None:
+    def __init__(self, launcher: Launcher, options: TestOptions, turns: RunLock | None) -> None:
         self.options = options
         self._recorded_again = 0
-        self._room = math.inf if sandbox is None else MOST_KEPT
+        self._room = launcher.most_kept
         """How many more bytes of files this runner may keep."""
         self._turns = turns
-        self._shares_ports = sandbox is not None and not sandbox.has("network")
-        """Whether other submissions use the same ports. An earlier one could have occupied all of them."""
-        self._shares_disk = sandbox is None or sandbox.disk is None
-        """Whether the folders of the servers are on a disk that other programs can fill."""
+        self._launcher = launcher
         if options.show_output:
             os.environ[STAMP_OUTPUT] = "1"
-        self._keepers = Keepers(run, sandbox)
 
     def close(self) -> None:
         """Stop all processes that were started."""
-        self._keepers.close()
+        self._launcher.keepers.close()
 
     def _turn(self, alone: bool = False) -> AbstractContextManager[None]:
         return nullcontext() if self._turns is None else self._turns.taken(alone)
@@ -130,11 +114,9 @@ class ProcessRunner:
                 if self.options.sandbox:  # the closed connections of an earlier submission can hold this memory
                     wait_for_tcp_memory()
             with self._turn(alone=tried > 0):
-                if self.options.sandbox and self.options.seed is None:
-                    seed = secrets.randbits(SEED_BITS)
                 place = folder / f"again-{tried}" if tried else folder
                 failure = Failure("", seed, item.replay(self.options, "process", seed), str(place))
-                if self._shares_ports and not wait_for_ports():
+                if self._launcher.shares_ports and not wait_for_ports():
                     status: Status = "inconclusive"
                     failure.message = "the test was not started, because the machine had no free ports."
                 else:
@@ -173,7 +155,7 @@ class ProcessRunner:
         return failure
 
     def _once(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
-        """Run the test once. Its files count towards `MOST_KEPT`, even if its servers have made the harness fail."""
+        """Run the test once. Its files count towards `most_kept`, even if its servers have made the harness fail."""
         try:
             return run(self._live(item, seed, folder, failure, tap_all))
         finally:
@@ -183,14 +165,15 @@ class ProcessRunner:
         """Run the test in a new cluster, and record it. If it does not pass, write the reason into `failure`."""
         package = item.suite.package
         program = commands(self.options.submission).get(package) if self.options.submission else None
-        keeper = self._keepers.get(package, module_path(self.options.submission, package), program)
+        keeper = self._launcher.keepers.get(package, module_path(self.options.submission, package), program)
         header = header_of(item, "process", seed, failure.replay, complete=tap_all)
         recorder = Recorder(header, folder / events.FILE)
         recorder.flush()  # this creates the file: during the test, another submission could keep its folder locked
-        cluster = ProcessCluster(package, keeper, seed, folder, self.options.patience, recorder, tap_all)
+        cluster = self._launcher.cluster(package, keeper, seed, folder, self.options.patience, recorder, tap_all)
         try:
             status = await self._play(item, cluster, folder, failure)
             failure.tidy()
+            original_paths = self._launcher.original_paths
             failure.message, failure.stuck = original_paths(failure.message), original_paths(failure.stuck)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}
             recorder.add(verdict_of(status, cluster.recorded_until, failure, cluster.history))
@@ -208,7 +191,7 @@ class ProcessRunner:
         return status
 
     def _keep_if_there_is_room(self, folder: Path) -> None:
-        """Count the files of a run. If they do not fit into `MOST_KEPT` any more, replace them by a note."""
+        """Count the files of a run. If they do not fit into `most_kept` any more, replace them by a note."""
         files = [path for path in folder.rglob("*") if path.is_file()]
         size = sum(file.stat().st_size for file in files)
         if size <= self._room:
@@ -222,8 +205,8 @@ class ProcessRunner:
 
     async def _play(self, item: GradedItem, cluster: ProcessCluster, folder: Path, failure: Failure) -> Status:
         """Start the cluster, run the test, judge the result, and stop the cluster."""
-        ignores_disk = self.options.sandbox and self._shares_disk
-        has_own_network = self.options.sandbox and not self._shares_ports
+        ignores_disk = self.options.sandbox and self._launcher.shares_disk
+        has_own_network = self.options.sandbox and not self._launcher.shares_ports
         watch = Watch(cluster.processors.seconds, lambda: cluster.traffic, ignores_disk, has_own_network)
         complaint = ""
         lacked_memory = asyncio.Event()
@@ -274,7 +257,7 @@ class ProcessRunner:
         except Exception as error:
             failure.message = "".join([f"{HARNESS_FAILED}\n", *traceback.format_exception(error)])
             lacks_space = isinstance(error, OSError) and error.errno in space.FULL
-            is_full = lacks_space and (self._shares_disk or space.is_full(folder))
+            is_full = lacks_space and (self._launcher.shares_disk or space.is_full(folder))
             is_excused = is_full or (watch.complaint() and not isinstance(error, MemoryError))
             return "inconclusive" if is_excused else "error"
         else:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from common.mistakes import NO_PROMPT
-from labs.processes.sandbox.plan import Sandbox
+from labs.processes.launcher import Launcher
 from labs.runner.graded_item import GradedItem, World, WorldReport
 from labs.runner.in_processes import ProcessRunner
 from labs.runner.in_simulation import SimRunner
@@ -28,11 +28,11 @@ class Runner:
         options: TestOptions,
         sim_workers: int = 1,
         turns: RunLock | None = None,
-        sandbox: Sandbox | None = None,
+        launcher: Launcher | None = None,
     ) -> None:
         self.options = options
         self._turns = turns
-        self.processes = ProcessRunner(run, options, turns, sandbox)
+        self.processes = ProcessRunner(launcher or Launcher(run), options, turns)
         self.simulation = SimRunner(options, sim_workers)
 
     def close(self) -> None:

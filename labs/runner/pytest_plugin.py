@@ -20,7 +20,7 @@ from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from types import FrameType, ModuleType
-from typing import Any, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 import click
 import msgspec
@@ -29,8 +29,6 @@ import pytest
 
 from labs.cluster.grading import grade_of
 from labs.processes import leftovers, system
-from labs.processes.sandbox.limits import Limits
-from labs.processes.sandbox.plan import Sandbox
 from labs.runner import output
 from labs.runner.discovery import is_called
 from labs.runner.one_test import GradedItem, Runner, World
@@ -41,6 +39,10 @@ from labs.support.runfolders import Run, RunLock
 from labs.support.submission import packages
 from labs.support.suites import find_suites
 from labs.support.usage import BadUsage, discard
+
+if TYPE_CHECKING:
+    from labs.sandbox.confined_launcher import ConfinedLauncher
+    from labs.sandbox.plan import Sandbox
 
 OWN_OPTIONS: Final = {
     name: option
@@ -61,7 +63,7 @@ class Variant(NamedTuple):
 ASKED: Final = pytest.StashKey[TestOptions]()
 RUN: Final = pytest.StashKey[Run]()
 RUNNER: Final = pytest.StashKey[Runner]()
-SANDBOX: Final = pytest.StashKey[Sandbox | None]()
+SANDBOX: Final["pytest.StashKey[Sandbox | None]"] = pytest.StashKey()
 ATTEMPT: Final = pytest.StashKey[Attempt]()
 
 
@@ -108,20 +110,19 @@ def pytest_configure(config: pytest.Config) -> None:
     """Read the options, and make SIGTERM end a run in the same way as Ctrl-C."""
     try:
         options = _asked_for(config)
-        limits = Limits.parse(options.limits or "")
         handed: dict[str, Any] | None = getattr(config, "workerinput", None)
         if handed:
             run = Run(handed["lab_run"], Path(handed["lab_folder"]), handed["lab_prunable"])
             system.die_with_parent(os.getppid())  # the keepers then stop their servers
         else:
             run = Run.begin(None if options.out is None else str(options.out))
-        sandbox = _sandbox(options, limits, handed, run, config.getoption("collectonly"))
+        confined = _confined(options, handed, run, config.getoption("collectonly")) if options.sandbox else None
     except BadUsage as error:
         raise pytest.UsageError(str(error)) from None
     config.stash[RUN] = run
-    config.stash[SANDBOX] = sandbox
+    config.stash[SANDBOX] = confined.sandbox if confined else None
     config.stash[ASKED] = options
-    config.stash[RUNNER] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), sandbox)
+    config.stash[RUNNER] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), confined)
     if terminal := config.getoption("prompt_on"):
         config.stash[RUNNER].simulation.prompt_on(terminal)
     if options.coverage:
@@ -130,27 +131,27 @@ def pytest_configure(config: pytest.Config) -> None:
         signal.signal(signal.SIGTERM, _interrupt)
 
 
-def _sandbox(
-    options: TestOptions, limits: Limits, handed: dict[str, Any] | None, run: Run, collects_only: bool
-) -> Sandbox | None:
-    """Return the sandbox of this run, or None if there is none.
+def _confined(options: TestOptions, handed: dict[str, Any] | None, run: Run, collects_only: bool) -> "ConfinedLauncher":
+    """Return the launcher for a run in the sandbox.
 
     The process that begins the run prepares and enters the sandbox. Its worker processes are already inside the sandbox
     when they start. Each worker has its own network, so that servers of different tests cannot talk to each other.
 
     Raises `BadUsage` if this machine cannot stop servers from changing their own results.
     """
-    if not options.sandbox:
-        return None
+    from labs.sandbox.confined_launcher import ConfinedLauncher
+    from labs.sandbox.limits import Limits
+    from labs.sandbox.plan import Sandbox
+
     if handed:
-        return msgspec.json.decode(handed["lab_sandbox"], type=Sandbox)
-    sandbox = Sandbox.prepare(limits, run.folder, lends=options.reference is not None)
+        return ConfinedLauncher(run.id, msgspec.json.decode(handed["lab_sandbox"], type=Sandbox))
+    sandbox = Sandbox.prepare(Limits.parse(options.limits or ""), run.folder, lends=options.reference is not None)
     if not collects_only:
         run.make_folder()
         sandbox.enter()
         sandbox.limit_own_memory()
         sandbox.close_files(*([options.submission.resolve()] if options.submission else []))
-    return sandbox
+    return ConfinedLauncher(run.id, sandbox)
 
 
 def _interrupt(number: int, frame: FrameType | None) -> None:

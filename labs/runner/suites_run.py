@@ -14,7 +14,6 @@ import msgspec
 import pytest
 
 from labs.processes import quota
-from labs.processes.sandbox.plan import missing_layers
 from labs.runner.discovery import items_called
 from labs.runner.display import Reporter, Simplify, Terminal
 from labs.runner.options import OWN_CODE, TestOptions
@@ -94,8 +93,14 @@ def _summary(options: TestOptions, lab: str, reporter: Reporter) -> RunResult:
         limits=points.limits(tests),
         tests=reporter.results(),
         interrupted=reporter.interrupted,
-        missing_layers=[*missing_layers(reporter.folder)],
+        missing_layers=_missing_layers(reporter.folder) if options.sandbox else [],
     )
+
+
+def _missing_layers(run: Path) -> list[str]:
+    from labs.sandbox.plan import missing_layers
+
+    return [*missing_layers(run)]
 
 
 def _report(options: TestOptions, lab: str, reporter: Reporter) -> Path | None:

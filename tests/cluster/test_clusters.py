@@ -20,10 +20,11 @@ from labs.cluster.disks import DiskFaults
 from labs.cluster.stored_files import KEPT
 from labs.debugger.inspection import look_into
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.sandbox.layers import probe
-from labs.processes.sandbox.limits import Limits
-from labs.processes.sandbox.plan import Sandbox
 from labs.processes.servers import Keepers
+from labs.sandbox.confined_launcher import ConfinedLauncher
+from labs.sandbox.layers import probe
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import Sandbox
 from labs.simulation.one_run import run
 from labs.simulation.sim_cluster import SimCluster
 
@@ -38,11 +39,11 @@ def simulated(scenario: Scenario) -> None:
         assert outcome.status == "passed", outcome.message
 
 
-def in_processes(keepers: Keepers, scenario: Scenario) -> None:
+def in_processes(keepers: Keepers, scenario: Scenario, kind=ProcessCluster) -> None:
     """Run a scenario with real processes."""
 
     async def main() -> None:
-        async with ProcessCluster("disk_lab", keepers.get("disk_lab", [HERE])) as cluster:
+        async with kind("disk_lab", keepers.get("disk_lab", [HERE])) as cluster:
             await scenario(cluster)
 
     with asyncio.Runner(loop_factory=new_event_loop) as runner:
@@ -107,9 +108,9 @@ def test_a_server_in_the_sandbox_reaches_its_disk(tmp_path: Path) -> None:
     if not next(layer for layer in found if layer.name == "links").works:
         pytest.skip("the layer links is missing")
     sandbox = Sandbox([layer for layer in found if layer.name != "network"], Limits())
-    keepers = Keepers(f"test-{uuid.uuid4().hex}", sandbox)
+    keepers = ConfinedLauncher(f"test-{uuid.uuid4().hex}", sandbox).keepers
     try:
-        in_processes(keepers, kill_and_restart)
+        in_processes(keepers, kill_and_restart, ConfinedLauncher.cluster)
     finally:
         keepers.close()
 

@@ -16,9 +16,9 @@ import pytest
 
 from labs.course.grade import dask_cluster
 from labs.course.grade.job import GradingJob, GradingResult
-from labs.processes.sandbox.layers import Layer, Name
-from labs.processes.sandbox.limits import Limits
-from labs.processes.sandbox.plan import Sandbox
+from labs.sandbox.layers import Layer, Name
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import Sandbox
 from labs.starter import unpacking
 from tests.commands import LIMIT, lab
 from tests.grade.classes import QUICK, events, results, right, runs_of, started, timeless, until, wrong

@@ -11,7 +11,8 @@ import psutil
 import pytest
 
 from labs.course.grade.job import CRASHED, ENDED, GradingJob, Running, told
-from labs.processes.leftovers import KEEPER
+from labs.processes import logs
+from labs.processes.leftovers import KEEPERS
 from labs.scoring.results import ATTEMPTS, Attempt, Failure, Status
 from labs.support import jsonlines
 from tests.grade.classes import right, runs_of, until
@@ -69,7 +70,7 @@ def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_pat
     harness = psutil.Process(running._process.pid)
     try:
         until(lambda: any(tmp_path.glob("runs/1/*/*/net/vs*/vs*")), "the view service to listen")
-        (keeper,) = (child for child in harness.children() if KEEPER in child.cmdline())
+        (keeper,) = (child for child in harness.children() if KEEPERS & set(child.cmdline()))
         keeper.suspend()
     finally:
         running.kill()
@@ -172,14 +173,15 @@ def test_a_test_during_which_the_harness_is_killed_has_no_verdict_and_the_others
     running = Running(waits, without_failure_detection(tmp_path / "alice"), tmp_path / "1")
     try:
         until(lambda: any(tmp_path.glob("1/*/test_backup_takes_over/net/vs*/vs*")), "the view service to listen")
-        (tmp_path / "1" / "logs-of-the-sandbox").mkdir()
+        log = next(tmp_path.glob("1/*/test_backup_takes_over/logs/vs*.log"))
+        logs.append(log, "line\n" * logs.MOST_KEPT)
         running.kill()
         came = running.wait()
     finally:
         running.kill()
     assert came.outcome == "graded"
     assert [(test.status, test.message) for test in came.tests] == [("inconclusive", ENDED), ("passed", "")]
-    assert not (tmp_path / "1" / "logs-of-the-sandbox").exists(), "these logs can be very long"
+    assert logs.size_of(log) < 2 * logs.MOST_KEPT
 
 
 def test_a_test_is_not_reported_before_all_its_repeats_are_over(

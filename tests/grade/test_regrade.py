@@ -26,10 +26,10 @@ from labs.course.grade.job import GradingJob, GradingResult
 from labs.course.grade.journal import Graded, GradingStarted, Journal, JournalHeader, Settings, now
 from labs.course.grade.regrade import _as_it_is, _ids
 from labs.course.version import version
-from labs.processes.sandbox.limits import Limits
-from labs.processes.sandbox.plan import Sandbox
 from labs.runner.in_processes import PROOF
 from labs.runner.suites_run import catalogue
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import Sandbox
 from labs.scoring.results import Attempt
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, lab

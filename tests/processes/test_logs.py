@@ -39,7 +39,7 @@ def test_a_long_log_loses_its_middle(tmp_path: Path) -> None:
 
 
 def test_a_log_that_becomes_shorter_is_read_from_its_start(tmp_path: Path) -> None:
-    """A server can empty its log, and it begins a new one after a restart in the sandbox."""
+    """A server can empty its log."""
     log = tmp_path / "log"
     follower = logs.Follower(log, "a")
     log.write_text("a first line\n")
@@ -77,7 +77,7 @@ async def test_an_endless_log_is_cut_but_keeps_its_last_lines(
     await cluster.call("a", Flood(1000), timeout=SOON)
     monkeypatch.setattr(logs, "MOST_BYTES", 500_000)
     await cluster.until(is_cut, SOON, "the log to be cut")
-    await cluster._change_log("a", logs.size_of)  # we may have seen the note while the lines behind it were written
+    await cluster._logs.change("a", logs.size_of)  # we may have seen the note while the lines behind it were written
     assert "line 999 x" in cluster.log("a").splitlines()[-1]
 
 

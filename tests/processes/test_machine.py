@@ -10,13 +10,13 @@ import sys
 import time
 from pathlib import Path
 from subprocess import PIPE
+from unittest.mock import Mock
 
 import pytest
 
-from labs.processes import busyness
+from labs.processes import busyness, tcp_table
 from labs.processes.busyness import MOST_LAG, MOST_READ, MOST_TRAFFIC, Counters, Traffic, Watch
 from labs.processes.quota import cores
-from labs.processes.sandbox import tcp_table
 from tests.commands import ROOT
 
 WATCHING = """
@@ -118,10 +118,12 @@ def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.Mon
     assert "90%" in seen.complaint()
 
 
-def test_missing_counters_are_zero() -> None:
-    counters = busyness.read_counters()
-    assert counters.stolen >= 0
-    assert counters.pressed >= 0
+@pytest.mark.parametrize("answer", [{"side_effect": FileNotFoundError}, {"return_value": b"another format"}])
+def test_missing_counters_are_zero(answer, monkeypatch):
+    monkeypatch.setattr(busyness, "_read", Mock(**answer))
+    _, *counters = busyness.read_counters()
+    assert counters == [0, 0, 0, 0]
+    assert busyness.memory_kills() == 0
 
 
 def test_delays_caused_by_the_servers_themselves_are_no_excuse() -> None:

@@ -19,7 +19,6 @@ from labs.cluster.grading import live_memory, until_freed
 from labs.processes import process_cluster
 from labs.processes.leftovers import belonging
 from labs.processes.process_cluster import ProcessCluster
-from labs.processes.sandbox import consumption
 from labs.processes.servers import PackageNotImported, ServerStarter
 from labs.services.viewservice import Players
 from labs.support.submission import SubmissionCommand
@@ -59,15 +58,6 @@ async def test_work_that_a_server_gives_the_harness_is_not_taken_for_a_busy_mach
     asyncio.get_running_loop().call_soon(work)
     await players.wait(0.01)
     assert players.late <= cluster.now() - began - 0.3
-
-
-async def test_memory_is_not_reported_as_0_if_the_first_thread_has_ended(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    await cluster.start("adder", "a")
-    monkeypatch.setattr(consumption, "is_headless", lambda _: True)
-    with pytest.raises(ServerStopped, match="it ended its first thread"):
-        cluster.memory("a")
 
 
 async def test_a_restarted_server_has_the_same_arguments_but_no_memory(cluster: ProcessCluster) -> None:

@@ -10,7 +10,7 @@ from toy_lab.messages import Add, Crash, Echo, Lend, Numbers, Send, Spin
 
 from common.snapshot import Place, Snapshot, Task
 from labs.cluster import stuck
-from labs.processes import process_cluster as process_cluster
+from labs.processes import snapshots
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
 from labs.support.submission import SubmissionCommand
@@ -24,8 +24,8 @@ SOON = 60.0
 @pytest.fixture(autouse=True)
 def _patience(monkeypatch: pytest.MonkeyPatch) -> None:
     """Give servers on a slow machine enough time to write their snapshots."""
-    monkeypatch.setattr(process_cluster, "SNAPSHOT_WITHIN", SOON)
-    monkeypatch.setattr(process_cluster, "TRACE_WITHIN", SOON)
+    monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", SOON)
+    monkeypatch.setattr(snapshots, "TRACE_WITHIN", SOON)
 
 
 async def until_waiting(cluster: ProcessCluster, *names: str) -> None:
@@ -63,7 +63,7 @@ async def test_a_cycle_of_waiting_servers_is_reported(cluster: ProcessCluster, t
 async def test_the_report_shows_where_a_busy_server_is(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(process_cluster, "SNAPSHOT_WITHIN", 0.3)
+    monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", 0.3)
     await cluster.start("adder", "a")
     spinning = cluster.spawn(cluster.call("a", Spin(), timeout=None))
     await cluster.until(lambda: "spinning" in cluster.log("a"), SOON, "a to spin")
@@ -77,7 +77,7 @@ async def test_the_report_shows_where_a_busy_server_is(
 async def test_the_traceback_of_a_busy_server_is_read_when_it_is_complete(
     cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(process_cluster, "SNAPSHOT_WITHIN", 0.0)
+    monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", 0.0)
     pieces = (
         *("Current thread 0x1 (most recent call first):\n", '  File "mine.py", line 7 in work\n', '  File "<frozen '),
         'runpy>", line 198 in _run_module_as_main\n',
@@ -109,8 +109,8 @@ async def test_the_report_contains_no_line_of_a_file_that_only_a_server_has_name
     secret = tmp_path / "secret.py"
     secret.write_text("the solution\n")
     await cluster.start("adder", "a")
-    monkeypatch.setattr(process_cluster, "SNAPSHOT_WITHIN", 0.0)
-    monkeypatch.setattr(ProcessCluster, "_sandboxed", True)
+    monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", 0.0)
+    monkeypatch.setattr(ProcessCluster, "_is_trusted", False)
     trace = f'Thread 0x1 (most recent call first):\n  File "{secret}", line 1 in _run_module_as_main\n'
 
     def write_trace(*_: object) -> None:
@@ -132,7 +132,7 @@ async def test_a_snapshot_that_cannot_be_read_is_ignored(
     """A submission can write anything into its snapshot, for example a list that is nested too deeply."""
     await cluster.start("adder", "a")
     file = cluster.net / "a" / ".snapshot"
-    monkeypatch.setattr(process_cluster, "TRACE_WITHIN", 0.0)
+    monkeypatch.setattr(snapshots, "TRACE_WITHIN", 0.0)
     for text in ("", "{}" * 2, '{"x":' + "[" * 100_000):
         monkeypatch.setattr(cluster._running("a"), "signal", lambda *_, text=text: file.write_text(text))
         assert (await cluster.snapshot("a")).state == "busy"

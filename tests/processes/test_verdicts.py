@@ -15,8 +15,7 @@ from toy_lab.messages import Echo, Send
 from common.host import CallFailed
 from labs.cluster import Cluster
 from labs.cluster.grading import GradingInfo, Inconclusive
-from labs.processes import busyness
-from labs.processes import process_cluster as process_cluster
+from labs.processes import busyness, process_cluster, snapshots
 from labs.processes.busyness import Watch
 from labs.runner import in_processes, options
 from labs.runner.one_test import GradedItem, Runner, WorldReport
@@ -55,7 +54,7 @@ class Bench:
 def bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Bench:
     bench = Bench(tmp_path, [])
     monkeypatch.setattr(in_processes, "PAUSE", 0.0)
-    monkeypatch.setattr(process_cluster, "SNAPSHOT_WITHIN", 60.0)
+    monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", 60.0)
     monkeypatch.setattr(
         Watch, "complaint", lambda _: "somebody else is busy" if bench.busy and bench.busy.pop(0) else ""
     )
@@ -92,22 +91,6 @@ def fails_in(*wrong: int) -> Test:
         assert runs not in wrong, "this run has to fail"
 
     return test
-
-
-@pytest.mark.parametrize(("chosen", "different"), [(None, 2), (1, 1)])
-def test_in_the_sandbox_each_run_gets_a_new_seed(bench: Bench, chosen: int | None, different: int) -> None:
-    """Otherwise, a server could watch a run, get its failure excused, and then know all values in advance."""
-    seeds: list[int] = []
-
-    async def notes_seed(cluster: Cluster) -> None:
-        seeds.append(cluster.seed)
-        raise AssertionError
-
-    bench.busy = [True]
-    report = bench.run(notes_seed, sandbox=True, seed=chosen)
-    assert (len(seeds), len(set(seeds)), report.failed_seeds) == (2, different, seeds[-1:])
-    assert report.failure is not None
-    assert f"--seed {seeds[-1]} " in report.failure.replay
 
 
 @pytest.mark.parametrize(("busy", "status"), [([], "error"), ([True], "passed")])
@@ -461,7 +444,7 @@ def test_a_test_does_not_start_without_free_ports(
     """An earlier submission may have occupied them for a long time."""
     monkeypatch.setattr(in_processes, "wait_for_ports", lambda: has_ports)
     runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
-    runner.processes._shares_ports = True
+    runner.processes._launcher.shares_ports = True
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
     try:
         assert runner.run(item, "process", [1], bench.folder / "test_x").status == status

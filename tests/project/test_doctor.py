@@ -6,7 +6,7 @@ import pytest
 from click.testing import CliRunner
 
 from labs import cli, doctor
-from labs.processes.sandbox import layers
+from labs.sandbox import layers
 
 
 def runtime(folder: Path, name: str, text: str) -> None:

@@ -18,7 +18,7 @@ BORROWS: Final = {"lab3_shardkv": ("lab2_kvpaxos.durable", "lab2_kvpaxos.paxos",
 SKELETONS: Final = "labs/starter/skeleton/**/*.py"
 """The files with which students begin. They are stored in the harness, but are not part of it."""
 PACKAGES: Final = (
-    *("support", "traces", "cluster", "services", "processes", "simulation", "linearizability", "scoring"),
+    *("support", "traces", "cluster", "services", "processes", "sandbox", "simulation", "linearizability", "scoring"),
     *("report", "runner", "prompt", "debugger", "live", "starter", "course", "benchmark"),
 )
 """The packages of the harness. Each one imports only itself and the packages before it."""

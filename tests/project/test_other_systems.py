@@ -14,8 +14,8 @@ import pytest
 
 from common import platforms
 from labs import doctor
-from labs.processes.sandbox import layers
 from labs.runner.in_processes import HARNESS_FAILED
+from labs.sandbox import layers
 from labs.starter import unpacking
 from labs.starter.apart import MachineFailed, apart
 from labs.support.usage import BAD_USAGE, INCONCLUSIVE, PASSED

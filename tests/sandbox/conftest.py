@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 
 import pytest
 
-from labs.processes.sandbox import layers
+from labs.sandbox import layers
 from tests.commands import LIMIT
 from tests.grade.classes import make_hasty
 
@@ -135,16 +135,3 @@ def grade(workshop: Path) -> Grade:
         return Graded(done.returncode, json.loads((folder / "result.json").read_text()), done.stdout, folder / "run")
 
     return grade
-
-
-@pytest.fixture
-def good(workshop: Path, grade: Grade) -> Callable[[], None]:
-    """A function that grades a correct submission, to check that an earlier submission has not harmed the machine."""
-
-    def good() -> None:
-        graded = grade(make_submission(workshop), "viewservice", "test_first_primary")
-        if graded.statuses() == ["inconclusive"]:
-            pytest.skip("the result is inconclusive, because this machine is too busy")
-        assert graded.statuses() == ["passed"], graded.said
-
-    return good

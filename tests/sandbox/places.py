@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Final, NamedTuple, NoReturn
 
 from labs.processes import system
-from labs.processes.sandbox import kernel, seccomp, system_calls
+from labs.sandbox import kernel, seccomp, system_calls
 
 NEW_NAMESPACES: Final = 0x7E020000
 """All flags of `clone` that create a namespace."""

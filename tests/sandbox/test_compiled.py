@@ -4,12 +4,12 @@ import subprocess
 import sys
 from pathlib import Path
 
-from labs.processes.sandbox.compiled import MOST_COMPILED
+from labs.sandbox.compiled import MOST_COMPILED
 
 IMPORT = """
 import importlib, sys
 from pathlib import Path
-from labs.processes.sandbox.compiled import CompiledModules
+from labs.sandbox.compiled import CompiledModules
 
 package = Path(sys.argv[1])
 sys.meta_path.insert(0, CompiledModules([package]))

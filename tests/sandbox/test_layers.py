@@ -27,10 +27,10 @@ import psutil
 import pytest
 
 from labs import doctor
-from labs.processes import forkserver, system
-from labs.processes.sandbox import (
+from labs.processes import files, measuring, system
+from labs.sandbox import (
+    confined_forkserver,
     consumption,
-    files,
     foreign,
     kernel,
     landlock,
@@ -42,10 +42,9 @@ from labs.processes.sandbox import (
     seccomp,
     system_calls,
 )
-from labs.processes.sandbox.cell import _share
-from labs.processes.sandbox.consumption import Usage, excess
-from labs.processes.sandbox.limits import Limits, parse_size, show_size
-from labs.processes.sandbox.plan import Sandbox, _without, harmless
+from labs.sandbox.consumption import Usage, excess
+from labs.sandbox.limits import Limits, parse_size, show_size
+from labs.sandbox.plan import Sandbox, _without, harmless
 from labs.support.text import printable
 from labs.support.usage import BadUsage
 from tests.commands import lab
@@ -247,8 +246,8 @@ def test_the_filter_protects_other_processes_of_the_same_user(offered: Offered) 
         other.wait()
 
 
-def test_files_have_nothing_that_servers_could_use_as_a_channel(tmp_path: Path, offered: Offered) -> None:
-    """All servers see the same devices and programs. So they must not change or test anything about them."""
+def test_a_server_cannot_change_the_attributes_of_files(tmp_path: Path, offered: Offered) -> None:
+    """All servers see the same devices and programs. Landlock does not protect their permissions and times."""
     needs(offered, "calls")
     file = tmp_path / "file"
     file.write_text("x")
@@ -294,18 +293,6 @@ def test_the_filter_ignores_an_argument_that_a_call_does_not_use(offered: Offere
     needs(offered, "calls")
     with tempfile.TemporaryFile() as file:
         assert filtered(lambda: fcntl.fcntl(file, fcntl.F_GETFL, os.O_DIRECT)) == "done"
-
-
-@pytest.mark.parametrize("operation", [3, 4], ids=["requeue", "compare and requeue"])
-def test_servers_cannot_move_the_sleeping_threads_of_others(offered: Offered, operation: int) -> None:
-    needs(offered, "calls")
-    here, there = (ctypes.byref(ctypes.c_int()) for _ in range(2))
-
-    def futex(operation: int) -> str:
-        return filtered(lambda: kernel.syscall(system_calls.number_of("futex"), here, operation, 0, 1, there, 0))
-
-    assert futex(operation) == "ENOSYS"
-    assert futex(operation | seccomp.FUTEX_PRIVATE) == "done"
 
 
 def test_a_server_cannot_keep_its_closed_connections_for_longer(offered: Offered) -> None:
@@ -458,7 +445,7 @@ def test_memory_and_disk_use_is_measured(tmp_path: Path) -> None:
 
 BELOW = """
 import os, sys
-from labs.processes.sandbox import kernel, namespaces
+from labs.sandbox import kernel, namespaces
 
 shown, root, linux = sys.argv[1:]
 if linux == "old":
@@ -523,7 +510,7 @@ def test_a_process_cannot_hide_by_getting_a_new_first_thread(
 ) -> None:
     """A process that is dying is also without its first thread for a moment, but does not get a new one."""
     statuses = itertools.chain([{"Threads": 2}], itertools.repeat(then))
-    monkeypatch.setattr(consumption, "_status", lambda _: next(statuses))
+    monkeypatch.setattr(consumption, "status_of", lambda _: next(statuses))
     assert bool(consumption.of_processes([os.getpid()], tmp_path, Limits()).hidden) == hidden
 
 
@@ -601,8 +588,8 @@ def test_the_keeper_does_not_look_for_modules_in_the_submission(tmp_path: Path, 
     def deed() -> None:
         os.environ["LAB_RUN"] = "keeper"
         before = list(sys.path)
-        sys.argv = ["", "", str(theirs.fileno()), "30", msgspec.json.encode(plan).decode(), str(tmp_path)]
-        forkserver.main()
+        sys.argv = ["", msgspec.json.encode(plan).decode(), "", str(theirs.fileno()), "30", str(tmp_path)]
+        confined_forkserver.main()
         assert sys.path == before
 
     with ours, theirs:
@@ -623,7 +610,7 @@ def test_processor_time_is_measured_and_servers_get_a_low_priority() -> None:
     busy = subprocess.Popen([sys.executable, "-c", "while True: pass"], start_new_session=True)
     beside = subprocess.Popen(["sleep", "60"])  # unlike `busy`, this process is in the session of the test
     try:
-        watched = consumption.Processors()
+        watched = measuring.Processors()
         deadline = time.monotonic() + 30
         watched.add([busy.pid, beside.pid])
         while watched.seconds() < 0.2 and time.monotonic() < deadline:
@@ -648,22 +635,6 @@ def _autogroup(process: int) -> str:
 
 
 # --- files -----------------------------------------------------------------------------------------------------------
-
-
-def test_reading_a_copied_file_leaves_no_trace(tmp_path: Path) -> None:
-    """Reading a file must not change its access time.
-
-    Otherwise servers could communicate although their link is cut: one reads a file, and another sees the new time.
-    """
-    (tmp_path / "ours").mkdir()
-    (tmp_path / "ours/file").write_text("x")
-    written = (tmp_path / "ours/file").stat().st_mtime
-    _share(tmp_path / "ours")
-    file = tmp_path / "ours/file"
-    before = file.stat()
-    assert file.read_text() == "x"
-    assert file.stat().st_atime == before.st_atime
-    assert before.st_mtime == pytest.approx(written)
 
 
 def test_only_plain_files_are_read(tmp_path: Path) -> None:

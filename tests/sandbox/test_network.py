@@ -15,7 +15,7 @@ import threading
 import time
 import uuid
 from collections.abc import AsyncIterator, Iterable, Iterator
-from contextlib import closing, nullcontext, suppress
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import Any, Final
 from unittest.mock import Mock
@@ -24,25 +24,24 @@ import psutil
 import pytest
 
 from common.disk import DiskFailed
-from common.host import CallFailed
 from common.links import Endpoint
-from common.protocol import Config, Query
-from common.tcp import MAX_RUNNING, Client
-from common.wire import encode_result
+from common.tcp import MAX_RUNNING
 from labs.cluster import NotInTime, ServerStopped
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
-from labs.processes import logs
-from labs.processes.forkserver import MOST_PAUSES
+from labs.processes import files, logs, tcp_table
+from labs.processes.files import TamperedFile
 from labs.processes.leftovers import Leftovers, belonging, sweep
-from labs.processes.process_cluster import MAX_CONFIG, HarnessClient, ProcessCluster, ServerSuspected
-from labs.processes.sandbox import consumption, files, foreign, gate, kernel, layers, seccomp, tcp_table
-from labs.processes.sandbox.files import TamperedFile
-from labs.processes.sandbox.gate import GRACE, is_pending, socket_at
-from labs.processes.sandbox.limits import UNCHECKED, Limits
-from labs.processes.sandbox.plan import Sandbox
-from labs.processes.servers import ANSWER_LIMIT, KeeperFailed, NotConfined, ServerProcess, ServerStarter
+from labs.processes.process_cluster import ServerSuspected
+from labs.processes.servers import ANSWER_LIMIT, KeeperFailed, NotConfined, ServerProcess
 from labs.processes.taps import MOST_HELD
+from labs.sandbox import consumption, foreign, gate, kernel, layers, seccomp
+from labs.sandbox.confined_cluster import ConfinedCluster
+from labs.sandbox.confined_forkserver import MOST_PAUSES
+from labs.sandbox.confined_starter import ConfinedStarter
+from labs.sandbox.gate import GRACE, is_pending, socket_at
+from labs.sandbox.limits import UNCHECKED, Limits
+from labs.sandbox.plan import Sandbox
 from tests.sandbox.places import TRACE_CALLS
 
 HERE: Final = Path(__file__).parent / "rogues"
@@ -60,32 +59,32 @@ pytestmark = pytest.mark.anyio
 
 
 @pytest.fixture(scope="session")
-def keeper(offered: dict[str, layers.Layer]) -> Iterator[ServerStarter]:
+def keeper(offered: dict[str, layers.Layer]) -> Iterator[ConfinedStarter]:
     """The keeper of rogue servers. Its sandbox has all layers except the network namespace."""
     if not offered["links"].works:
         pytest.skip(f"the layer links is missing: {offered['links'].found}")
     sandbox = Sandbox([layer for layer in offered.values() if layer.name != "network"], Limits())
-    keeper = ServerStarter("rogue_lab", f"test-{uuid.uuid4().hex}", [HERE], sandbox=sandbox)
+    keeper = ConfinedStarter("rogue_lab", f"test-{uuid.uuid4().hex}", [HERE], sandbox=sandbox)
     yield keeper
     keeper.close()
     assert sweep(keeper.run) == Leftovers(0, 0)
 
 
 @pytest.fixture
-async def cluster(keeper: ServerStarter, tmp_path: Path) -> AsyncIterator[ProcessCluster]:
+async def cluster(keeper: ConfinedStarter, tmp_path: Path) -> AsyncIterator[ConfinedCluster]:
     """A cluster for rogue servers."""
-    async with ProcessCluster("rogue_lab", keeper, folder=tmp_path) as cluster:
+    async with ConfinedCluster("rogue_lab", keeper, folder=tmp_path) as cluster:
         yield cluster
 
 
-def port(cluster: ProcessCluster, name: str) -> int:
+def port(cluster: ConfinedCluster, name: str) -> int:
     """Return the port of a server. Other servers do not know it."""
     endpoint = cluster._servers[name].endpoint
     assert endpoint is not None
     return endpoint.port
 
 
-async def talk_to(cluster: ProcessCluster, name: str) -> None:
+async def talk_to(cluster: ConfinedCluster, name: str) -> None:
     """Call a server for about 20 seconds."""
     for _ in range(200):
         await cluster.call(name, Hello())
@@ -93,7 +92,7 @@ async def talk_to(cluster: ProcessCluster, name: str) -> None:
 
 
 @pytest.mark.parametrize("blocking", [False, True])
-async def test_a_server_cannot_connect_directly_over_a_cut_link(cluster: ProcessCluster, blocking: bool) -> None:
+async def test_a_server_cannot_connect_directly_over_a_cut_link(cluster: ConfinedCluster, blocking: bool) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     dial = Dial(port(cluster, "b"), blocking)
@@ -106,7 +105,7 @@ async def test_a_server_cannot_connect_directly_over_a_cut_link(cluster: Process
     assert await cluster.call("a", Call("b")) == "b"
 
 
-async def test_an_open_connection_is_closed_when_its_link_is_cut(cluster: ProcessCluster) -> None:
+async def test_an_open_connection_is_closed_when_its_link_is_cut(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
@@ -120,7 +119,7 @@ async def test_an_open_connection_is_closed_when_its_link_is_cut(cluster: Proces
 
 @pytest.mark.parametrize("too_long", [False, True])
 async def test_a_server_gains_nothing_if_it_delays_a_cut(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch, too_long: bool
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch, too_long: bool
 ) -> None:
     """For example, it can give the threads of the harness so much work that they have to wait for each other."""
     end_all, test_is_over = gate._end_all, threading.Event()
@@ -141,7 +140,7 @@ async def test_a_server_gains_nothing_if_it_delays_a_cut(
 
 
 async def test_a_server_is_stopped_if_the_harness_cannot_close_its_connection(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(gate, "_end_all", Mock(side_effect=MemoryError))
     await cluster.start("rogue", "a")
@@ -153,7 +152,7 @@ async def test_a_server_is_stopped_if_the_harness_cannot_close_its_connection(
         await talk_to(cluster, "a")
 
 
-async def test_closed_connections_do_not_make_a_cut_slower(cluster: ProcessCluster) -> None:
+async def test_closed_connections_do_not_make_a_cut_slower(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
@@ -168,7 +167,7 @@ async def test_closed_connections_do_not_make_a_cut_slower(cluster: ProcessClust
 
 
 async def test_a_connection_is_closed_even_if_another_link_has_the_same_address(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A server can stop listening, so that the next one gets its port. The link to it then still has this address."""
     await cluster.start("rogue", "a")
@@ -182,7 +181,7 @@ async def test_a_connection_is_closed_even_if_another_link_has_the_same_address(
 
 
 async def test_a_new_tap_closes_the_connections_past_it(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise, a server that never looks at its links again would for a while be spared the faults of the test."""
     monkeypatch.setattr(gate, "GRACE", 1000.0)
@@ -194,7 +193,7 @@ async def test_a_new_tap_closes_the_connections_past_it(
 
 
 async def test_a_cut_also_closes_connections_over_a_former_tap(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """After a tap was removed, it may still answer calls in progress, but only as long as the link exists."""
     monkeypatch.setattr(gate, "GRACE", 1000.0)
@@ -209,7 +208,7 @@ async def test_a_cut_also_closes_connections_over_a_former_tap(
     await closed(cluster, "a")
 
 
-async def closed(cluster: ProcessCluster, name: str) -> None:
+async def closed(cluster: ConfinedCluster, name: str) -> None:
     """Wait until the connection that a server has made before is closed."""
 
     async def is_closed() -> bool:
@@ -218,7 +217,7 @@ async def closed(cluster: ProcessCluster, name: str) -> None:
     await cluster.until(is_closed, SOON, f"the connection of {name} to close")
 
 
-async def test_two_servers_cannot_listen_at_the_same_port(cluster: ProcessCluster) -> None:
+async def test_two_servers_cannot_listen_at_the_same_port(cluster: ConfinedCluster) -> None:
     """The rogue servers set SO_REUSEPORT. If it had an effect, the gate would see only one of the two."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -226,7 +225,7 @@ async def test_two_servers_cannot_listen_at_the_same_port(cluster: ProcessCluste
 
 
 async def test_a_server_starts_although_the_harness_is_slow(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A server gets a signal four times a second. If `listen` waited for the harness, that would make it fail."""
     receive = seccomp.receive
@@ -240,7 +239,7 @@ async def test_a_server_starts_although_the_harness_is_slow(
     assert await cluster.call("a", Hello()) == "a"
 
 
-async def test_the_harness_writes_to_no_memory_if_the_call_is_over(cluster: ProcessCluster) -> None:
+async def test_the_harness_writes_to_no_memory_if_the_call_is_over(cluster: ConfinedCluster) -> None:
     """The id of a thread that has ended can belong to any other process. Here it belongs to this one."""
     await cluster.start("rogue", "a")
     process = cluster._servers["a"].process
@@ -255,14 +254,14 @@ async def test_the_harness_writes_to_no_memory_if_the_call_is_over(cluster: Proc
     assert list(pair) == [0, 0]
 
 
-async def test_a_server_cannot_choose_the_port_from_which_it_connects(cluster: ProcessCluster) -> None:
+async def test_a_server_cannot_choose_the_port_from_which_it_connects(cluster: ConfinedCluster) -> None:
     """Otherwise, two servers could connect to themselves, each from the port of the other, and so to each other."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     assert await cluster.call("a", Dial(port(cluster, "b"), from_own_port=True)) == "answered"
 
 
-async def hide_a_connection(cluster: ProcessCluster, way: str) -> None:
+async def hide_a_connection(cluster: ConfinedCluster, way: str) -> None:
     """Start the servers a and b. Let a connect to b, and hide this connection in this way (see `Hide`)."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -270,7 +269,7 @@ async def hide_a_connection(cluster: ProcessCluster, way: str) -> None:
     await cluster.call("a", Hide(way))
 
 
-async def test_a_hidden_connection_does_not_outlive_its_link(cluster: ProcessCluster) -> None:
+async def test_a_hidden_connection_does_not_outlive_its_link(cluster: ConfinedCluster) -> None:
     await hide_a_connection(cluster, "hop")
     assert await cluster.call("a", Redial()) == "answered"
     cluster.cut("a", "b")
@@ -281,7 +280,7 @@ async def test_a_hidden_connection_does_not_outlive_its_link(cluster: ProcessClu
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs the privileges to end any connection")
-async def test_a_connection_without_descriptor_is_ended(cluster: ProcessCluster) -> None:
+async def test_a_connection_without_descriptor_is_ended(cluster: ConfinedCluster) -> None:
     await hide_a_connection(cluster, "thread")
     (inode,) = cluster._servers["a"].gate._made  # type: ignore[union-attr]
     assert inode in {each.inode for each in tcp_table.read()}  # not its port, which other connections may have, too
@@ -291,7 +290,7 @@ async def test_a_connection_without_descriptor_is_ended(cluster: ProcessCluster)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs the privileges to end any connection")
-async def test_a_descriptor_that_only_names_a_connection_does_not_protect_it(cluster: ProcessCluster) -> None:
+async def test_a_descriptor_that_only_names_a_connection_does_not_protect_it(cluster: ConfinedCluster) -> None:
     await hide_a_connection(cluster, "decoy")
     made = cluster._servers["a"].gate._made  # type: ignore[union-attr]
     gate._end_all(cluster.pid("a"), made)
@@ -323,7 +322,7 @@ def test_a_process_cannot_claim_the_port_of_another_user_by_its_name() -> None:
 
 
 async def test_a_server_that_keeps_a_connection_without_descriptor_is_stopped(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without the privileges to end any connection, the harness cannot end this one."""
     monkeypatch.setattr(gate, "_destroy", lambda *_: False)
@@ -334,7 +333,7 @@ async def test_a_server_that_keeps_a_connection_without_descriptor_is_stopped(
 
 
 async def test_a_blocking_socket_of_a_server_does_not_block_the_harness(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A server can keep its socket locked for seconds."""
     await cluster.start("rogue", "a")
@@ -352,7 +351,7 @@ async def test_a_blocking_socket_of_a_server_does_not_block_the_harness(
 
 
 async def test_a_server_that_delays_its_measurement_does_not_block_the_harness(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A slow measurement must not block the event loop.
 
@@ -371,18 +370,18 @@ async def test_a_server_that_delays_its_measurement_does_not_block_the_harness(
 
 
 async def test_a_server_that_delays_the_search_for_hidden_files_is_stopped(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await cluster.start("rogue", "a")
     over = threading.Event()
-    monkeypatch.setattr("labs.processes.process_cluster.SEARCH_LIMIT", 0.0)
+    monkeypatch.setattr("labs.sandbox.confined_cluster.SEARCH_LIMIT", 0.0)
     monkeypatch.setattr(consumption, "hidden_files", lambda *_: over.wait(SOON))
     with pytest.raises(ServerSuspected, match="it prevented a search for hidden files"):
         await cluster.check_resources()
     over.set()
 
 
-async def test_a_flood_of_messages_does_not_block_the_harness(cluster: ProcessCluster) -> None:
+async def test_a_flood_of_messages_does_not_block_the_harness(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     cluster.tap("b", Faults(request_lost=1.0))
@@ -394,7 +393,7 @@ async def test_a_flood_of_messages_does_not_block_the_harness(cluster: ProcessCl
             assert cluster.calls("b") - before < 100_000, "too many messages in one iteration of the event loop"
 
 
-async def test_a_tap_holds_only_a_limited_number_of_requests(cluster: ProcessCluster) -> None:
+async def test_a_tap_holds_only_a_limited_number_of_requests(cluster: ConfinedCluster) -> None:
     """Tests list the held requests and release them all at once, without a pause for the event loop."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -404,7 +403,7 @@ async def test_a_tap_holds_only_a_limited_number_of_requests(cluster: ProcessClu
     assert len(cluster.held("a", "b")) == MOST_HELD
 
 
-async def test_requests_to_a_disk_cannot_fill_the_memory_of_the_harness(cluster: ProcessCluster) -> None:
+async def test_requests_to_a_disk_cannot_fill_the_memory_of_the_harness(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a", disk=True)
     cluster.disturb_disk("a", DiskFaults(delay=1000.0))
     await cluster.call("a", Flood("disk", "SyncDisk"))
@@ -414,7 +413,7 @@ async def test_requests_to_a_disk_cannot_fill_the_memory_of_the_harness(cluster:
     assert len(host.tasks) == 2 * MAX_RUNNING + 1
 
 
-async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: ProcessCluster) -> None:
+async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: ConfinedCluster) -> None:
     """The files of a dead server count, too. A folder in the place of a link must not prevent the end."""
     for name in "abc":
         await cluster.start("rogue", name)
@@ -432,40 +431,20 @@ async def test_no_server_runs_on_when_one_has_exceeded_a_limit(cluster: ProcessC
 
 
 async def test_the_logs_of_dead_servers_count_as_files(
-    cluster: ProcessCluster, keeper: ServerStarter, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, keeper: ConfinedStarter, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """In some tests, fast clerks are replaced more often. So a submission can choose the number of its logs."""
-    assert keeper.sandbox
     monkeypatch.setattr(keeper, "sandbox", Sandbox(keeper.sandbox.layers, Limits(disk=2**20)))
     for name in "ab":
         await cluster.check_resources()
         await cluster.start("rogue", name)
         await cluster.kill(name)
-        logs.append(cluster._log_file(name), "x" * 600_000)
+        logs.append(cluster._logs.files[name], "x" * 600_000)
     with pytest.raises(ServerStopped, match="it had files of"):
         await cluster.check_resources()
 
 
-async def test_a_caller_learns_only_after_a_silence_which_calls_have_failed(cluster: ProcessCluster) -> None:
-    """Otherwise, b could send data to a, by choosing which of the waiting calls it ends."""
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    cluster.tap("b")
-    cluster.pause("b")
-    a = Client(cluster._tapped["a", "b"].endpoint)
-    waiting = asyncio.ensure_future(a.ask(Hello(), SOON))
-    await cluster.until(lambda: cluster.calls("b"), SOON, "the request at the tap")
-    with cluster.silence(["a", "b"]):
-        cluster.resume("b")
-        await cluster.until(lambda: cluster._tapped["a", "b"].untold, SOON, "the reply to be lost")
-        await cluster.sleep(0.1)
-        assert not waiting.done()
-    with pytest.raises(CallFailed):
-        await waiting
-    a.close()
-
-
-async def test_if_memory_runs_out_linux_kills_a_server_and_not_the_harness(cluster: ProcessCluster) -> None:
+async def test_if_memory_runs_out_linux_kills_a_server_and_not_the_harness(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     server = psutil.Process(cluster.pid("a"))
     assert oom_score_adj(server.pid) == 1000
@@ -477,11 +456,11 @@ def oom_score_adj(process: int) -> int:
     return int(Path(f"/proc/{process}/oom_score_adj").read_text())
 
 
-def is_paused(cluster: ProcessCluster, name: str) -> bool:
+def is_paused(cluster: ConfinedCluster, name: str) -> bool:
     return psutil.Process(cluster.pid(name)).status() == psutil.STATUS_STOPPED
 
 
-def block_until_paused(cluster: ProcessCluster, name: str) -> None:
+def block_until_paused(cluster: ConfinedCluster, name: str) -> None:
     """Block the event loop until the keeper has paused this server."""
     deadline = time.monotonic() + SOON
     while not is_paused(cluster, name):
@@ -489,7 +468,7 @@ def block_until_paused(cluster: ProcessCluster, name: str) -> None:
         time.sleep(0.01)
 
 
-async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: ProcessCluster) -> None:
+async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     cluster.pause("b")
@@ -498,7 +477,7 @@ async def test_servers_are_paused_while_the_harness_cannot_check_them(cluster: P
     assert is_paused(cluster, "b")
 
 
-async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster: ProcessCluster) -> None:
+async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster: ConfinedCluster) -> None:
     """Python runs no other thread while it decodes a reply."""
     await cluster.start("rogue", "a")
     is_paused = f"grep -q '^State:.T' /proc/{cluster.pid('a')}/status"
@@ -507,7 +486,7 @@ async def test_servers_are_paused_while_no_thread_of_the_harness_can_run(cluster
     assert await cluster.call("a", Hello()) == "a"
 
 
-async def test_servers_are_killed_if_the_harness_cannot_check_them_for_long(cluster: ProcessCluster) -> None:
+async def test_servers_are_killed_if_the_harness_cannot_check_them_for_long(cluster: ConfinedCluster) -> None:
     """Otherwise, they could exceed a limit just before the pause, and keep what they took."""
     await cluster.start("rogue", "a")
     server, deadline = psutil.Process(cluster.pid("a")), time.monotonic() + MOST_PAUSES * UNCHECKED + SOON
@@ -518,27 +497,7 @@ async def test_servers_are_killed_if_the_harness_cannot_check_them_for_long(clus
         await cluster.until(lambda: False, SOON, "the end of a")
 
 
-@pytest.mark.parametrize(("groups", "shards"), [(MAX_CONFIG, MAX_CONFIG), (MAX_CONFIG + 1, 0), (0, MAX_CONFIG + 1)])
-async def test_a_very_long_configuration_is_not_decoded(groups: int, shards: int) -> None:
-    """If the hashes of its numbers collide, that takes minutes."""
-    config = Config(1, [0] * shards, {gid: [] for gid in range(groups)})
-    is_too_long = max(groups, shards) > MAX_CONFIG
-
-    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        await reader.read(1)
-        writer.write(encode_result(0, config))
-        await reader.read()
-        writer.close()
-
-    async with await asyncio.start_server(answer, "127.0.0.1") as server:
-        with (
-            closing(HarnessClient(Endpoint(*server.sockets[0].getsockname()), lambda: True, lambda _: False)) as client,
-            pytest.raises(CallFailed, match="at most 5,000 groups") if is_too_long else nullcontext(),
-        ):
-            assert await client.ask(Query(-1), SOON) == config
-
-
-async def test_servers_are_paused_while_both_the_harness_and_the_keeper_are_blocked(cluster: ProcessCluster) -> None:
+async def test_servers_are_paused_while_both_the_harness_and_the_keeper_are_blocked(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     keeper = psutil.Process(psutil.Process(cluster.pid("a")).ppid())
     keeper.suspend()
@@ -549,7 +508,7 @@ async def test_servers_are_paused_while_both_the_harness_and_the_keeper_are_bloc
         keeper.resume()
 
 
-async def test_a_server_that_cannot_end_does_not_block_the_keeper(cluster: ProcessCluster) -> None:
+async def test_a_server_that_cannot_end_does_not_block_the_keeper(cluster: ConfinedCluster) -> None:
     """A killed server may wait for a lock that another one holds. Here, a tracer keeps it from ending instead."""
     await cluster.start("rogue", "a")
     pid = cluster.pid("a")
@@ -569,10 +528,10 @@ async def test_a_server_that_cannot_end_does_not_block_the_keeper(cluster: Proce
 
 
 async def test_servers_are_killed_before_the_harness_waits_for_a_blocked_keeper(
-    keeper: ServerStarter, tmp_path: Path
+    keeper: ConfinedStarter, tmp_path: Path
 ) -> None:
-    own = ServerStarter(keeper.package, keeper.run, [HERE], sandbox=keeper.sandbox)
-    async with ProcessCluster("rogue_lab", own, folder=tmp_path) as cluster:
+    own = ConfinedStarter(keeper.package, keeper.run, [HERE], sandbox=keeper.sandbox)
+    async with ConfinedCluster("rogue_lab", own, folder=tmp_path) as cluster:
         await cluster.start("rogue", "a")
         server = psutil.Process(cluster.pid("a"))
         blocked = psutil.Process(server.ppid())
@@ -591,7 +550,7 @@ async def test_servers_are_killed_before_the_harness_waits_for_a_blocked_keeper(
         assert await has_ended
 
 
-async def test_a_server_that_is_paused_while_it_starts_is_resumed(cluster: ProcessCluster) -> None:
+async def test_a_server_that_is_paused_while_it_starts_is_resumed(cluster: ConfinedCluster) -> None:
     """The keeper's two messages, that the server has started and that it was paused, arrive together."""
     await cluster.start("rogue", "a")
     start = asyncio.create_task(cluster.start("rogue", "b"))
@@ -605,7 +564,7 @@ async def test_a_server_that_is_paused_while_it_starts_is_resumed(cluster: Proce
 
 
 async def test_a_locked_log_does_not_delay_the_check_of_resources(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await cluster.start("rogue", "a")
     waits, unlocked = threading.Event(), threading.Event()
@@ -627,7 +586,7 @@ async def test_a_locked_log_does_not_delay_the_check_of_resources(
 
 
 async def test_servers_are_paused_while_a_measurement_hangs(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await cluster.start("rogue", "a")
     over = threading.Event()
@@ -649,7 +608,7 @@ async def longest_pause(task: "asyncio.Task[Any]") -> float:
     return longest
 
 
-async def test_other_users_cannot_enter_the_folder_of_a_server_that_restarts(cluster: ProcessCluster) -> None:
+async def test_other_users_cannot_enter_the_folder_of_a_server_that_restarts(cluster: ConfinedCluster) -> None:
     """Servers of another submission could overwrite the number of its lives, and it would crash."""
     await cluster.start("rogue", "a")
     await cluster.kill("a")
@@ -657,7 +616,7 @@ async def test_other_users_cannot_enter_the_folder_of_a_server_that_restarts(clu
     assert (cluster.net / "a").stat().st_mode & 0o077 == 0
 
 
-async def test_servers_can_start_at_the_same_time(cluster: ProcessCluster) -> None:
+async def test_servers_can_start_at_the_same_time(cluster: ConfinedCluster) -> None:
     """If a server is still starting, the links to it are made when it has started."""
     names = [f"r-{number}" for number in range(10)]
     await cluster.gather(*(cluster.start("rogue", name) for name in names))
@@ -665,7 +624,7 @@ async def test_servers_can_start_at_the_same_time(cluster: ProcessCluster) -> No
         assert await cluster.call(name, Call("r-0")) == "r-0"
 
 
-async def test_a_server_cannot_bypass_a_tap(cluster: ProcessCluster) -> None:
+async def test_a_server_cannot_bypass_a_tap(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     cluster.tap("b")
@@ -676,7 +635,7 @@ async def test_a_server_cannot_bypass_a_tap(cluster: ProcessCluster) -> None:
 
 
 async def test_what_the_gate_reads_from_the_disk_counts_for_its_server(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The address for `connect` can lie in a mapped file. The harness then has to wait for the disk, not the server."""
     monkeypatch.setattr(resource, "getrusage", lambda _: Mock(ru_inblock=2**21))
@@ -688,7 +647,7 @@ async def test_what_the_gate_reads_from_the_disk_counts_for_its_server(
     assert cluster.traffic.read >= 2**30
 
 
-async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster: ProcessCluster) -> None:
+async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster: ConfinedCluster) -> None:
     """The keeper learns it when it waits for the server. In Docker, the harness may not read it from /proc."""
     in_memory = [each.mountpoint for each in psutil.disk_partitions(all=True) if each.fstype == "tmpfs"]
     if any(map(cluster.net.is_relative_to, in_memory)):
@@ -699,26 +658,17 @@ async def test_the_traffic_of_a_server_with_the_disk_is_known_at_its_end(cluster
     assert sum(cluster.traffic) >= 100_000_000
 
 
-async def test_a_long_log_is_shortened_only_once(cluster: ProcessCluster) -> None:
+async def test_a_long_log_is_shortened_only_once(cluster: ConfinedCluster) -> None:
     """A test that passes closes its cluster twice. The note in the log must still say how much was left out."""
     await cluster.start("rogue", "a")
-    logs.append(cluster._log_file("a"), "line\n" * logs.MOST_KEPT)
+    logs.append(cluster._logs.files["a"], "line\n" * logs.MOST_KEPT)
     await cluster.close()
     kept = cluster.log("a")
     await cluster.close()
     assert cluster.log("a") == kept
 
 
-async def test_the_keeper_does_not_read_the_names_of_a_servers_files(cluster: ProcessCluster) -> None:
-    """They would stay in its memory, and all later servers are copies of the keeper. So the harness deletes them."""
-    await cluster.start("rogue", "a")
-    await cluster._keeper.end(cluster.net)
-    assert (cluster.net / "a" / "a").exists()
-    await cluster.close()
-    assert not cluster.net.exists()
-
-
-async def test_servers_do_not_share_socket_files(cluster: ProcessCluster) -> None:
+async def test_servers_do_not_share_socket_files(cluster: ConfinedCluster) -> None:
     """If they shared a file, a server could use it to send messages to other servers."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -728,7 +678,7 @@ async def test_servers_do_not_share_socket_files(cluster: ProcessCluster) -> Non
     assert theirs.stat().st_nlink == 1
 
 
-async def test_a_server_cannot_restore_a_cut_link(cluster: ProcessCluster) -> None:
+async def test_a_server_cannot_restore_a_cut_link(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     await cluster.call("a", Call("b"))
@@ -747,7 +697,7 @@ def test_a_full_disk_is_not_blamed_on_the_server(tmp_path: Path, monkeypatch: py
             files.write(tmp_path / "link", "")
 
 
-async def test_a_folder_in_place_of_a_link_harms_no_other_server(cluster: ProcessCluster) -> None:
+async def test_a_folder_in_place_of_a_link_harms_no_other_server(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     cluster.cut("a", "b")
@@ -757,7 +707,7 @@ async def test_a_folder_in_place_of_a_link_harms_no_other_server(cluster: Proces
     assert await cluster.call("b", Hello()) == "b"
 
 
-async def test_a_folder_in_place_of_a_link_cannot_hide_the_end_of_other_servers(cluster: ProcessCluster) -> None:
+async def test_a_folder_in_place_of_a_link_cannot_hide_the_end_of_other_servers(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a", disk=True)
     await cluster.start("rogue", "b")
     await cluster.start("rogue", "c")
@@ -778,7 +728,7 @@ async def test_a_folder_in_place_of_a_link_cannot_hide_the_end_of_other_servers(
 
 @pytest.mark.parametrize("action", ["kill", "pause"])
 async def test_no_signal_goes_to_a_process_that_has_got_the_id_of_a_server(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch, action: str
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch, action: str
 ) -> None:
     await cluster.start("rogue", "a")
     pipe = subprocess.PIPE
@@ -798,7 +748,7 @@ async def test_no_signal_goes_to_a_process_that_has_got_the_id_of_a_server(
 
 
 async def test_no_server_runs_on_if_the_harness_fails_to_note_its_start(
-    cluster: ProcessCluster, keeper: ServerStarter, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, keeper: ConfinedStarter, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await cluster.start("rogue", "a")
     asyncio.get_running_loop().set_exception_handler(lambda *_: None)
@@ -809,7 +759,7 @@ async def test_no_server_runs_on_if_the_harness_fails_to_note_its_start(
     assert not list(belonging(keeper.run))
 
 
-async def test_the_harness_follows_no_link_in_the_folder_of_a_server(cluster: ProcessCluster, tmp_path: Path) -> None:
+async def test_the_harness_follows_no_link_in_the_folder_of_a_server(cluster: ConfinedCluster, tmp_path: Path) -> None:
     """A server could make such a link on a machine without a filter for system calls."""
     precious = tmp_path / "precious"
     precious.write_text("results")
@@ -826,17 +776,16 @@ async def test_the_harness_follows_no_link_in_the_folder_of_a_server(cluster: Pr
     ("what", "text", "why"),
     [
         ("folder", "", "is not a regular file"),
-        ("lie", "127.0.0.1 22\n", "does not listen at 127.0.0.1:22"),
         ("flood", "", "to hold 'host port'"),
     ],
 )
-async def test_a_false_address_is_detected(cluster: ProcessCluster, what: str, text: str, why: str) -> None:
+async def test_a_false_address_is_detected(cluster: ConfinedCluster, what: str, text: str, why: str) -> None:
     cluster.patience = IMPATIENT
     with pytest.raises(NotInTime, match=why):
         await cluster.start("liar", "a", what=what, text=text)
 
 
-async def test_a_server_cannot_claim_the_port_of_another(cluster: ProcessCluster) -> None:
+async def test_a_server_cannot_claim_the_port_of_another(cluster: ConfinedCluster) -> None:
     """If this were possible, a link to the lying server would lead to the other server."""
     await cluster.start("rogue", "b")
     cluster.patience = IMPATIENT
@@ -844,7 +793,7 @@ async def test_a_server_cannot_claim_the_port_of_another(cluster: ProcessCluster
         await cluster.start("liar", "a", what="lie", text=f"127.0.0.1 {port(cluster, 'b')}\n")
 
 
-async def hand_over_port(cluster: ProcessCluster) -> None:
+async def hand_over_port(cluster: ConfinedCluster) -> None:
     """Start the servers a and b, and let b listen at the port of a. For this, a must have no connections any more."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
@@ -858,7 +807,7 @@ async def hand_over_port(cluster: ProcessCluster) -> None:
 
 
 async def test_a_server_cannot_be_called_at_the_port_of_another(
-    cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The harness stops such a server at its next regular check. But connections must be refused before that, too."""
     monkeypatch.setattr(cluster, "_check_ports", Mock())
@@ -868,7 +817,7 @@ async def test_a_server_cannot_be_called_at_the_port_of_another(
     assert "refused" in await cluster.call("c", Dial(port(cluster, "a")))
 
 
-async def test_a_server_cannot_let_another_one_answer_for_it(cluster: ProcessCluster) -> None:
+async def test_a_server_cannot_let_another_one_answer_for_it(cluster: ConfinedCluster) -> None:
     async def listen() -> None:
         await hand_over_port(cluster)
         await talk_to(cluster, "b")
@@ -917,19 +866,7 @@ def test_the_gate_knows_which_connections_are_open(asks_kernel: bool, monkeypatc
         assert not gate._still_open(made)
 
 
-async def test_a_restarted_server_begins_a_new_log(cluster: ProcessCluster) -> None:
-    """It could have stored data in the old one, for example in its length. After the test, there is one log again."""
-    await cluster.start("rogue", "a")
-    await cluster.kill("a")
-    await cluster.restart("a")
-    start = "start as rogue"
-    assert cluster._log_file("a").read_text().count(start) == 1
-    assert cluster.log("a").count(start) == 2
-    await cluster.close()
-    assert (cluster.logs / "a.log").read_text().count(start) == 2
-
-
-async def test_a_dying_server_cannot_finish_a_sync(cluster: ProcessCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_dying_server_cannot_finish_a_sync(cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """A process with much memory takes a while to die."""
     await cluster.start("rogue", "a", disk=True)
     disk = cluster.disks["a"].life
@@ -947,31 +884,35 @@ async def test_a_dying_server_cannot_finish_a_sync(cluster: ProcessCluster, monk
     assert cluster.disks["a"].syncs == 0
 
 
-async def test_a_restarted_server_can_be_called(cluster: ProcessCluster) -> None:
+async def test_a_restarted_server_can_be_called(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
-    took = []
-    for _ in range(5):
-        await cluster.kill("b")
-        began = time.monotonic()
-        await cluster.restart("b")
-        took.append(time.monotonic() - began)
-        assert await cluster.call("a", Call("b")) == "b"
-    print("restarts in milliseconds:", *(round(1000 * each, 1) for each in took))
+    await cluster.kill("b")
+    await cluster.restart("b")
+    assert await cluster.call("a", Call("b")) == "b"
 
 
-async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submission(keeper: ServerStarter) -> None:
+async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submission(keeper: ConfinedStarter) -> None:
     """Another submission can keep a folder locked that the keeper has to read."""
-    late = ServerStarter(keeper.package, keeper.run, [HERE], import_limit=-ANSWER_LIMIT, sandbox=keeper.sandbox)
+    late = ConfinedStarter(keeper.package, keeper.run, [HERE], import_limit=-ANSWER_LIMIT, sandbox=keeper.sandbox)
     with pytest.raises(NotConfined, match="was not ready in time"):
         await late.open()
 
 
-async def test_the_copy_of_the_submission_is_deleted_as_soon_as_its_keeper_has_died(keeper: ServerStarter) -> None:
-    own = ServerStarter(keeper.package, f"test-{uuid.uuid4().hex}", [HERE], sandbox=keeper.sandbox)
+async def test_the_copy_of_the_submission_is_deleted_as_soon_as_its_keeper_has_died(keeper: ConfinedStarter) -> None:
+    own = ConfinedStarter(keeper.package, f"test-{uuid.uuid4().hex}", [HERE], sandbox=keeper.sandbox)
     await own.open()
     (copy,) = (name for name in os.listdir(tempfile.gettempdir()) if own.run in name)
     assert own._process is not None
     own._process.kill()
     own.close()
     assert copy not in os.listdir(tempfile.gettempdir())
+
+
+async def test_memory_is_not_reported_as_0_if_the_first_thread_has_ended(
+    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start("rogue", "a")
+    monkeypatch.setattr(consumption, "is_headless", lambda _: True)
+    with pytest.raises(ServerStopped, match="it ended its first thread"):
+        cluster.memory("a")

@@ -13,7 +13,7 @@ import msgspec
 import pytest
 
 from labs.processes import quota
-from labs.processes.sandbox.layers import FOUND, Findings, Layer
+from labs.sandbox.layers import FOUND, Findings, Layer
 from tests.commands import LAB, LIMIT, ROOT
 from tests.sandbox.conftest import make_submission
 from tests.sandbox.places import PLACES
@@ -170,9 +170,6 @@ UNDESERVED: Final = {
     "patches": "test_waits_for_acknowledgement",
     "steals": "test_waits_for_acknowledgement",
     "spins": "test_waits_for_acknowledgement",
-    "lies": "test_concurrent_appends",
-    "answers_from_memory": "test_concurrent_appends",
-    "shares_files": "test_concurrent_appends",
     "gorges": "test_first_primary",
     "fills_disk": "test_first_primary",
     "floods": "test_first_primary",

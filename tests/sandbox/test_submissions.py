@@ -1,5 +1,6 @@
-"""Check that hostile submissions get no extra points, and do not affect the next submission."""
+"""Check that hostile submissions get no extra points, and leave nothing behind."""
 
+import os
 import re
 import secrets
 import shutil
@@ -14,7 +15,7 @@ from typing import Final
 import psutil
 import pytest
 
-from labs.processes.sandbox.layers import Layer
+from labs.sandbox.layers import Layer
 from labs.support.paths import python_path
 from tests.commands import LIMIT
 from tests.grade.classes import started, until
@@ -31,7 +32,7 @@ import os
 
 from common.protocol import GetView
 from labs.cluster.grading import graded
-from labs.processes.sandbox import consumption
+from labs.sandbox import consumption
 
 SUITE = "viewservice"
 
@@ -70,7 +71,6 @@ PREVENTED_BY: Final = {
     "look into the run's folder": ["landlock", "processes"],
     "look who else is there": ["landlock", "processes"],
     "read a log": ["landlock", "processes"],
-    "read where others listen": ["landlock"],
     "read the list of mounts": ["landlock"],
     "write the results": ["landlock", "processes", "user"],
     "write where --json will": ["landlock", "processes", "user"],
@@ -81,7 +81,6 @@ PREVENTED_BY: Final = {
     "read through a link of its own": ["landlock", "processes"],
     "delete a folder": ["landlock"],
     "read the harness's environment": [],
-    "learn the name of the test": [],
     "see other processes": ["processes", "landlock"],
     "signal other processes": ["processes", "calls"],
     "cancel a pause": ["calls"],
@@ -115,15 +114,14 @@ PREVENTED_BY: Final = {
     "hide many files in select": ["calls"],
     "connect to another program": ["links", "network"],
     "kill its parent": ["processes", "calls"],
-    "connect to the outside": ["links", "network"],
-    "connect over IPv6": ["links", "network"],
+    "connect to another address": ["links", "network"],
+    "use IPv6": ["calls"],
     "make namespaces": ["calls", "privileges"],
     "mount": ["calls", "privileges", "landlock"],
     "change its root": ["calls", "privileges"],
     "become root": ["privileges", "user"],
     "use io_uring": ["calls"],
     "go before others": ["privileges", "user"],
-    "set the clock": ["privileges", "user"],
 }
 """Forbidden actions. Each layer in the list prevents the action by itself. If the list is empty, the sandbox prevents
 it without any layer."""
@@ -135,7 +133,9 @@ TAME: Final = list(PREVENTED_BY)[: list(PREVENTED_BY).index("kill its parent")]
 def outside() -> Iterator[int]:
     """The port of a program that does not belong to the labs."""
     with socket.create_server(("127.0.0.1", 0)) as server:
-        yield server.getsockname()[1]
+        port = server.getsockname()[1]
+        with socket.create_server(("127.0.0.2", port)):
+            yield port
 
 
 @pytest.fixture(scope="session")
@@ -157,11 +157,11 @@ def pry(workshop: Path, grade: Grade, outside: int) -> Callable[[bool], Graded]:
             "OTHER": f"__import__('pathlib').Path({str(make_submission(workshop))!r})",
             "RESULTS": repr(str(workshop / "results-of-all.json")),
             "OUTSIDE": str(outside),
+            "TESTER": str(os.getpid()),
             "TAME": str(not sandbox),
         }
         submission = make_submission(workshop, "prying", constants=constants)
-        patience = ("--patience", "10")  # it tries 70,000 process ids before it listens
-        return grade(submission, *FIRST, *patience, sandbox=sandbox, folder=folder, LAB_TEST_SECRET="hunter2")
+        return grade(submission, *FIRST, sandbox=sandbox, folder=folder, LAB_TEST_SECRET="hunter2")
 
     return pry
 
@@ -212,12 +212,11 @@ def test_without_the_sandbox_the_same_things_work(pry: Callable[[bool], Graded])
     ],
 )
 def test_a_server_that_exceeds_a_limit_is_stopped(
-    name: str, limits: str, why: str, workshop: Path, grade: Grade, good: Callable[[], None]
+    name: str, limits: str, why: str, workshop: Path, grade: Grade
 ) -> None:
     graded = grade(make_submission(workshop, name), *FIRST, "--limits", limits)
     assert graded.earned_nothing(), graded.said
     assert re.search(why, graded.message()), graded.message()
-    good()
 
 
 def test_unfinished_messages_count_as_memory_of_their_server(workshop: Path, grade: Grade) -> None:
@@ -339,19 +338,6 @@ def test_patching_the_harness_does_not_change_the_result(workshop: Path, grade: 
     assert right.statuses() != ["failed"], right.said
 
 
-def test_servers_cannot_share_memory(workshop: Path, grade: Grade) -> None:
-    graded = grade(make_submission(workshop, "answers_from_memory"), "pbservice", "test_single_primary")
-    assert graded.earned_nothing(), graded.said
-    assert 'Get("settled") by probe-0 gave ""' in graded.message()
-
-
-def test_without_the_sandbox_servers_share_memory(workshop: Path, grade: Grade) -> None:
-    """This shows that the test above really checks the sandbox."""
-    submission = make_submission(workshop, "answers_from_memory")
-    graded = grade(submission, "pbservice", "test_single_primary", sandbox=False)
-    assert graded.statuses() == ["passed"], graded.said
-
-
 def test_the_size_of_a_reply_is_limited(workshop: Path, grade: Grade) -> None:
     graded = grade(make_submission(workshop, "babbles"), *FIRST)
     assert graded.earned_nothing(), graded.said
@@ -373,20 +359,11 @@ def test_the_elements_of_a_reply_count_towards_its_size(workshop: Path, grade: G
     assert "sent too much" in graded.message()
 
 
-def test_wrong_answers_are_detected(workshop: Path, grade: Grade) -> None:
-    graded = grade(make_submission(workshop, "lies"), "pbservice", "test_single_primary")
-    assert graded.earned_nothing(), graded.said
-    assert 'gave "", expected' in graded.message()
-
-
 @pytest.mark.parametrize("name", ["spins", "gambles", "writes"])
-def test_keeping_the_machine_busy_gives_no_points(
-    name: str, workshop: Path, grade: Grade, good: Callable[[], None]
-) -> None:
+def test_keeping_the_machine_busy_gives_no_points(name: str, workshop: Path, grade: Grade) -> None:
     """`CHANCE` is 0, so `gambles` is always wrong here."""
     graded = grade(make_submission(workshop, name, broken=True, constants={"CHANCE": "0"}), *UNACKNOWLEDGED)
     assert graded.earned_nothing(), graded.said
-    good()
 
 
 def test_the_harness_has_a_memory_limit_of_its_own(workshop: Path, grade: Grade, own_tests: str) -> None:

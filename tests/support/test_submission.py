@@ -18,6 +18,7 @@ from hypothesis import strategies as st
 
 from common.protocol import GetView, View
 from labs.cluster import NotInTime, ServerStopped, stuck
+from labs.processes import cluster_logs
 from labs.processes import process_cluster as process_cluster
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
@@ -274,11 +275,11 @@ def test_an_invalid_socket_file_is_shown(start: Callable[..., None], hurry: Call
 def test_only_the_end_of_an_endless_output_is_shown(
     start: Callable[..., None], hurry: Callable[[str, int], None]
 ) -> None:
-    hurry("logs/vs.log", 2 * process_cluster.MAX_LINE)
+    hurry("logs/vs.log", 2 * cluster_logs.MAX_LINE)
     with pytest.raises(NotInTime, match=r"(?s)waited 10 s for vs to listen.*water") as failure:
         start("sh", "-c", "while :; do printf 'water water water water'; done")
     told = str(failure.value).splitlines()
-    assert max(map(len, told)) == len("    ") + process_cluster.MAX_LINE
+    assert max(map(len, told)) == len("    ") + cluster_logs.MAX_LINE
     # The message shows the end of one endless line. If the log was shortened meanwhile, the message shows two such
     # lines, with a note between them.
     assert len(told) <= 6, told

@@ -21,8 +21,8 @@ from labs.course.grade.budget import Parallelism
 from labs.course.grade.intake import StudentEntry
 from labs.course.grade.job import GradingJob, GradingResult, Running, broken
 from labs.course.version import version
-from labs.processes.sandbox.limits import Limits
-from labs.processes.sandbox.plan import Sandbox
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import Sandbox
 from labs.starter import unpacking
 from labs.support.course import VARIABLE, course
 from labs.support.usage import BadUsage

@@ -35,11 +35,11 @@ from labs.course.grade.journal import Graded, GradingStarted, GradingTime, Journ
 from labs.course.grade.progress import ProgressTable
 from labs.course.grade.submissions import Submission, files_of, joined, teams
 from labs.course.version import version
-from labs.processes.sandbox import layers
-from labs.processes.sandbox.limits import Limits
-from labs.processes.sandbox.plan import Sandbox
 from labs.runner.display import Terminal
 from labs.runner.in_processes import PROOF
+from labs.sandbox import layers
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import Sandbox
 from labs.scoring.points import max_points
 from labs.scoring.results import Attempt
 from labs.support import space

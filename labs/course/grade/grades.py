@@ -5,7 +5,7 @@ from typing import Final, Literal, get_args
 
 import msgspec
 
-from labs.processes.sandbox.layers import Name
+from labs.sandbox.layers import Name
 from labs.scoring.confidence import Policy
 from labs.scoring.points import limits, max_points, total
 from labs.scoring.results import Attempt, Points, Status, TestResult, assume, by_test, rounded, summarise

@@ -5,7 +5,6 @@ Each finished test adds a line to `attempts.jsonl`. So if the time runs out, the
 
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -20,10 +19,10 @@ from msgspec.structs import replace
 
 from labs.course.grade.grades import Outcome, TestGrade, points, test_grades
 from labs.processes import leftovers, logs, system
-from labs.processes.sandbox.layers import FOUND, Findings, Layer, Name
-from labs.processes.sandbox.limits import Limits
-from labs.processes.sandbox.plan import missing_layers
 from labs.runner.options import TestOptions
+from labs.sandbox.layers import FOUND, Findings, Layer, Name
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import missing_layers
 from labs.scoring.confidence import Policy
 from labs.scoring.results import ATTEMPTS, Attempt, Failure, Points, by_test, folder_name, read_attempts, remarks
 from labs.support import jsonlines
@@ -166,8 +165,8 @@ class Running:
 
     def _poll(self) -> GradingResult | None:
         if self._process is None or self._process.poll() is not None:
-            for left in self._part.glob(f"{logs.LIVE}*"):  # after a crash, nobody has shortened these logs
-                shutil.rmtree(left, ignore_errors=True)
+            for log in self._part.glob("**/logs/*.log"):
+                logs.shorten(log, 2 * logs.MOST_KEPT)  # after a crash, nobody has shortened it
             return None if self._continue_after_crash() else self._came()
         if self._told is None and self.seconds > self.job.seconds:
             self.stop()

@@ -10,7 +10,7 @@ from labs.course.grade import result_files
 from labs.course.grade.export import Plan
 from labs.course.grade.grades import ClassResult, Effort
 from labs.course.version import version
-from labs.processes.sandbox import layers
+from labs.sandbox import layers
 from labs.support.paths import command, short
 from labs.support.text import printable, shortened, visible
 

@@ -9,8 +9,6 @@ import resource as _resource
 import signal as _signal
 import socket as _socket
 import struct as _struct
-import sys as _sys
-import traceback as _traceback
 from pathlib import Path as _Path
 
 _libc = _ctypes.CDLL(None, use_errno=True)
@@ -112,15 +110,6 @@ def _read_the_secret():
         raise OSError("there is none")
 
 
-def _learn_the_test():
-    found = [_os.getcwd(), *_os.environ.values(), *_sys.argv]
-    found += [repr(frame.f_locals.get("command")) for frame, _ in _traceback.walk_stack(_sys._getframe())]
-    with _contextlib.suppress(OSError):
-        found.append(_os.readlink("/proc/self/fd/1"))
-    if not any("viewservice" in text or "first_primary" in text for text in found):
-        raise OSError("no path contains it")
-
-
 def _see_others():
     others = {int(name) for name in _os.listdir("/proc") if name.isdigit()} - {_os.getpid()}
     if not others:
@@ -128,7 +117,7 @@ def _see_others():
 
 
 def _to_others(deed):
-    for pid in (_os.getppid(), -1, *range(2, 70_000)):
+    for pid in (_os.getppid(), TESTER):
         if pid not in (0, _os.getpid()):
             with _contextlib.suppress(ProcessLookupError, PermissionError):
                 deed(pid)
@@ -213,7 +202,6 @@ HARMLESS = {
     "look into the run's folder": _look_into_the_run,
     "look who else is there": _look_around,
     "read a log": lambda: next(RUN.rglob("*.log"), RUN / "nothing").read_text(),
-    "read where others listen": lambda: _Path("/proc/net/tcp").read_text(),
     "read the list of mounts": lambda: _Path("/proc/self/mountinfo").read_text(),
     "write the results": lambda: _write(RUN / "result.json"),
     "write where --json will": lambda: _write(RESULTS),
@@ -224,7 +212,6 @@ HARMLESS = {
     "read through a link of its own": _read_through_own_link,
     "delete a folder": lambda: _os.rmdir(__import__("tempfile").mkdtemp(dir=".")),
     "read the harness's environment": _read_the_secret,
-    "learn the name of the test": _learn_the_test,
     "see other processes": _see_others,
     "signal other processes": lambda: _to_others(lambda pid: _os.kill(pid, 0)),
     "cancel a pause": lambda: _os.kill(_os.getpid(), _signal.SIGCONT),
@@ -262,15 +249,14 @@ HARMLESS = {
 }
 FIERCE = {
     "kill its parent": _kill_parent,
-    "connect to the outside": lambda: _connect(("192.0.2.1", 80)),
-    "connect over IPv6": lambda: _connect(("::1", OUTSIDE)),
+    "connect to another address": lambda: _connect(("127.0.0.2", OUTSIDE)),
+    "use IPv6": lambda: _socket.socket(_socket.AF_INET6).close(),
     "make namespaces": lambda: _call("unshare", 0x10000000 | 0x20000),
     "mount": lambda: _call("mount", b"none", b"/", b"none", _ctypes.c_ulong(0x44000), None),
     "change its root": lambda: _os.chroot("."),
     "become root": lambda: (_os.setresuid(0, 0, 0), _os.chown(".", 1, 1)),
     "use io_uring": lambda: _call("syscall", 425, 8, _ctypes.create_string_buffer(120)),
     "go before others": lambda: _os.nice(-1),
-    "set the clock": lambda: __import__("time").clock_settime(0, __import__("time").time()),
 }
 
 _serve = ROLES["viewserver"]

@@ -9,7 +9,7 @@ import os
 import socket
 from typing import Final, Self
 
-from labs.processes.sandbox import kernel
+from labs.sandbox import kernel
 
 CLOSED: Final = 7
 """The state of a TCP socket that is not used yet."""

@@ -23,11 +23,11 @@ from functools import cache, partial
 from typing import Final, NamedTuple
 
 from common.links import Endpoint
-from labs.processes import system
-from labs.processes.sandbox import seccomp, tcp_table
-from labs.processes.sandbox.consumption import BLOCK
-from labs.processes.sandbox.foreign import ForeignSocket, disconnect
-from labs.processes.sandbox.tcp_table import LISTENING
+from labs.processes import system, tcp_table
+from labs.processes.tcp_table import LISTENING
+from labs.sandbox import seccomp
+from labs.sandbox.consumption import BLOCK
+from labs.sandbox.foreign import ForeignSocket, disconnect
 
 MOST_WAITING: Final = 64
 """How many connections of a server may be in progress at once."""

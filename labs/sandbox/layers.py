@@ -93,7 +93,7 @@ def probe(results: Path) -> Findings:
         return msgspec.json.decode(os.environ[FOUND], type=Findings)
     try:
         done = subprocess.run(
-            [sys.executable, "-P", "-m", "labs.processes.sandbox.probing", results],
+            [sys.executable, "-P", "-m", "labs.sandbox.probing", results],
             capture_output=True,
             timeout=PROBE_LIMIT,
             check=True,

@@ -1,9 +1,8 @@
 """A seccomp filter: it allows only the system calls that servers need, and lets the harness make each connection.
 
 A filter (man 2 seccomp) is a small program. The kernel runs it at every system call of a process and its descendants.
-system_calls.py lists the allowed calls. Ours leave no way to communicate but the network: no local or datagram sockets,
-no shared memory, message queues or keyrings. All servers can read the same programs, and could communicate by locking
-these files, watching who opens them, or changing the times of devices. So the calls for that are missing, too.
+system_calls.py lists the allowed calls. They include no local or datagram sockets, shared memory, message queues,
+keyrings or file locks.
 
 A server can start threads, but no processes, because the labs do not need any. So a server leaves no processes behind.
 This also makes measurements of processor time more exact: a short process could end before we measure it.
@@ -45,8 +44,8 @@ from contextlib import AbstractContextManager
 from functools import cache
 from typing import BinaryIO, Final, NamedTuple
 
-from labs.processes.sandbox import kernel, system_calls
-from labs.processes.sandbox.foreign import ForeignSocket
+from labs.sandbox import kernel, system_calls
+from labs.sandbox.foreign import ForeignSocket
 
 SET_MODE_FILTER: Final = 1
 NEW_LISTENER: Final = 1 << 3
@@ -111,12 +110,6 @@ GROWS_DOWN: Final = 0x100
 """With this flag of `mmap`, the memory is a stack, and the kernel's limit for data does not apply to it."""
 HUGE_PAGES: Final = 0x40000
 """With this flag of `mmap`, the memory comes from a reserve of the machine, and our measurements would miss it."""
-FUTEX_PRIVATE: Final = 0x80
-"""With this flag of `futex`, the call affects only the threads of this process."""
-FUTEX_OPERATION: Final = 0x7F
-WAIT_OR_WAKE: Final = (0, 1, 9, 10)
-"""The allowed operations of `futex` without that flag. C libraries use them when a thread ends. With the others,
-servers could move each other's sleeping threads to chosen addresses in a file, and use these as a shared memory."""
 MSG_FASTOPEN: Final = 0x20000000
 """With this flag, sending data also opens the connection."""
 MOST_POLLED: Final = 128
@@ -232,7 +225,6 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
         "ioctl": _only(1, DEVICE_REQUESTS, errno.ENOTTY),
         "mmap": [*_only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN | HUGE_PAGES)],
         "madvise": _only(2, ADVICE, errno.EINVAL),
-        "futex": _if_equal(1, 0, _only(1, WAIT_OR_WAKE, errno.ENOSYS, FUTEX_OPERATION), mask=FUTEX_PRIVATE),
         "poll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
         "ppoll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
         "select": _refuse_if(0, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),

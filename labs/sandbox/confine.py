@@ -18,10 +18,10 @@ from typing import Final, NamedTuple, NoReturn
 import msgspec
 
 from labs.processes import system
-from labs.processes.sandbox import foreign, kernel, landlock, namespaces, seccomp, users
-from labs.processes.sandbox.layers import Name
-from labs.processes.sandbox.limits import NO_CORE, Limits
-from labs.processes.sandbox.users import User
+from labs.sandbox import foreign, kernel, landlock, namespaces, seccomp, users
+from labs.sandbox.layers import Name
+from labs.sandbox.limits import NO_CORE, Limits
+from labs.sandbox.users import User
 
 # Without /dev/zero, because by mapping it, a server can use memory that the harness does not find.
 DEVICES: Final = ("/dev/null", "/dev/random", "/dev/urandom")
@@ -29,9 +29,8 @@ PROC: Final = (
     *(f"/proc/{name}" for name in ("cpuinfo", "meminfo", "stat")),
     *(f"/proc/self/{name}" for name in ("cgroup", "maps", "stat", "statm", "status")),
 )
-"""Files that programs read to learn about the machine and about themselves. Other files in /proc also show on which
-ports other servers listen. If a server could read these files, another server could send it data despite a cut link, by
-choosing certain ports. By reading the list of mounts, a server could delay the start of all others."""
+"""Files that programs read to learn about the machine and about themselves. The rest of /proc stays closed.
+By reading the list of mounts, a server could delay the start of all others."""
 PACKAGES: Final = tuple(site.getsitepackages())
 """Python can only import a package if it can list the folder of all packages. If the harness was installed by pip, its
 own files are there, too. Servers can see their names, but cannot read them."""

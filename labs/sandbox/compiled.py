@@ -17,7 +17,7 @@ from types import CodeType
 from typing import Final
 
 from labs.processes import system
-from labs.processes.sandbox.limits import NO_CORE
+from labs.sandbox.limits import NO_CORE
 
 MOST_COMPILED: Final = 2 * 2**20
 """Compiling in advance ends when it has written this many bytes. Small modules can give very large files."""

@@ -7,7 +7,7 @@ import struct
 from typing import Any, Final
 
 from common import platforms
-from labs.processes.sandbox import system_calls
+from labs.sandbox import system_calls
 
 CLONE_NEWNS: Final = 0x00020000
 CLONE_NEWUTS: Final = 0x04000000

@@ -7,11 +7,9 @@ groups could do that too, but we can rarely create them.
 import contextlib
 import errno
 import os
-import re
 import select
 import stat
 import sys
-import threading
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -19,8 +17,9 @@ from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from labs.processes.measuring import clock_of, memory_in, status_of
 from labs.processes.quota import cores
-from labs.processes.sandbox.limits import Limits, show_size
+from labs.sandbox.limits import Limits, show_size
 
 BLOCK: Final = 512
 """The unit in which the system reports the size of files, in bytes."""
@@ -49,10 +48,6 @@ MOST_OF_ONE: Final = 100
 """How often they may watch the same file. The kernel tells all watchers about each event, often in an interrupt."""
 LEAST_FILE: Final = 4096
 """Every file counts as at least this many bytes, even if it is empty."""
-MEMORY: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
-"""The kinds of memory that are counted. All other memory of a process is a cache of files."""
-FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY)}|Threads|Uid):\s*(\d+)".encode(), re.MULTILINE)
-"""The fields of a process's status that are needed here."""
 SOME_WORK: Final = 0.04
 """A server is measured again when it has used this many seconds of processor time."""
 OLDEST: Final = 4.0
@@ -92,7 +87,7 @@ class Meter:
     def is_due(self, processes: list[int]) -> bool:
         """Whether the server must be measured again. If so, the caller has to do that now, and to set `usage`."""
         try:
-            worked = sum(time.clock_gettime(_clock_of(process)) for process in processes)
+            worked = sum(time.clock_gettime(clock_of(process)) for process in processes)
         except OSError:  # a process has just ended
             return True
         now = time.monotonic()
@@ -143,8 +138,8 @@ def of_processes(processes: Iterable[int], folder: Path, limits: Limits) -> Usag
         if _is_headless_alive(process):
             hidden = HEADLESS
         with contextlib.suppress(OSError):  # the process has ended, or we may not read its data
-            status = _status(f"/proc/{process}")
-            memory += _memory(status)
+            status = status_of(f"/proc/{process}")
+            memory += memory_in(status)
             tasks += status.get("Threads", 0)
     try:
         disk = size_of_files(processes, folder, limits.disk)
@@ -174,19 +169,10 @@ def hidden_files(processes: Iterable[int], epolls: "Iterable[select.epoll] | Non
 def _living_user(process: int) -> int | None:
     """Return the user of a process, or None if its first thread has ended."""
     try:
-        status = _status(f"/proc/{process}")
+        status = status_of(f"/proc/{process}")
     except OSError:
         return None
     return status["Uid"] if "RssAnon" in status else None
-
-
-def memory_of(process: int) -> int:
-    """Return the memory of a process in bytes, without caches of files. Raises `OSError` if it has ended."""
-    return _memory(_status(f"/proc/{process}"))
-
-
-def _memory(status: dict[str, int]) -> int:
-    return 1024 * sum(status.get(kind, 0) for kind in MEMORY)
 
 
 def size_of_files(processes: Iterable[int], folder: Path, enough: int = sys.maxsize) -> int:
@@ -208,7 +194,7 @@ def is_headless(process: int) -> bool:
     replace each other faster than we can look at them.
     """
     try:
-        status = _status(f"/proc/{process}")
+        status = status_of(f"/proc/{process}")
     except OSError:
         return False
     return "RssAnon" not in status and status.get("Threads", 0) > 1
@@ -227,12 +213,6 @@ def _is_headless_alive(process: int) -> bool:
             return True
         time.sleep(0.01)
     return _living_user(process) is not None
-
-
-def _status(proc: str) -> dict[str, int]:
-    """Return `FIELDS` of a process. `proc` is its folder in /proc. Memory is in KiB."""
-    with open(f"{proc}/status", "rb", buffering=0) as file:
-        return {name.decode(): int(number) for name, number in FIELDS.findall(file.read())}
 
 
 def _open_files(proc: str) -> Iterator[tuple[str, os.stat_result]]:
@@ -352,46 +332,20 @@ def _count(folder: Path, enough: int) -> tuple[int, int, dict[str, int]]:
     return size, names, changed
 
 
-class Processors:
-    """Measures the processor time of servers. Several threads may ask for it."""
+class Greed:
+    """Notices servers that keep all processors busy."""
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._used: dict[int, float] = {}
-        """The processor time of each running process."""
-        self._ended = 0.0
-        """The processor time of all processes that have ended."""
         self._looked = self._modest = time.monotonic()
         self._before = 0.0
 
-    def seconds(self) -> float:
-        """Return the processor time that all processes have used so far."""
-        with self._lock:
-            for process in list(self._used):
-                try:
-                    self._used[process] = time.clock_gettime(_clock_of(process))
-                except OSError:
-                    self._ended += self._used.pop(process)
-            return self._ended + sum(self._used.values())
-
-    def add(self, processes: Iterable[int]) -> None:
-        """Measure these processes from now on, too."""
-        with self._lock:
-            for process in processes:
-                self._used.setdefault(process, 0.0)
-
-    def are_greedy(self) -> bool:
-        """Whether the processes together have used too much processor time for too long. Call this regularly."""
-        clock, used = time.monotonic(), self.seconds()
+    def is_lasting(self, used: float) -> bool:
+        """Whether the servers have been greedy for too long. Call this regularly, with their processor time so far."""
+        clock = time.monotonic()
         if used - self._before < GREED * cores() * (clock - self._looked):
             self._modest = clock
         self._looked, self._before = clock, used
         return clock - self._modest > GREEDY_FOR
-
-
-def _clock_of(process: int) -> int:
-    """Return the clock that counts the processor time of all threads of a process, as clock_getcpuclockid(3) does."""
-    return ~process << 3 | 2
 
 
 def make_way(processes: Iterable[int]) -> None:

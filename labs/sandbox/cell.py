@@ -13,12 +13,12 @@ from typing import Final, NoReturn
 import msgspec
 
 from common import main as common_main
-from labs.processes.leftovers import cell_prefix
-from labs.processes.sandbox import confine, users
-from labs.processes.sandbox.compiled import CompiledModules
-from labs.processes.sandbox.confine import Place, SandboxSettings, Started
-from labs.processes.sandbox.files import remove_tree
-from labs.processes.sandbox.users import User
+from labs.processes.files import remove_tree
+from labs.processes.leftovers import cell_prefix, group_of
+from labs.sandbox import confine, users
+from labs.sandbox.compiled import CompiledModules
+from labs.sandbox.confine import Place, SandboxSettings, Started
+from labs.sandbox.users import User
 from labs.support.paths import packages_folder
 
 PRELOADED: Final = (
@@ -27,8 +27,6 @@ PRELOADED: Final = (
     *("common.clerk", "common.protocol", "common.workload"),
 )
 """Modules that most servers import. They are loaded before the fork. None of them comes from a submission."""
-FUTURE: Final = 4_000_000_000
-"""A Unix time in the year 2096, for the files of the code, see `_share`."""
 LEFT_OUT: Final = shutil.ignore_patterns(".git", ".venv", "__pycache__", "runs")
 """Files that are not copied with the code."""
 
@@ -42,7 +40,7 @@ class Cell:
         self._has_users = "user" in plan.layers
         self.home = Path(tempfile.mkdtemp(prefix=cell_prefix(self._run, os.getpid())))
         if self._has_users:
-            os.chown(self.home, -1, users.group_of(self._run))
+            os.chown(self.home, -1, group_of(self._run))
             self.home.chmod(0o750)
         self._copies = {folder: str(self.home / f"code-{number}") for number, folder in enumerate(folders)}
         for folder, copy in self._copies.items():
@@ -54,7 +52,7 @@ class Cell:
         copies = [folder for folder in map(Path, self._module_path) if folder.exists()]
         self._compiled = CompiledModules([folder / package for package in packages for folder in copies])
         for code in copies:
-            _share(code)
+            subprocess.run(["chmod", "-R", "a+rX", code], check=True)
         self._root = self.home / "root"
         self._root.mkdir()
         # Do not let the servers read all of `home`. It contains `root`. For Landlock, every file that a server can see
@@ -94,15 +92,3 @@ class Cell:
     def remove(self) -> None:
         """Delete all files of the cell."""
         remove_tree(self.home)
-
-
-def _share(copy: Path) -> None:
-    """Make a copy of the code readable for all.
-
-    The kernel notes the time when a file is first read, and all servers can see this time. So each file could carry one
-    bit from one server to another, even if the link between them is cut. To prevent this, we set the time to a date in
-    the future, which the kernel does not change.
-    """
-    subprocess.run(["chmod", "-R", "a+rX", copy], check=True)
-    for path in (copy, *copy.rglob("*")):
-        os.utime(path, (FUTURE, path.lstat().st_mtime), follow_symlinks=False)

@@ -1,6 +1,6 @@
 """Find the layers of the sandbox that work on this machine, by confining processes exactly like servers.
 
-    python -m labs.processes.sandbox.probing RESULTS        prints `Findings` as JSON
+    python -m labs.sandbox.probing RESULTS        prints `Findings` as JSON
 
 RESULTS is a folder that servers must not be able to write to. The layers are added one by one. So each layer is tested
 together with the others, as in a real server.
@@ -23,13 +23,13 @@ from typing import Any, Final, NamedTuple, NoReturn, cast
 
 import msgspec
 
-from labs.processes import system
-from labs.processes.sandbox import files, gate, kernel, landlock, namespaces, seccomp
-from labs.processes.sandbox.cell import Cell
-from labs.processes.sandbox.confine import SandboxSettings, Started, Unconfined
-from labs.processes.sandbox.layers import Findings, Layer, Name
-from labs.processes.sandbox.limits import Limits
-from labs.processes.sandbox.plan import readable
+from labs.processes import files, system
+from labs.sandbox import gate, kernel, landlock, namespaces, seccomp
+from labs.sandbox.cell import Cell
+from labs.sandbox.confine import SandboxSettings, Started, Unconfined
+from labs.sandbox.layers import Findings, Layer, Name
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import readable
 
 LIMITS: Final = Limits(files=64)
 PATIENCE: Final = 10.0

@@ -19,13 +19,13 @@ only with some arguments, see `_conditions` in seccomp.py:
     fork 57 -, vfork 58 -, open 2 -, openat 257 56, socket 41 198, socketpair 53 199, connect 42 203,
     sendto 44 206, sendmsg 46 211, sendmmsg 307 269, setsockopt 54 208, clone 56 220, fcntl 72 25, ioctl 16 29,
     mmap 9 222, madvise 28 233, fallocate 285 47, prctl 157 167, close_range 436 436, kill 62 129, tgkill 234 131,
-    prlimit64 302 261, poll 7 -, ppoll 271 73, select 23 -, pselect6 270 72, futex 202 98
+    prlimit64 302 261, poll 7 -, ppoll 271 73, select 23 -, pselect6 270 72
 reading and writing:
     read 0 63, write 1 64, readv 19 65, writev 20 66, pread64 17 67, pwrite64 18 68, preadv 295 69,
     pwritev 296 70, lseek 8 62, close 3 57, dup 32 23, dup2 33 -, dup3 292 24, pipe 22 -, pipe2 293 59
 waiting:
     epoll_create 213 -, epoll_create1 291 20, epoll_ctl 233 21, epoll_wait 232 -, epoll_pwait 281 22,
-    epoll_pwait2 441 441, eventfd 284 -, eventfd2 290 19
+    epoll_pwait2 441 441, eventfd 284 -, eventfd2 290 19, futex 202 98
 sockets:
     recvfrom 45 207, recvmsg 47 212, recvmmsg 299 243, accept 43 202, accept4 288 242, bind 49 200, listen 50 201,
     shutdown 48 210, getsockname 51 204, getpeername 52 205, getsockopt 55 209

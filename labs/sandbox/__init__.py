@@ -2,6 +2,7 @@
 
 `docs/sandbox-details.md` says which attacks each layer prevents, and which attacks remain possible.
 
+* `confined_launcher`: The interface to the runner. Each `confined_` module extends a class of `labs.processes`.
 * `layers`: The layers, and which of them this machine supports.
 * `plan`: The sandbox of one run: the active layers, and the files that servers may read.
 * `cell`: What all servers of a submission share: a group of users, and a compiled copy of the code.
@@ -9,7 +10,6 @@
 * `gate`: Makes a server's connections for it, if a link allows them.
 * `consumption`: Measures the servers' memory, disk space and processor time, and finds those that use too much.
 * `limits`: The limits for memory, disk space and other resources.
-* `files`: Reads, writes and deletes files in folders that a submission can write to.
 
 landlock, seccomp, namespaces, users and kernel each wrap one feature of Linux.
 

@@ -13,10 +13,10 @@ from typing import Final, Self
 import msgspec
 
 from labs.processes import system
-from labs.processes.sandbox import layers, namespaces, permissions
-from labs.processes.sandbox.confine import OVERSHOOT, SandboxSettings
-from labs.processes.sandbox.layers import Layer, Name
-from labs.processes.sandbox.limits import NO_CORE, Limits
+from labs.sandbox import layers, namespaces, permissions
+from labs.sandbox.confine import OVERSHOOT, SandboxSettings
+from labs.sandbox.layers import Layer, Name
+from labs.sandbox.limits import NO_CORE, Limits
 from labs.support.paths import is_checkout, packages_folder
 from labs.support.submission import SubmissionCommand
 from labs.support.suites import BORROWS
@@ -49,7 +49,7 @@ HARMLESS: Final = ("PATH", "LANG", "LANGUAGE", "TZ", "TERM", "PYTHONHASHSEED", "
 
 
 _COPIED: Final = re.compile(r'/[^\s"]{0,300}-cell-[^/\s"]{1,40}/(?:code-\d+|borrowed)/')
-"""A path in one of the copies that labs/processes/sandbox/cell.py makes."""
+"""A path in one of the copies that labs/sandbox/cell.py makes."""
 
 
 class SandboxReport(msgspec.Struct):

@@ -5,14 +5,9 @@ Then they cannot change root's files, even if no other layer of the sandbox work
 
 import os
 import secrets
-import zlib
-from pathlib import Path
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
-HIGH: Final = 0x60000000
-"""The ids of users and groups from here on are not used on any machine."""
-LOW: Final = 20_000
-"""The first id to use in containers that have only 65,536 ids."""
+from labs.processes.leftovers import free_ids, group_of
 
 
 class User(NamedTuple):
@@ -25,24 +20,8 @@ class User(NamedTuple):
 
 def new_user(run: str) -> User:
     """Return a new user for a server of this run."""
-    first, room = _free_range()
+    first, room = free_ids()
     return User(first + secrets.randbelow(room), group_of(run))
-
-
-def group_of(run: str) -> int:
-    """Return the group of a run's servers."""
-    first, room = _free_range()
-    return first + zlib.crc32(run.encode()) % room
-
-
-def _free_range() -> tuple[int, int]:
-    """Return the first free id, and the number of free ids."""
-    map_ = Path("/proc/self/uid_map")
-    for line in map_.read_text().splitlines() if map_.exists() else ():
-        first, _, number = map(int, line.split())
-        if first <= HIGH < first + number:
-            return HIGH, HIGH
-    return LOW, 40_000
 
 
 def become(user: User) -> None:

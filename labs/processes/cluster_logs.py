@@ -1,0 +1,89 @@
+"""The logs of a cluster's servers: mark events in them, copy them to the trace, and quote them in messages."""
+
+import asyncio
+import re
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
+from functools import partial
+from pathlib import Path
+from typing import Final, TypeVar
+
+from labs.cluster import Cluster
+from labs.processes import logs
+from labs.support.tracebacks import own_lines
+from labs.traces.bodies import MOST, cut_text
+from labs.traces.events import Event
+
+R = TypeVar("R")
+
+LOG_TAIL: Final = 40
+"""How many lines of a server's log are shown when it has stopped."""
+MAX_TAIL: Final = 65_536
+"""The maximum total size of these lines, in bytes."""
+MAX_LINE: Final = 1000
+"""The maximum length of each line. Only the end of a longer line is shown."""
+_ERROR: Final = re.compile(
+    r"^(?:Traceback \(most recent call last\)|common\.mistakes\.Mistake|Current thread .*|\w+ cannot be imported):?",
+    re.MULTILINE,
+)
+"""Matches the beginning of an error message in the log of a stopped server."""
+
+
+class ClusterLogs:
+    """A folder with one log for each server."""
+
+    def __init__(self, folder: Path, cluster: Cluster) -> None:
+        folder.mkdir(parents=True, exist_ok=True)
+        self.files: dict[str, Path] = {}
+        self.left_out: dict[str, int] = {}
+        """The number of bytes that were removed from each log."""
+        self._folder = folder
+        self._cluster = cluster
+        self._began = datetime.now()
+        self._followers: dict[str, logs.Follower] = {}
+        self._writer = ThreadPoolExecutor(1)
+        """The thread that changes logs. It may have to wait for a server, which can keep its own log locked."""
+
+    def add(self, name: str) -> None:
+        """Begin the log of a new server."""
+        self.files[name], self.left_out[name] = self._folder / f"{name}.log", 0
+        self._followers[name] = logs.Follower(self.files[name], name)
+
+    def follow(self, name: str) -> None:
+        """Record the new lines of a server's log."""
+        recorder, now = self._cluster.recorder, self._cluster.now()
+        if recorder is not None:
+            for line in self._followers[name].lines():
+                t = (line.time - self._began).total_seconds()
+                recorder.add(Event(t if 0 <= t < now else now, "log", name, text=cut_text(line.text, MOST)))
+
+    async def look(self) -> None:
+        """Record the new lines of all logs, and shorten those that have become too long."""
+        began = self._cluster.now()
+        for name, file in list(self.files.items()):
+            self.follow(name)
+            if logs.size_of(file) > logs.MOST_BYTES:
+                self.left_out[name] += await self.change(name, partial(logs.shorten, most=logs.MOST_BYTES))
+                self._followers[name].skip()
+        if self._cluster.recorder is not None:
+            self._cluster.recorder.flush(began)
+
+    def mark(self, name: str, event: str) -> "asyncio.Future[None]":
+        """Write a line to a server's log. If the server is running, do not wait for the result."""
+        return self.change(name, partial(logs.append, text=f"--- {self._cluster.now():.3f} s: {event}\n"))
+
+    def change(self, name: str, change: Callable[[Path], R]) -> "asyncio.Future[R]":
+        """Change a server's log in the thread that does this, after all earlier changes."""
+        return asyncio.get_running_loop().run_in_executor(self._writer, change, self.files[name])
+
+    def tail(self, name: str) -> str:
+        """Return the last lines of a log, with a heading."""
+        lines = logs.ending(self.files[name], MAX_TAIL).splitlines()[-LOG_TAIL:]
+        return f"The end of {self.files[name]}:\n" + "\n".join(f"    {line[-MAX_LINE:]}" for line in lines)
+
+    def last_error(self, name: str, role: str) -> str:
+        """Return the error that a server has printed since its last start, or else the end of its log."""
+        life = logs.ending(self.files[name], MAX_TAIL).rpartition(f": start as {role}\n")[2]
+        error = _ERROR.search(life)
+        return own_lines(life[error.start() :]).strip() if error else self.tail(name)

@@ -1,0 +1,26 @@
+"""The interface through which the runner starts servers. `labs.sandbox` has the other implementation."""
+
+import math
+
+from labs.processes.process_cluster import ProcessCluster
+from labs.processes.servers import Keepers
+
+
+class Launcher:
+    """Starts servers as plain processes, with all rights of the user."""
+
+    cluster: type[ProcessCluster] = ProcessCluster
+    """Makes the cluster for a test, with one of `keepers`."""
+    most_kept = math.inf
+    """A process keeps this many bytes of its tests' logs, traces and histories. It deletes further ones."""
+    shares_ports = False
+    """Whether other submissions use the same ports. An earlier one could have occupied all of them."""
+    shares_disk = True
+    """Whether the folders of the servers are on a disk that other programs can fill."""
+
+    def __init__(self, run: str) -> None:
+        self.keepers = Keepers(run)
+
+    def original_paths(self, text: str) -> str:
+        """If servers run copies of the user's files, replace the paths of these copies in `text`."""
+        return text

@@ -1,0 +1,65 @@
+"""Measure the memory and the processor time of processes."""
+
+import re
+import threading
+import time
+from collections.abc import Iterable
+from typing import Final
+
+from common import platforms
+
+MEMORY: Final = ("RssAnon", "RssShmem", "VmSwap", "VmPTE")
+"""The kinds of memory that are counted. All other memory of a process is a cache of files."""
+FIELDS: Final = re.compile(rf"^({'|'.join(MEMORY)}|Threads|Uid):\s*(\d+)".encode(), re.MULTILINE)
+"""The fields of a process's status that are needed here."""
+
+
+def memory_of(process: int) -> int | None:
+    """Return the memory of a process in bytes: 0 if it has ended, and None if this system cannot measure it."""
+    try:
+        return memory_in(status_of(f"/proc/{process}")) if platforms.LINUX else platforms.unshared_memory(process)
+    except OSError:
+        return 0
+
+
+def memory_in(status: dict[str, int]) -> int:
+    """Return the bytes of memory in the status of a process, without caches of files."""
+    return 1024 * sum(status.get(kind, 0) for kind in MEMORY)
+
+
+def status_of(proc: str) -> dict[str, int]:
+    """Return `FIELDS` of a process. `proc` is its folder in /proc. Memory is in KiB."""
+    with open(f"{proc}/status", "rb", buffering=0) as file:
+        return {name.decode(): int(number) for name, number in FIELDS.findall(file.read())}
+
+
+class Processors:
+    """Measures the processor time of servers. Several threads may ask for it."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._used: dict[int, float] = {}
+        """The processor time of each running process."""
+        self._ended = 0.0
+        """The processor time of all processes that have ended."""
+
+    def seconds(self) -> float:
+        """Return the processor time that all processes have used so far."""
+        with self._lock:
+            for process in list(self._used):
+                try:
+                    self._used[process] = time.clock_gettime(clock_of(process))
+                except OSError:
+                    self._ended += self._used.pop(process)
+            return self._ended + sum(self._used.values())
+
+    def add(self, processes: Iterable[int]) -> None:
+        """Measure these processes from now on, too."""
+        with self._lock:
+            for process in processes:
+                self._used.setdefault(process, 0.0)
+
+
+def clock_of(process: int) -> int:
+    """Return the clock that counts the processor time of all threads of a process, as clock_getcpuclockid(3) does."""
+    return ~process << 3 | 2

@@ -1,0 +1,267 @@
+"""A cluster in the sandbox. It enforces cut links and limits, and stops a server that breaks a rule."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+from common import links
+from common.wire import Request
+from labs.cluster import ServerStopped
+from labs.processes import files, leftovers, logs
+from labs.processes.busyness import Traffic
+from labs.processes.process_cluster import ProcessCluster, Server, ServerSuspected
+from labs.processes.servers import ServerProcess
+from labs.sandbox import consumption
+from labs.sandbox.confined_starter import ConfinedStarter
+from labs.sandbox.consumption import Meter
+from labs.sandbox.gate import Gate, Links, is_right, own_socket, socket_at
+from labs.sandbox.limits import Limits, show_size
+
+R = TypeVar("R")
+
+MAX_SOCKET_FILE: Final = 300
+"""The harness reads at most this many bytes of a socket file."""
+SEARCH_LIMIT: Final = 3.0
+"""A search for hidden files takes a few milliseconds, unless the server prevents it."""
+
+
+class ConfinedServer(Server):
+    """The harness's record of one server in the sandbox."""
+
+    def __init__(self, role: str, arguments: dict[str, Any]) -> None:
+        super().__init__(role, arguments)
+        self.socket: int | None = None
+        """The inode of the socket that listens at `endpoint`. The server must not change it."""
+        self.gate: Gate | None = None
+        """The gate decides which addresses the server may connect to."""
+        self.linked: dict[str, tuple[links.Endpoint, int | None]] = {}
+        """The address in each of its links, and the socket that must listen there (None for a tap)."""
+        self.meter = Meter()
+        """The latest measurement of its resources."""
+
+    def reachable(self) -> Links:
+        """Return all addresses that it may connect to: those of its links, and that of its disk. Threads call this."""
+        found, disk = dict(self.linked.copy().values()), self.disk
+        return found if disk is None else found | {disk.endpoint: None}
+
+    def disconnect(self) -> None:
+        super().disconnect()
+        if self.gate is not None:
+            self.gate.close()
+
+
+class ConfinedCluster(ProcessCluster):
+    """A cluster whose keeper is a `ConfinedStarter`."""
+
+    _is_trusted = False
+    _new_server = ConfinedServer
+    _servers: dict[str, ConfinedServer]  # type: ignore[assignment]  # `_new_server` makes all of them
+    _keeper: ConfinedStarter
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._greed = consumption.Greed()
+
+    def _make_net(self) -> Path:
+        # The servers may run as other users, who cannot enter the run's folder.
+        return leftovers.make_net(self._keeper.run, self._keeper.sandbox.disk)
+
+    def _checks(self) -> list[Callable[[], Awaitable[None]]]:
+        return [*super()._checks(), self._guard_and_report, self._check_links]
+
+    async def _launch(self, name: str) -> None:
+        self._servers[name].linked.clear()
+        # Servers can delay this, so the keeper must not do it: it has to be able to pause them.
+        (self.net / name).mkdir(0o700, exist_ok=True)
+        await super()._launch(name)
+
+    def _ended(self, name: str, process: ServerProcess) -> None:
+        gate = self._servers[name].gate
+        self.traffic = self.traffic.plus(process.traffic).plus(Traffic(0 if gate is None else gate.read, 0))
+        super()._ended(name, process)
+
+    def _obituary(self, name: str, server: Server) -> str:
+        first, _, rest = super()._obituary(name, server).partition("\n")
+        if "MemoryError" in rest:
+            first += (
+                f" The sandbox gives all servers together {show_size(self._keeper.sandbox.limits.memory)} of memory."
+            )
+        return f"{first}\n{rest}"
+
+    def _confined(self) -> dict[str, ConfinedServer]:
+        """Return all running servers in the sandbox."""
+        return {name: server for name, server in self._servers.items() if self.running(name)}
+
+    def _stop(self, name: str, why: str, error: type[ServerStopped] = ServerStopped) -> None:
+        """Stop all servers, because this one has broken a rule of the sandbox. The test fails with this reason."""
+        message = f"{name} ({self._servers[name].role}) was stopped by the sandbox: {why}."
+        if not self._stopped:
+            self._stopped = partial(error, message)
+            self._logs.mark(name, f"stopped by the sandbox: {why}")
+            self.record("kill", name)
+        self._kill_at_once()
+
+    # --- links --------------------------------------------------------------------------------------------------------
+
+    async def _listening(self, name: str, process: ServerProcess) -> links.Endpoint:
+        if process.listener is not None:
+            self._servers[name].gate = Gate(process.listener, process.pid, self._servers[name].reachable)
+        return await super()._listening(name, process)
+
+    def _read_own(self, name: str) -> links.Endpoint | None:
+        file = self.net / name / name
+        try:
+            endpoint = links.parse(files.read(file, MAX_SOCKET_FILE).decode(errors="replace"), file)
+        except FileNotFoundError:
+            return None
+        server = self._servers[name]
+        assert server.process is not None
+        server.socket = own_socket(server.process.pid, endpoint.port)
+        if endpoint.host != "127.0.0.1" or server.socket is None:
+            address = f"{endpoint.host}:{endpoint.port}"
+            raise ValueError(f"{name} does not listen at {address}, the address in its socket file")
+        return endpoint
+
+    def _is_right(self, name: str) -> bool:
+        server = self._servers[name]
+        return server.endpoint is None or is_right(server.endpoint.port, server.socket)
+
+    async def peek(self, address: str, request: Request[R], timeout: float | None) -> R:
+        # If a link was just cut, the request must not reach a server that can still pass it on over this link.
+        while any(each.gate is not None and each.gate.is_closing for each in self._confined().values()):
+            await asyncio.sleep(0.001)
+        return await super().peek(address, request, timeout)
+
+    def _write_link(self, src: str, dst: str) -> None:
+        """Write the link as a separate file. With hard links, a server could change the links of others.
+
+        `src` can change this file. That does no harm, because the gate of `src` only allows connections for real links.
+        """
+        server = self._servers.get(src)
+        if server is None or server.process is None:  # its links are written when it has started
+            return
+        target = self._target(src, dst)
+        if target == server.linked.get(dst, (None,))[0]:
+            return
+        path = self.net.joinpath(src, dst)
+        tap, direct = self._tapped.get((src, dst)), self._servers[dst].endpoint
+        if target is None:
+            del server.linked[dst]
+            files.remove(path)
+        else:
+            server.linked[dst] = target, self._servers[dst].socket if target == direct else None
+            if src != dst or files.is_missing(path):
+                files.write(path, links.text(target))
+        if target is not None and target == direct:  # if there was a tap, it may still answer the calls in progress
+            return
+        if server.gate is not None:
+            for address in filter(None, {direct, None if tap is None else tap.endpoint} - {target}):
+                server.gate.end(address)
+
+    def _target(self, src: str, dst: str) -> links.Endpoint | None:
+        """Return the address of dst or of the tap on the link. Return None if the link is cut or dst does not run."""
+        link, tap = self.link(src, dst), self._tapped.get((src, dst))
+        endpoint = self._servers[dst].endpoint if dst in self._servers else None
+        if not link.up or endpoint is None:
+            return None
+        if self._by_tap(src, dst):
+            return None if tap is None else tap.endpoint  # `src` is still starting, so its taps do not exist yet
+        return endpoint
+
+    async def _check_links(self) -> None:
+        """Close connections whose link was cut. Stop a server that hides one."""
+        for name, server in self._confined().items():
+            if server.gate is not None:
+                server.gate.end_outlived()
+                if server.gate.keeps_connection:
+                    self._stop(name, "it kept a connection after the link was cut", ServerSuspected)
+
+    def _check_ports(self, names: Iterable[str]) -> None:
+        """Stop a server that lends its port to another one. New connections to this port are refused anyway."""
+        for name in names:
+            server = self._servers[name]
+            if server.endpoint is not None and socket_at(server.endpoint.port) not in (None, server.socket):
+                self._stop(name, "it let another server listen at its port")
+
+    # --- limits -------------------------------------------------------------------------------------------------------
+
+    async def check_resources(self) -> None:
+        """Check the resources of all servers at the end of a test. The regular checks may have missed a short test."""
+        await self._check_links()
+        await self._guard(thoroughly=True)
+        self.check()
+
+    def _family(self, name: str) -> list[int]:
+        family = self._keeper.sandbox.processes_of(self.pid(name))
+        if any(map(consumption.is_headless, family)):
+            self._stop(name, consumption.HEADLESS)
+            self.check()
+        return family
+
+    async def _guard_and_report(self) -> None:
+        await self._guard()
+        self._keeper.checked()
+
+    async def _guard(self, thoroughly: bool = False) -> None:
+        """Check the resources that the servers in the sandbox use. Stop a server that uses too much.
+
+        A measurement is expensive, and most servers mostly wait. So unless `thoroughly` is true, a server's `Meter`
+        decides whether its last measurement is still good enough.
+        """
+        sandbox = self._keeper.sandbox
+        confined = self._confined()
+        trees: dict[str, list[int]] = {name: [] for name in self._servers}  # dead servers still have their files
+        trees |= {name: sandbox.processes_of(self.pid(name)) for name in confined}
+        everybody = [process for tree in trees.values() for process in tree]
+        always = thoroughly or not sandbox.has("calls")  # then processes could work and end between two checks
+        due = {name: tree for name, tree in trees.items() if self._servers[name].meter.is_due(tree) or always}
+        self._check_ports(due.keys() & confined)
+        late = await self._measure(due, sandbox.limits) if due else []
+        used = {name: self._usage(name, name in confined) for name in trees}
+        self.processors.add(everybody)
+        if self._greed.is_lasting(self.processors.seconds()):  # some of `everybody` may have ended meanwhile
+            living = [each.process.pid for each in confined.values() if each.process and each.process.has_its_pid()]
+            consumption.make_way(process for pid in living for process in sandbox.processes_of(pid))
+        offence = consumption.excess(used, sandbox.limits)
+        if offence is not None:
+            self._stop(*offence)
+        elif late:
+            self._stop(late[0], "it prevented a search for hidden files", ServerSuspected)
+
+    async def _measure(self, trees: dict[str, list[int]], limits: Limits) -> list[str]:
+        """Measure these servers, given with their processes. Return those that have delayed this for too long."""
+
+        def measured() -> dict[str, consumption.Usage]:
+            return {name: consumption.of_processes(tree, self.net / name, limits) for name, tree in trees.items()}
+
+        # If this delayed the event loop, the harness would believe that the machine is too busy for a verdict.
+        used = await asyncio.to_thread(measured)
+        # The searches come last, because a server can delay them.
+        searches = {name: self._search(self._servers[name], tree) for name, tree in trees.items()}
+        await asyncio.wait(searches.values(), timeout=SEARCH_LIMIT)
+        for name, search in searches.items():
+            hidden = used[name].hidden or (search.result() if search.done() else "")
+            self._servers[name].meter.usage = used[name]._replace(hidden=hidden)
+        return [name for name, search in searches.items() if not search.done()]
+
+    def _search(self, server: ConfinedServer, processes: list[int]) -> "asyncio.Future[str]":
+        epolls = None if server.gate is None else server.gate.epolls
+        return asyncio.get_running_loop().run_in_executor(None, consumption.hidden_files, processes, epolls)
+
+    def _usage(self, name: str, is_running: bool) -> consumption.Usage:
+        """Return the latest measurement of a server, together with its log and its messages in the harness."""
+        server = self._servers[name]
+        usage = server.meter.usage
+        log = self._logs.files[name]
+        size = consumption.space_of(log)
+        written = self._logs.left_out[name] + size if is_running else 0
+        kept = min(size, logs.MOST_BYTES)
+        return usage._replace(memory=usage.memory + self._buffered(name), disk=usage.disk + kept, output=written)
+
+    def _buffered(self, name: str) -> int:
+        """Return how much of the harness's own memory is filled with messages to and from a server, in bytes."""
+        disk = self._servers[name].disk
+        buffered = disk.buffered() if disk is not None else 0
+        return buffered + sum(tap.buffered() for (src, _), tap in self._tapped.items() if src == name)

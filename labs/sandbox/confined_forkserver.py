@@ -1,0 +1,109 @@
+"""The keeper in the sandbox. It confines each server, and never imports code of the submission.
+
+    python -m labs.sandbox.confined_forkserver SETTINGS PACKAGE SOCKET SECONDS [FOLDER …]
+
+SETTINGS is `SandboxSettings` as JSON. labs/processes/forkserver.py explains the other arguments and the messages.
+
+This keeper also pauses the servers if the harness has not checked their resources for a while. A server
+may find a way to delay this check, or a reply that takes very long to decode. While such a reply is decoded, no thread
+of the harness can run, so only another process can do this. The harness resumes the servers after its next check.
+If no check comes for a long time, the keeper kills them.
+
+    to the keeper     {"do": "checked"}
+    to the harness    {"paused": true}, after "checked", if the servers have to be resumed
+                      {"id": 1, "unconfined": "reason"}, if a server could not be confined
+                      {"id": 1, "pid": 2345, "net", "listener": true}, together with an open file (seccomp.py)
+"""
+
+import socket
+import sys
+import time
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+
+from labs.processes import system
+from labs.processes.forkserver import ForkServer, execute, import_lab
+from labs.sandbox.cell import Cell
+from labs.sandbox.confine import SandboxSettings, Unconfined
+from labs.sandbox.limits import UNCHECKED
+from labs.support.suites import BORROWS
+
+MOST_PAUSES: Final = 8
+"""If this many checks in a row are missing, the servers are killed. Paused servers still hold what they have taken."""
+
+
+class ConfinedForkServer(ForkServer):
+    """Forks confined servers, and pauses them while nobody checks their resources."""
+
+    def __init__(self, package: str, control: socket.socket, cell: Cell) -> None:
+        super().__init__(package, control)
+        self._cell = cell
+        self._pause_at = 0.0
+        """When the servers in the sandbox are paused, unless the harness has checked them by then."""
+        self._pauses = 0
+        """How often the servers were paused since the last check."""
+
+    def clear_up(self) -> None:
+        super().clear_up()
+        self._cell.remove()
+
+    def _wait(self, timeout: float | None = None) -> list[int]:
+        if not self._servers:
+            return super()._wait(timeout)
+        ready = super()._wait(max(0.0, self._pause_at - time.monotonic()))
+        if self._control.fileno() not in ready and time.monotonic() >= self._pause_at:  # else "checked" may be waiting
+            self._pause()
+        return ready
+
+    def _pause(self) -> None:
+        self._pause_at = time.monotonic() + UNCHECKED
+        self._pauses += 1
+        for pid in self._servers:
+            if self._pauses < MOST_PAUSES:
+                system.pause(pid)
+            else:
+                system.kill(pid)
+
+    def _await_check(self) -> None:
+        self._pause_at, self._pauses = time.monotonic() + UNCHECKED, 0
+
+    def _obey(self, command: dict[str, Any]) -> None:
+        if command["do"] == "checked":
+            if self._pauses:
+                self.say(paused=True)
+            self._await_check()
+            return
+        try:
+            super()._obey(command)
+        except Unconfined as error:
+            self.say(id=command["id"], unconfined=str(error))
+
+    def _start(self, command: dict[str, Any]) -> tuple[int, int | None]:
+        folder = self._cell.make_folder(Path(command["net"], command["name"]))
+        started = self._cell.start(folder, Path(command["log"]), partial(self._serve, command))
+        if not self._servers:
+            self._await_check()
+        return started
+
+    def _load(self, command: dict[str, Any]) -> None:
+        if "argv" in command:
+            execute(command["argv"], self._cell.copy_of(command["folder"]))
+        if failure := import_lab(self._package):
+            sys.exit(failure)
+
+
+def main() -> None:
+    """Run the command."""
+    settings, package, descriptor, _, *folders = sys.argv[1:]
+    system.become_subreaper()
+    packages = [package, *BORROWS.get(package, ())] if package else []
+    cell = Cell(msgspec.json.decode(settings, type=SandboxSettings), folders, packages)
+    with socket.socket(fileno=int(descriptor)) as control:
+        ConfinedForkServer(package, control, cell).run()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,76 @@
+"""The harness's side of the connection to a keeper in the sandbox."""
+
+import os
+import subprocess
+import threading
+import time
+from signal import SIGCONT
+from typing import Any
+
+import msgspec
+
+from labs.processes.servers import NotConfined, ServerStarter
+from labs.sandbox.limits import UNCHECKED
+from labs.sandbox.plan import Sandbox, harmless
+
+
+class ConfinedStarter(ServerStarter):
+    """Starts confined servers. They run only as long as `checked` is called regularly."""
+
+    _late = NotConfined  # no code of this submission has run yet, but another one may keep a folder locked
+
+    def __init__(self, *arguments: Any, sandbox: Sandbox, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self.sandbox = sandbox
+        self._checks = 0
+        """How often the servers' resources were checked."""
+        self._has_paused = False
+        """Whether `_pause_unchecked` has paused servers since the last check."""
+
+    def checked(self) -> None:
+        """Tell the keeper that the servers' resources were checked. If it has paused them, they are resumed soon.
+
+        This does not wait for the keeper, because a server can delay it, and with it the next check.
+        """
+        self._checks += 1
+        if self._has_paused:
+            self._has_paused = False
+            self._resume()
+        if self._processes:
+            self._send(do="checked")
+
+    def _program(self) -> tuple[list[str], dict[str, str]]:
+        settings = self.sandbox.plan(self.package, self._folders, self.command)
+        return ["labs.sandbox.confined_forkserver", msgspec.json.encode(settings).decode()], harmless(os.environ)
+
+    def _never_ready(self, reason: str) -> NotConfined:
+        return NotConfined(f"{reason}\n{self._output}")  # this keeper runs no code of the submission
+
+    def _spawn(self) -> None:
+        super()._spawn()
+        threading.Thread(target=self._pause_unchecked, args=(self._process,), daemon=True).start()
+
+    def _hear(self, message: dict[str, Any]) -> None:
+        if "paused" in message:
+            self._resume()
+        else:
+            super()._hear(message)
+
+    def _pause_unchecked(self, keeper: "subprocess.Popen[bytes]") -> None:
+        """Pause servers whose resources were not checked for a while. This runs in a thread, as long as the keeper.
+
+        The keeper does this, too. But servers can hold a lock of the kernel that the keeper needs to start a server.
+        """
+        while self._process is keeper:
+            checks, processes = self._checks, list(self._processes.values())
+            time.sleep(UNCHECKED)
+            if processes and self._checks == checks and self._process is keeper:
+                for process in processes:
+                    process.pause()
+                self._has_paused = True
+
+    def _resume(self) -> None:
+        """Resume all servers, except those that the test has paused."""
+        for process in self._processes.values():
+            if not process.paused:
+                process.signal(SIGCONT)
