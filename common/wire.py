@@ -173,6 +173,7 @@ class Methods:
 
     def encode_reply(self, request: type[Request[Any]], reply: Any, msgid: int | None = None) -> bytes:
         """Encode a reply. With a `msgid`, return a whole response frame. Raises `TypeError` if its type is wrong."""
+        request = self._by_name[request.__name__]  # a simulated caller may have its own class with this name
         known = self._known[request]
         if type(reply) not in known:
             self._check(request, reply)

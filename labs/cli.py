@@ -108,7 +108,7 @@ def lab(context: click.Context) -> None:
 def test(watch: bool, seconds: float | None, **options: Any) -> int:
     """Run the graded tests.
 
-    Name labs, suites or files. Without a name, all labs are tested.
+    Name labs, suites, checkpoints or files. Without a name, all labs are tested.
 
     \b
     lab test viewservice --submission mine --world sim --watch   simulate the tests again after each save
@@ -249,7 +249,7 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
 @click.option("--roster", type=EXISTING_FILE, metavar="FILE", help="Class list or gradebook, as CSV or .xlsx.")
 @click.option("--column", metavar="NAME", help="Column of the class list for the points.  [default: that of the lab]")
 @click.option("--dry-run", is_flag=True, help="Only show who is matched to what, the column, and a rough time.")
-@with_options("keyword", "repeat", "until_confident", "policy", "patience", "reference")
+@with_options("keyword", "original", "repeat", "until_confident", "policy", "patience", "reference")
 @by_these_means
 @click.option("--gradescope", type=NEW_FILE, metavar="FILE", help="Save the results of one submission for Gradescope.")
 @click.option("--github", is_flag=True, help="Report one submission's points to GitHub Actions or Classroom 50.")
@@ -285,6 +285,7 @@ def grade(**options: Any) -> int:
 @click.option(
     "--only", multiple=True, type=click.Choice(["failed", "inconclusive", "not-run"]), help="Only with this result."
 )
+@click.option("--points", is_flag=True, help="Run no tests, but give the stored results today's points.")
 @click.option("--best", is_flag=True, help="Keep a test's old result if it was better.")
 @click.option("--dry-run", is_flag=True, help="Only show whose grade would change.")
 @click.option("--add", type=float, metavar="POINTS", help="Run no tests, but add points by hand, or take some away.")
@@ -302,6 +303,7 @@ def regrade(**options: Any) -> int:
     lab regrade grades --student alice
     lab regrade grades -k test_primary_failure --dry-run    whose grade would change?
     lab regrade grades --only inconclusive
+    lab regrade grades --points                             after a change of course.toml
     lab regrade grades --student alice --add -10 --reason "two days late"
     """
     from labs.course.grade import regrade as again

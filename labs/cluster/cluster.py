@@ -24,9 +24,10 @@ from common.snapshot import Snapshot
 from common.wire import Request, encode
 from labs.cluster.disks import SOUND, DiskFaults, ServerDisk
 from labs.cluster.faults import NONE, Faults, Slowdown
+from labs.support.course import course
 from labs.traces.bodies import MOST, body_of, cut_text
 from labs.traces.events import HARNESS, Event, Kind
-from labs.traces.history import History, Operation
+from labs.traces.history import HarnessCall, History, Operation
 from labs.traces.recorder import Recorder
 
 R = TypeVar("R")
@@ -165,6 +166,7 @@ class Cluster(ABC):
         self.last_messages: dict[str, LastMessage] = {}
         """`seen.last` at the end of the test. Afterwards, the questions of the harness may cause more messages."""
         self.history = History()
+        self._keeps_calls = course().history_check(package) is not None
         self.history.on_event = self._record_operation
         self.seen = MessageCounts()
         self.marks: dict[str, Situation] = {}
@@ -445,6 +447,15 @@ class Cluster(ABC):
 
         If `timeout` is None, wait as long as the process lives.
         """
+        if not self._keeps_calls:
+            return await self._traced_call(address, request, timeout)
+        kept = HarnessCall(address, request, self.history.stamp(self.now()))
+        self.history.calls.append(kept)
+        reply = await self._traced_call(address, request, timeout)
+        kept.reply, kept.return_ = reply, self.history.stamp(self.now())
+        return reply
+
+    async def _traced_call(self, address: str, request: Request[R], timeout: float | None) -> R:
         if self.recorder is None:
             return await self.peek(address, request, timeout)
         call = HARNESS, address, self.recorder.number(), type(request).__name__

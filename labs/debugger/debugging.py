@@ -38,7 +38,7 @@ class DebuggedRun:
         """Return the run of a test with a seed, or the run that was saved in a file. Raises `BadUsage`."""
         if file is None:
             if test is None:
-                raise BadUsage("name a graded test, such as kvpaxos::test_basic, or use --schedule FILE")
+                raise BadUsage("name a graded test as SUITE::TEST, or use --schedule FILE")
             return cls(find_test(test), 1 if seed is None else seed, patience, None)
         schedule = Schedule.read(file)
         item = schedule.item

@@ -20,8 +20,9 @@ from labs.runner.one_test import GradedItem
 from labs.simulation.choices import DELAY, DISK, FATE, NEVER, Choice
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
+from labs.support.course import course
 from labs.support.submission import check_offered, module_path
-from labs.support.suites import EVERY_SUITE, find_suites
+from labs.support.suites import find_suites
 from labs.support.usage import BadUsage
 
 SHOWN: Final = 40
@@ -85,13 +86,13 @@ def find_test(name: str) -> GradedItem:
     """Find the graded test with this name or title, such as `kvpaxos::test_basic`. Raises `BadUsage`."""
     suite, _, test = name.rpartition("::")
     try:
-        suites = find_suites(Path(suite).stem.removeprefix("test_").partition("_")[0]) if suite else EVERY_SUITE
+        suites = find_suites(Path(suite).stem.removeprefix("test_").partition("_")[0]) if suite else course().suites
     except ValueError as error:
         raise BadUsage(str(error)) from None
     found = [item for each in suites for item in items_called(test, each)]
     if not found:
         where = f"the suite {suite}" if suite else "any suite"
-        raise BadUsage(f"there is no {test!r} in {where}. Name a graded test, such as kvpaxos::test_basic")
+        raise BadUsage(f"there is no {test!r} in {where}. Name a graded test as SUITE::TEST")
     if len(found) > 1:
         names = ", ".join(f"{each.suite.name}::{each.name}" for each in found)
         raise BadUsage(f"several suites have this test. Choose one of {names}")

@@ -4,8 +4,9 @@ from pathlib import Path
 
 from labs.cluster.grading import grade_of
 from labs.runner.one_test import GradedItem
+from labs.support.course import course
 from labs.support.loading import load_tests
-from labs.support.suites import EVERY_SUITE, Suite, find_suites, tests_of
+from labs.support.suites import Suite, find_suites, tests_of
 
 
 def graded_items(suite: Suite) -> dict[str, GradedItem]:
@@ -15,6 +16,7 @@ def graded_items(suite: Suite) -> dict[str, GradedItem]:
 
 def items_in(file: Path, suite: Suite) -> dict[str, GradedItem]:
     """Return the graded tests in one file by name."""
+    course().load_messages()
     return {
         name: GradedItem(name, file, function, grade, suite)
         for name, function in vars(load_tests(file)).items()
@@ -35,7 +37,7 @@ def items_called(name: str, suite: Suite) -> list[GradedItem]:
 def find_item(lab: str, test: str) -> GradedItem:
     """Return the test of a lab's package with this name. Raises `ValueError` if there is none."""
     package = find_suites(lab)[0].package
-    for suite in EVERY_SUITE:
+    for suite in course().suites:
         if suite.package == package and test in graded_items(suite):
             return graded_items(suite)[test]
     raise ValueError(f"{lab} has no graded test {test}")

@@ -39,8 +39,8 @@ from labs.scoring.results import (
     summarise,
 )
 from labs.support import jsonlines
+from labs.support.course import course
 from labs.support.paths import command, runs_folder, short
-from labs.support.suites import EVERY_SUITE
 from labs.support.usage import discard
 from labs.traces import events, story
 
@@ -326,7 +326,7 @@ def _difficulty(attempt: Attempt) -> tuple[bool, int, int]:
     """
     assert attempt.failure
     trace = Path(attempt.failure.folder) / events.FILE
-    suites = [suite.name for suite in EVERY_SUITE]
+    suites = [suite.name for suite in course().suites]
     return attempt.status != "error", suites.index(attempt.suite), trace.stat().st_size if trace.is_file() else 0
 
 

@@ -34,6 +34,7 @@ from labs.scoring.confidence import MOST_RUNS, RunCounts, decide
 from labs.scoring.results import REMARK, Failure, Status
 from labs.simulation import task_errors
 from labs.support import space
+from labs.support.course import course
 from labs.support.paths import short
 from labs.support.runfolders import RunLock
 from labs.support.submission import commands, module_path
@@ -316,7 +317,10 @@ async def _stuck(cluster: Cluster, folder: Path) -> str:
 
 
 def _judge(cluster: Cluster) -> None:
-    """Raise an error unless the history of the clients is linearizable."""
+    """Raise an error unless the history of the clients is linearizable, or passes the lab's own check."""
+    if own_check := course().history_check(cluster.package):
+        own_check(cluster.history)
+        return
     verdict = linearizability.check(cluster.history)
     if verdict.ok is None:
         raise Inconclusive(verdict.explanation)

@@ -15,6 +15,7 @@ from typing import Any, Final, Literal, TypeVar
 import click
 
 from labs.scoring.confidence import POLICIES, Policy
+from labs.support.course import course
 from labs.support.submission import own_code
 from labs.support.usage import BadUsage
 
@@ -47,6 +48,14 @@ class _Duration(click.ParamType):  # type: ignore[type-arg]  # it takes no type 
         return seconds or self.fail(f"{value!r} is not a time above 0. Write for example 90s, 5m or 2h.", param, ctx)
 
 
+class _BaseLab(click.types.StringParamType):
+    """A lab on which another lab of the course builds."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        names = sorted({name for lab in course().known.values() for name in lab.builds_on})
+        return click.Choice(names).convert(value, param, ctx)
+
+
 FOLDER: Final = click.Path(path_type=Path)
 NEW_FILE: Final = click.Path(dir_okay=False, writable=True, path_type=Path)
 PATIENCE: Final = _Factor(min=0, min_open=True)
@@ -68,6 +77,7 @@ class TestOptions:
     keyword: str | None = _option(
         "-k", "keyword", metavar="EXPR", help="Only tests with these parts in their names. Combine with and, or, not."
     )
+    original: bool = _option("--original", default=False, is_flag=True, help="Only the tests of MIT 6.824 (2015).")
     first: bool = _option("-x", "first", default=False, is_flag=True, help="Stop after the first test that fails.")
     table: bool = _option("--table", "-v", "table", default=False, is_flag=True, help="Show a table of all tests.")
     show_output: bool = _option(
@@ -147,8 +157,9 @@ class TestOptions:
     )
     reference: str | None = _option(
         "--reference",
-        type=click.Choice(["lab2"]),
-        help="In the sandbox, let a lab 3 without a lab 2 use the reference solution. The submission can read it.",
+        type=_BaseLab(),
+        metavar="LAB",
+        help="In the sandbox, let a submission without this lab build on its reference solution, and read it.",
     )
 
     @property
@@ -183,7 +194,7 @@ class TestOptions:
         if self.limits is not None and not self.sandbox:
             raise BadUsage("--limits works only in the sandbox: add --sandbox")
         if self.reference is not None and not self.sandbox:
-            raise BadUsage("--reference works only in the sandbox. Without it, every lab 3 can use our lab 2.")
+            raise BadUsage("--reference works only in the sandbox. Without it, every lab can build on our solutions.")
         if self.repeat is not None and self.until_confident:
             raise BadUsage("choose either --repeat N or --until-confident")
         if self.world != "sim":

@@ -33,11 +33,13 @@ from labs.runner import output
 from labs.runner.discovery import is_called
 from labs.runner.one_test import GradedItem, Runner, World
 from labs.runner.options import OPTIONS, TestOptions
+from labs.runner.selection import course_tests
 from labs.scoring.results import Attempt, folder_name
+from labs.support.course import course
 from labs.support.loading import load_tests
 from labs.support.runfolders import Run, RunLock
-from labs.support.submission import packages
-from labs.support.suites import find_suites
+from labs.support.submission import packages, submission_around
+from labs.support.suites import id_of_file, suite_named
 from labs.support.usage import BadUsage, discard
 
 if TYPE_CHECKING:
@@ -102,14 +104,18 @@ def _asked_for(config: pytest.Config) -> TestOptions:
     options.check()
     if options.submission is None:
         return options
-    packages(options.submission)
-    return replace(options, submission=options.submission.absolute())
+    around = None if options.sandbox else submission_around(options.submission)  # a sandbox opens only what is named
+    submission = around or options.submission
+    packages(submission)
+    return replace(options, submission=submission.absolute())
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Read the options, and make SIGTERM end a run in the same way as Ctrl-C."""
     try:
         options = _asked_for(config)
+        course().load_messages()
+        course_tests()  # report a misspelt name before any test runs
         handed: dict[str, Any] | None = getattr(config, "workerinput", None)
         if handed:
             run = Run(handed["lab_run"], Path(handed["lab_folder"]), handed["lab_prunable"])
@@ -183,7 +189,9 @@ class _TestFile(pytest.Module):
 @pytest.hookimpl(tryfirst=True)
 def pytest_pycollect_makemodule(module_path: Path, parent: pytest.Collector) -> pytest.Module | None:
     """With `--noconftest`, which `lab test` uses, import only the files of tests themselves."""
-    return _TestFile.from_parent(parent, path=module_path) if parent.config.getoption("noconftest") else None
+    if not parent.config.getoption("noconftest"):
+        return None
+    return _TestFile.from_parent(parent, path=module_path, nodeid=id_of_file(module_path))
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -194,6 +202,23 @@ def pytest_collect_directory(path: Path, parent: pytest.Collector) -> pytest.Dir
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Select the tests of the course, of `--original` and of `-k`."""
+    items[:] = [item for item in items if _is_wanted(config, item)]
+    _select_by_title(config, items)
+
+
+def _is_wanted(config: pytest.Config, item: pytest.Item) -> bool:
+    if not isinstance(item, pytest.Function) or not grade_of(item.function):
+        return True
+    test = _graded(item)
+    if config.stash[ASKED].original and test.grade.part.endswith("+"):
+        return False
+    # Late work runs the tests of its grading folder by name, also those that the course has left out since.
+    is_named = any(target.endswith(f"{test.file.name}::{test.name}") for target in config.args)
+    return is_named or not course_tests().is_left_out(test)
+
+
+def _select_by_title(config: pytest.Config, items: list[pytest.Item]) -> None:
     """If `-k` is the name or title of a graded test, select that test. Otherwise pytest looks for parts of names."""
     keyword = config.getoption("keyword").strip()
     tests = [
@@ -268,7 +293,10 @@ def _may_be_skipped(item: pytest.Item) -> bool:
 def _graded(item: pytest.Function) -> GradedItem:
     grade = grade_of(item.function)
     assert grade, "only graded tests are attempted"
-    (suite,) = find_suites(item.module.SUITE)
+    suite = suite_named(getattr(item.module, "SUITE", ""))
+    if suite is None:
+        names = ", ".join(each.name for each in course().suites)
+        raise pytest.UsageError(f'{item.path} needs a line SUITE = "…" with one of {names}')
     return GradedItem(item.originalname, item.path, item.function, grade, suite)
 
 
@@ -303,9 +331,8 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 
 def blank_attempt(item: pytest.Function) -> Attempt:
     """Return the result that a graded test has until it finishes. A test that never finishes keeps this result."""
-    grade, variant = grade_of(item.function), _variant(item)
-    assert grade, "only graded tests are attempted"
-    (suite,) = find_suites(item.module.SUITE)
+    test, variant = _graded(item), _variant(item)
+    grade, suite = course_tests().grade(test), test.suite
     options = item.config.stash[ASKED]
     both = len(options.worlds) > 1
     counts = not both or variant.world == "process"  # of two worlds, only real processes give points

@@ -23,8 +23,8 @@ from labs.runner.one_test import GradedItem
 from labs.runner.options import TestOptions
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
 from labs.simulation.workers import MANY_SEEDS, SimWorker
-from labs.support.paths import root
 from labs.support.submission import module_path
+from labs.support.suites import locate
 from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage, interruptible
 
 PROGRESS_EVERY: Final = 0.2
@@ -50,7 +50,7 @@ def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
     test, outcome = found.failed
     # With only one seed, a run that cannot be repeated might pass.
     seeds = MANY_SEEDS if NOT_REPEATABLE in outcome.message else None
-    again = replace(options, targets=(str(root() / test),), keyword=None, seed=outcome.seed, seeds=seeds)
+    again = replace(options, targets=(str(locate(test)),), keyword=None, seed=outcome.seed, seeds=seeds)
     return suites_run.run(again, simplify) or FAILED
 
 
@@ -73,7 +73,7 @@ def _selected(options: TestOptions) -> dict[str, GradedItem]:
     found = {}
     for test in suites_run.selected(options)[1]:
         file, _, name = test.rpartition("::")
-        found[test] = items_in(root() / file, suites_run.suite_of(root() / file))[name]
+        found[test] = items_in(locate(file), suites_run.suite_of(locate(file)))[name]
     return found
 
 

@@ -18,12 +18,14 @@ from labs.runner.discovery import items_called
 from labs.runner.display import Reporter, Simplify, Terminal
 from labs.runner.options import OWN_CODE, TestOptions
 from labs.runner.pytest_plugin import blank_attempt
+from labs.runner.selection import course_tests
 from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, Attempt, RunResult, TestResult
 from labs.simulation.guard import in_editor
+from labs.support.course import course
 from labs.support.paths import command, packages_folder, root, runs_folder
 from labs.support.submission import check_offered, module_path, packages
-from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, Suite, find_suites, tests_of
+from labs.support.suites import Suite, find_suites, tests_of
 from labs.support.usage import FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
 
 _SUITE: Final = re.compile(r"""^SUITE = ["'](\w+)["']$""", re.MULTILINE)
@@ -51,7 +53,7 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     with os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8") as terminal:
         width = None if terminal.isatty() else WIDTH
         report = partial(_report, options, lab)
-        total = "total of these tests" if any("::" in target for target in options.targets) else "total"
+        total = "total of these tests" if options.original or any("::" in file for file in files) else "total"
         table = options.table or options.until_confident or options.repeat is not None  # it has the pass rates
         reporter = Reporter(Terminal(file=terminal, width=width), heading, expected, report, total, simplify, table)
         reporter.animated &= not prompt
@@ -122,9 +124,9 @@ def _report(options: TestOptions, lab: str, reporter: Reporter) -> Path | None:
         return None
 
 
-def catalogue(targets: tuple[str, ...], keyword: str | None = None) -> list[Attempt]:
+def catalogue(targets: tuple[str, ...], keyword: str | None = None, original: bool = False) -> list[Attempt]:
     """Return an empty result for each selected graded test. Raises `BadUsage`."""
-    options = TestOptions(targets=targets, keyword=keyword)
+    options = TestOptions(targets=targets, keyword=keyword, original=original)
     _, files = _find(options)
     return list(_list(options, files).values())
 
@@ -169,9 +171,16 @@ def selected(options: TestOptions) -> tuple[list[Suite], dict[str, Attempt]]:
 
 def _find(options: TestOptions) -> tuple[list[Suite], list[str]]:
     """Return the selected suites, and the arguments that select them in pytest. Raises `BadUsage`."""
-    offered = _offered(options.submission)
+    offered, checkpoints = _offered(options.submission), course_tests().checkpoints
     if not options.targets:
-        suites = [suite for suite in offered if suite not in OPTIONAL] if options.submission else list(SUITES)
+        suites = (
+            [suite for suite in offered if not course().known[suite.lab].optional]
+            if options.submission
+            else list(course().main_suites)
+        )
+        if not suites:
+            names = ", ".join(lab.name for lab in course().labs)
+            raise BadUsage(f"no lab of this course is tested by default here. Name one of {names}")
         _check_world(options, suites)
         return suites, [str(file) for suite in suites for file in tests_of(suite)]
     suites = []
@@ -181,6 +190,9 @@ def _find(options: TestOptions) -> tuple[list[Suite], list[str]]:
         if name.endswith(".py") and Path(name).is_file():  # a student could hand in a file called lab1
             meant = [suite_of(Path(name))]
             files.append(target)
+        elif target in checkpoints:
+            meant = list(find_suites(target))
+            files += [f"{item.file}::{item.name}" for item in checkpoints[target]]
         else:
             try:
                 meant = list(find_suites(name))
@@ -210,7 +222,7 @@ def _instead(target: str, submission: Path | None) -> str:
     """If the target is a folder with a submission, say how to test it."""
     if submission != OWN_CODE or not Path(target).is_dir():
         return ""
-    labs = dict.fromkeys(suite.lab for suite in SUITES if suite.package in packages(Path(target)))
+    labs = dict.fromkeys(suite.lab for suite in course().main_suites if suite.package in packages(Path(target)))
     return f"{target} is a folder. To test your code in it: {command()} test {' '.join(labs)} --submission {target}"
 
 
@@ -218,10 +230,10 @@ def suite_of(file: Path) -> Suite:
     """Return the suite to which a file of graded tests belongs. The file is only read, not run. Raises `BadUsage`."""
     try:
         found = _SUITE.findall(file.read_text())
-        (suite,) = find_suites(found[0]) if found else ()
+        (suite,) = (suite for suite in course().suites if [suite.name] == found[:1])
     except (OSError, ValueError):
         raise BadUsage(
-            f'{file} is not a file of graded tests: it needs a line such as SUITE = "{SUITES[0].name}"'
+            f'{file} is not a file of graded tests: it needs a line such as SUITE = "{course().suites[0].name}"'
         ) from None
     return suite
 
@@ -229,9 +241,9 @@ def suite_of(file: Path) -> Suite:
 def _offered(submission: Path | None) -> list[Suite]:
     """Return the suites that can be run: all, or those whose package is in the submission. Raises `BadUsage`."""
     if submission is None:
-        return list(EVERY_SUITE)
+        return list(course().suites)
     there = packages(submission)
-    return [suite for suite in EVERY_SUITE if suite.package in there]
+    return [suite for suite in course().suites if suite.package in there]
 
 
 def _check_world(options: TestOptions, suites: list[Suite]) -> None:
@@ -277,7 +289,9 @@ def _list(options: TestOptions, files: list[str]) -> dict[str, Attempt]:
     if code == pytest.ExitCode.USAGE_ERROR:
         raise BadUsage(" ".join(said.getvalue().split()).removeprefix("ERROR: "))
     if code == pytest.ExitCode.NO_TESTS_COLLECTED:
-        raise BadUsage(f"no test of {' '.join(options.targets) or 'any lab'} matches -k {options.keyword!r}")
+        wanted = [f"matches -k {options.keyword!r}"] * bool(options.keyword) + ["is from 2015"] * options.original
+        wanted += ["is in this course"] * bool(course().settings.leave_out)
+        raise BadUsage(f"no test of {' '.join(options.targets) or 'any lab'} {' and '.join(wanted) or 'was found'}")
     return listing.tests
 
 

@@ -26,9 +26,10 @@ from labs.runner import suites_run
 from labs.runner.options import TestOptions
 from labs.scoring import points
 from labs.scoring.results import Attempt, RunResult, assume
-from labs.support.paths import packages_folder, root, runs_folder, short
+from labs.support.course import course
+from labs.support.paths import packages_folder, runs_folder, short
 from labs.support.submission import FILE, commands, module_path
-from labs.support.suites import BORROWS
+from labs.support.suites import locate
 from labs.support.usage import INTERRUPTED, BadUsage, handled
 
 LOOK_EVERY: Final = 100
@@ -99,7 +100,7 @@ def watch(options: TestOptions) -> int:
             raise BadUsage(f"--{option} does not work with --watch, which runs the tests many times")
     suites, blanks = suites_run.selected(options)
     own = [suite.package for suite in suites]
-    borrowed = [package for each in own for package in BORROWS.get(each, ())]
+    borrowed = [package for each in own for package in course().borrows(each)]
     folders = watched(options.submission, dict.fromkeys([*own, *borrowed]))
     console = Console(highlight=False, soft_wrap=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
@@ -198,7 +199,7 @@ class _Watcher:
             which = "first what failed last: "
         self._say(f"{why and why + '; '}{which}{len(tests)} of {len(self._plan.tests)} tests")
         self._results.unlink(missing_ok=True)
-        targets = tuple(str(root() / test) for test in tests)
+        targets = tuple(str(locate(test)) for test in tests)
         options = replace(self._options, targets=targets, keyword=None, json=self._results)
         self._run = subprocess.Popen(
             [sys.executable, "-P", "-m", "labs", "test", *options.words()],

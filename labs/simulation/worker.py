@@ -23,6 +23,7 @@ from labs.cluster.grading import Inconclusive
 from labs.simulation import breakpoints, guard
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import LIMIT, NOT_IMPORTED, NOT_REPEATABLE, Outcome, Test, run
+from labs.support.course import course
 from labs.support.loading import load_tests
 from labs.support.tracebacks import own_traceback
 from labs.traces.events import Header
@@ -139,6 +140,8 @@ def load(job: SimJob) -> Test:
         for folder in reversed(job.path):
             if folder not in sys.path:
                 sys.path.insert(0, folder)
+        course().load_messages()
+        course().history_check(job.package)  # a run must not read its file
         test: Test = getattr(load_tests(Path(job.file)), job.test)
         importlib.import_module(f"{job.package}.roles")
     except BaseException as error:
@@ -190,13 +193,16 @@ def checks() -> list[Callable[[Cluster], None]]:
     except ModuleNotFoundError:
         return []
 
-    def is_linearizable(cluster: Cluster) -> None:
+    def judge(cluster: Cluster) -> None:
+        if own_check := course().history_check(cluster.package):
+            own_check(cluster.history)
+            return
         verdict = linearizability.check(cluster.history)
         if verdict.ok is None:
             raise Inconclusive(verdict.explanation)
         assert verdict.ok, verdict.explanation
 
-    return [is_linearizable]
+    return [judge]
 
 
 def _die_with_parent() -> None:

@@ -5,10 +5,12 @@ harness counts. We never search the current folder, because it may be a submissi
 """
 
 import os
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
-from typing import Annotated, Final
+from types import ModuleType
+from typing import Annotated, Any, Final
 
 import msgspec
 
@@ -79,6 +81,15 @@ class Course:
         """Return the packages of other labs that a package may import."""
         return tuple(lab.package for lab in self.used_labs(package)[1:])
 
+    def load_messages(self) -> list[ModuleType]:
+        """Import the messages of the labs, so that tests and servers can import them, too."""
+        return [lab.load(lab.messages) for lab in self.labs]
+
+    def history_check(self, package: str) -> Callable[[Any], None] | None:
+        """Return the function with which a lab checks histories, or None if they must be linearizable."""
+        lab = self.lab_of(package)
+        return lab.load(lab.history).check if lab and lab.history else None
+
 
 def course() -> Course:
     """Return the current course. Raises `BadUsage` if one of its files is invalid."""
@@ -139,5 +150,7 @@ def _check_names(found: Course) -> None:
         for name in (lab.name, *(suite.name for suite in lab.suites)):
             if owners.setdefault(name, file) != file:
                 raise BadUsage(f"both {owners[name]} and {file} use the name {name!r}. Change one of them.")
+        if (code := lab.file(lab.messages)) and owners.setdefault(code.name, code.resolve()) != code.resolve():
+            raise BadUsage(f"Python cannot import both {owners[code.name]} and {code}. Rename one of them.")
         for name in set(lab.builds_on) - found.known.keys():
             raise BadUsage(f"{file} builds on {name!r}, which is not in the course. {suggestion(name, found.known)}")

@@ -67,7 +67,7 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     layout: str = ""
     """The module or file that describes the lab's servers for `lab up`."""
     history: str = ""
-    """The module or file whose `check` judges each test's history. By default, it must be linearizable."""
+    """The module or file whose `check(history)` raises `AssertionError`. By default, histories must be linearizable."""
 
     @property
     def suites(self) -> tuple[Suite, ...]:

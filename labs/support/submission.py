@@ -65,8 +65,8 @@ def packages(folder: Path) -> list[str]:
         raise BadUsage(f"{folder} is the package of one lab. Name the folder that contains it: {around}")
     if not found:
         raise BadUsage(
-            f"there is no lab in {folder}. It needs a package ({', '.join(course().packages)}) with a roles.py, or a {FILE} "
-            f"that names a command for one."
+            f"there is no lab in {folder}. It needs a package ({', '.join(course().packages)}) with a roles.py, "
+            f"or a {FILE} that names a command for one."
         )
     return found
 

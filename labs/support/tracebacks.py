@@ -10,11 +10,11 @@ from types import FrameType
 from typing import Final
 
 from common.snapshot import Place
+from labs.support.course import built_in
 
 _ROOT: Final = str(Path(__file__).parents[2]) + os.sep
 _OWN: Final = tuple(
-    _ROOT + start
-    for start in ("lab1_", "lab2_", "lab3_", *(os.path.join("labs", each, "") for each in ("graded", "tutorial")))
+    os.path.join(_ROOT, folder, "") for folder in ("labs/graded", "labs/tutorial", *(lab.package for lab in built_in()))
 )
 """If tests and servers are installed in the same folder as the harness, their paths begin like this."""
 _FOREIGN: Final = (

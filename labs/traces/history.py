@@ -3,7 +3,7 @@
 import math
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
-from typing import Final, Literal
+from typing import Any, Final, Literal
 
 import msgspec
 
@@ -33,6 +33,16 @@ class Operation(msgspec.Struct, omit_defaults=True, gc=False, rename={"return_":
     """A cas writes `value` only if the key has this value. The result is "yes" or "no"."""
 
 
+class HarnessCall(msgspec.Struct):
+    """A request that a test has sent with `cluster.call`. `reply` and `return_` are None if no reply has come."""
+
+    address: str
+    request: Any
+    call: float
+    reply: Any = None
+    return_: float | None = None
+
+
 class History:
     """The operations of one run, in the order in which they were called.
 
@@ -42,6 +52,8 @@ class History:
 
     def __init__(self, operations: Iterable[Operation] = ()) -> None:
         self.operations: list[Operation] = list(operations)
+        self.calls: list[HarnessCall] = []
+        """The test's own requests. They are only kept for a lab with its own check of histories, and are not saved."""
         self.on_event: Callable[[int, Operation], None] = lambda number, operation: None
         """This function is called for each call and each answer, with the number of the operation (from 1)."""
         self._open: dict[int, tuple[int, Operation]] = {}
@@ -55,7 +67,7 @@ class History:
 
     def begin(self, client: str, op: OperationKind, key: str, value: str | None, now: float) -> Operation:
         """Add an operation that a client begins now. Pass the returned value to `end`."""
-        operation = Operation(client, op, key, value, None, self._event(now))
+        operation = Operation(client, op, key, value, None, self.stamp(now))
         self.operations.append(operation)
         self._open[id(operation)] = len(self.operations), operation
         self.on_event(len(self.operations), operation)
@@ -68,11 +80,12 @@ class History:
     def end(self, operation: Operation, result: str | None, now: float) -> None:
         """Add the answer to an operation."""
         operation.result = result
-        operation.return_ = self._event(now)
+        operation.return_ = self.stamp(now)
         number, _ = self._open.pop(id(operation))
         self.on_event(number, operation)
 
-    def _event(self, now: float) -> float:
+    def stamp(self, now: float) -> float:
+        """Return the time of an event that happens now."""
         self._latest = now if now > self._latest else math.nextafter(self._latest, math.inf)
         return self._latest
 

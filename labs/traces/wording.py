@@ -1,13 +1,16 @@
-"""Describe an event in a few words. The fields of its message have the names from `common/protocol.py`."""
+"""Describe an event in a few words. The fields of its message have names if the message is official."""
 
 import types
+from collections import Counter
 from collections.abc import Iterator
+from functools import cache
 from typing import Any, Final, NamedTuple, Union, get_args, get_origin, get_type_hints
 
 import msgspec
 
 from common import protocol
 from common.wire import Record, Reply, Request, reply_type
+from labs.support.course import Course, course
 from labs.support.text import visible
 from labs.traces.events import Event, Kind
 
@@ -19,11 +22,20 @@ BACK: Final[tuple[Kind, ...]] = ("reply", "lose reply", "return", "fail")
 MESSAGES: Final[tuple[Kind, ...]] = (*TO_CALLEE, *BACK)
 LINKS: Final[tuple[Kind, ...]] = ("cut", "join", "tap", "hold", "release")
 
-_REQUESTS: Final[dict[str, type[Request[Any]]]] = {
-    name: each
-    for name, each in vars(protocol).items()
-    if isinstance(each, type) and issubclass(each, Request) and each is not Request
-}
+
+@cache
+def _requests(chosen: Course) -> dict[str, type[Request[Any]]]:
+    """Return the official requests by name. A name that several labs define is left out, because it is ambiguous."""
+    modules = [lab.load(lab.messages) for lab in chosen.main_labs]
+    own = {each for module in modules for each in _defined_in(module)}
+    counts = Counter(each.__name__ for each in own)
+    others = [each for module in (*chosen.load_messages(), protocol) for each in _defined_in(module)]
+    return {each.__name__: each for each in (*others, *own) if counts[each.__name__] < 2}
+
+
+def _defined_in(module: types.ModuleType) -> list[type[Request[Any]]]:
+    classes = (each for each in vars(module).values() if isinstance(each, type))
+    return [each for each in classes if issubclass(each, Request) and each is not Request]
 
 
 class NamedMessage(NamedTuple):
@@ -35,8 +47,8 @@ class NamedMessage(NamedTuple):
 
 
 def content(event: Event) -> Any:
-    """Return an event's body as a `NamedMessage` if `common/protocol.py` defines the message, otherwise unchanged."""
-    request = _REQUESTS.get(event.method) if event.dst else None
+    """Return an event's body as a `NamedMessage` if it is an official message, otherwise unchanged."""
+    request = _requests(course()).get(event.method) if event.dst else None
     if request is not None:
         return _named(event.body, request if event.kind in TO_CALLEE else reply_type(request))
     match event.body:

@@ -43,7 +43,8 @@ from labs.sandbox.plan import Sandbox
 from labs.scoring.points import max_points
 from labs.scoring.results import Attempt
 from labs.support import space
-from labs.support.submission import PACKAGES, packages
+from labs.support.course import course
+from labs.support.submission import packages
 from labs.support.suites import find_suites
 from labs.support.text import printable, readable
 from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible
@@ -339,7 +340,7 @@ class Grader:
         graded = {find_suites(test.suite)[0].package for test in self._opened.catalogue}
         with suppress(BadUsage):  # its grade will show this error
             graded &= set(packages(self.folder(submission.entry)))
-        return None if find_suites(lab)[0].package in graded else lab
+        return None if course().known[lab].package in graded else lab
 
     def _had_no_verdict(self, name: str) -> bool:
         """Whether a submission repeats only tests without a verdict. They must pass as often as in `Runner`."""
@@ -479,7 +480,7 @@ class Grader:
 def _installed_solutions() -> list[Path]:
     """Return the reference solutions that somebody has installed into this machine's Python with pip."""
     folders = map(Path, site.getsitepackages([sys.base_prefix]))
-    return [folder / package for folder in folders for package in PACKAGES if exists(folder / package)]
+    return [folder / package for folder in folders for package in course().packages if exists(folder / package)]
 
 
 def _machines() -> ModuleType:

@@ -21,11 +21,12 @@ from labs.course.grade.journal import (
     Withdrawn,
     locked,
     now,
+    resume_course,
 )
 from labs.course.grade.submissions import Submission, still_valid, take_in
 from labs.scoring.confidence import Policy
+from labs.support.course import VARIABLE, course
 from labs.support.paths import command, short
-from labs.support.suites import SUITES
 from labs.support.text import readable, visible
 from labs.support.usage import INCONCLUSIVE, PASSED, BadUsage
 
@@ -55,6 +56,7 @@ class GradeOptions:
     column: str | None = None
     """The column of the class list that gets the points. None means the one of earlier calls, or else the lab's."""
     dry_run: bool = False
+    original: bool = False
 
 
 def grade(request: GradeOptions) -> int:
@@ -64,6 +66,7 @@ def grade(request: GradeOptions) -> int:
             raise BadUsage(f"{word} is both an option and a file. Name the folder of the submissions, not each of them")
     if request.github:
         classroom.check()
+    resume_course(request.out)
     single = request.gradescope is not None or request.github
     earlier = list(Journal(request.out).grades) if request.roster and (request.out / FILE).is_file() else []
     entries = intake.find(request.sources, request.roster, single, earlier)
@@ -207,11 +210,11 @@ def _report_replaced(there: list[Submission], journal: Journal) -> None:
 def _header(journal: Journal, request: GradeOptions, there: list[Submission]) -> JournalHeader:
     """Return the settings for grading this folder. Raises `BadUsage` if it was graded with other options before."""
     opened = journal.opened
-    if opened and not request.lab and request.keyword is None and request.tests is None:
+    if opened and not request.lab and request.keyword is None and request.tests is None and not request.original:
         selection, asked = opened.selection, opened.catalogue
     else:
         hidden = str(request.tests.resolve()) if request.tests else None
-        selection = Selection(request.lab or _labs_found(there), request.keyword, hidden)
+        selection = Selection(request.lab or _labs_found(there), request.keyword, hidden, original=request.original)
         asked = scale.selected(selection)
     settings = Settings(
         tuple(test.test for test in asked),
@@ -221,7 +224,7 @@ def _header(journal: Journal, request: GradeOptions, there: list[Submission]) ->
         request.patience,
         request.reference,
     )
-    header = JournalHeader(settings, asked, now(), selection)
+    header = JournalHeader(settings, asked, now(), selection, os.environ.get(VARIABLE, ""))
     if opened:
         scale.check_same(opened, header, request.out)
     return opened or header
@@ -260,7 +263,7 @@ def _labs_found(there: list[Submission]) -> tuple[str, ...]:
     One submission is not enough, because a student who adds a lab would then lower the percentages of all others.
     """
     found = [each.packages for each in there if each.packages]
-    common = [suite for suite in SUITES if 2 * sum(suite.package in each for each in found) > len(found)]
+    common = [suite for suite in course().main_suites if 2 * sum(suite.package in each for each in found) > len(found)]
     labs = tuple(dict.fromkeys(suite.lab for suite in common))
     if not labs:
         why = "the submissions have different labs" if found else "none of the submissions has a lab"

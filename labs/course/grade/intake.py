@@ -22,16 +22,17 @@ from labs.course.grade.entry import StudentEntry
 from labs.starter import unpacking
 from labs.starter.apart import SubmissionRefused, apart
 from labs.starter.update import HARNESS, LIST
+from labs.support.course import course
 from labs.support.paths import root
-from labs.support.submission import FILE, PACKAGES
+from labs.support.submission import FILE
 from labs.support.text import readable, visible
 from labs.support.usage import BadUsage
 
 __all__ = ["StudentEntry", "find", "real_paths", "repositories"]
 
-SIGNS: Final = (FILE, "roles.py", LIST, *(f"{package}/roles.py" for package in PACKAGES))
+SIGNS: Final = (FILE, "roles.py", LIST)
 """A folder that contains one of these files has a lab directly in it."""
-PARTS: Final = {*HARNESS, *PACKAGES, "examples", "mine", "runs"}
+PARTS: Final = {*HARNESS, "examples", "mine", "runs"}
 """The files and folders of one submission that may contain labs."""
 
 
@@ -144,9 +145,10 @@ def _is_submission(folder: Path) -> bool:
     Without the second condition, a student who hands in a plain file `lab.toml` would turn the whole class into one
     submission.
     """
-    if not any(isfile(folder / sign) for sign in SIGNS):
+    packages = course().packages
+    if not any(isfile(folder / sign) for sign in (*SIGNS, *(f"{package}/roles.py" for package in packages))):
         return False
-    others = (path for path in folder.iterdir() if path.name not in PARTS and not _is_ignored(path.name))
+    others = (path for path in folder.iterdir() if path.name not in {*PARTS, *packages} and not _is_ignored(path.name))
     return not any(map(_has_lab, others))
 
 

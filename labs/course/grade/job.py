@@ -26,9 +26,9 @@ from labs.sandbox.plan import missing_layers
 from labs.scoring.confidence import Policy
 from labs.scoring.results import ATTEMPTS, Attempt, Failure, Points, by_test, folder_name, read_attempts, remarks
 from labs.support import jsonlines
-from labs.support.paths import root
+from labs.support.course import course
 from labs.support.submission import packages
-from labs.support.suites import EVERY_SUITE
+from labs.support.suites import locate
 from labs.support.usage import FAILED, BadUsage
 
 GRACE: Final = 10.0
@@ -130,7 +130,7 @@ class Running:
 
     def _begin(self) -> None:
         offered = packages(self._folder)
-        missing = [suite for suite in EVERY_SUITE if suite.package not in offered]
+        missing = [suite for suite in course().suites if suite.package not in offered]
         self._absent = {suite.name: f"{suite.package} is not in the submission" for suite in missing}
         if self._open_tests():
             self._start()
@@ -216,7 +216,7 @@ class Running:
         job = self.job
         workers = min(job.workers, len(ids) * (job.repeat or 1))
         options = TestOptions(
-            targets=tuple(str(root() / each) for each in ids),
+            targets=tuple(str(locate(each)) for each in ids),
             repeat=job.repeat,
             until_confident=job.until_confident,
             policy=job.policy,

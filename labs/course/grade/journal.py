@@ -19,7 +19,8 @@ from labs.course.grade.grades import Effort, Grade, is_hidden
 from labs.scoring.confidence import Policy
 from labs.scoring.results import Attempt
 from labs.support import jsonlines, space
-from labs.support.paths import root
+from labs.support.course import VARIABLE, choose
+from labs.support.suites import locate
 from labs.support.usage import BadUsage
 
 FILE: Final = "journal.jsonl"
@@ -47,6 +48,7 @@ class Selection(msgspec.Struct, frozen=True):
     """The folder of `--tests`."""
     only: tuple[str, ...] = ()
     """If it is not empty, only these suites and tests are selected. A test is written as `suite::name`."""
+    original: bool = False
 
 
 class JournalHeader(msgspec.Struct, tag="opened", tag_field="event"):
@@ -58,6 +60,8 @@ class JournalHeader(msgspec.Struct, tag="opened", tag_field="event"):
     time: float
     selection: Selection | None = None
     """None in the folders of releases that did not record it."""
+    course: str = ""
+    """The file of `--course`, if there was one."""
 
 
 class Rescaled(msgspec.Struct, tag="rescaled", tag_field="event"):
@@ -201,12 +205,21 @@ class Journal:
                 self.efforts.append(event.effort)
 
 
+def resume_course(folder: Path) -> None:
+    """Use the course with which a folder was graded, unless the user has named one. Raises `BadUsage`."""
+    opened = Journal(folder).opened if not os.environ.get(VARIABLE) and (folder / FILE).is_file() else None
+    if opened and opened.course:
+        if not os.path.isfile(opened.course):
+            raise BadUsage(f"{folder} was graded with {opened.course}, which is gone. Name its new place with --course")
+        choose(Path(opened.course))
+
+
 def _current_id(test: Attempt) -> str | None:
     """Find a public test in the files of its suite, and return its id. Return None if it no longer exists."""
     if is_hidden(test.test):
         return test.test
     path, _, name = test.test.partition("::")
-    old = root() / path
+    old = locate(path)
     for file in (old, old.parent / f"test_{test.suite}.py", *old.parent.glob(f"test_{test.suite}_*.py")):
         if file.is_file() and re.search(rf"def {re.escape(name)}\b", file.read_text(encoding="utf-8")):
             return f"{Path(path).with_name(file.name)}::{name}"

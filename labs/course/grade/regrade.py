@@ -16,14 +16,14 @@ from rich.text import Text
 
 from labs.course.grade import roster, scale
 from labs.course.grade.grader import WIDTH, Grader, GradingResources
-from labs.course.grade.grades import Correction, Grade, TestGrade, corrected
+from labs.course.grade.grades import Correction, Grade, TestGrade, corrected, reweighted
 from labs.course.grade.intake import StudentEntry
-from labs.course.grade.journal import FILE, Graded, Journal, JournalHeader, locked, now
+from labs.course.grade.journal import FILE, Graded, Journal, JournalHeader, Rescaled, locked, now, resume_course
 from labs.course.grade.result_files import ROSTER, SUBMISSIONS
 from labs.course.grade.submissions import Submission, files_of
 from labs.runner.suites_run import catalogue
 from labs.starter import unpacking
-from labs.support.paths import root
+from labs.support.suites import locate
 from labs.support.text import printable
 from labs.support.usage import INTERRUPTED, PASSED, BadUsage
 
@@ -46,6 +46,8 @@ class RegradeOptions:
     add: float | None = None
     """Add these points by hand, instead of running tests."""
     reason: str | None = None
+    points: bool = False
+    """Give the stored results today's points, instead of running tests."""
 
 
 class Regrader(Grader):
@@ -85,17 +87,42 @@ def regrade(again: RegradeOptions) -> int:
     if not (again.out / FILE).is_file():
         raise BadUsage(f"expected the output folder of a lab grade, but {again.out} is none")
     with locked(again.out):
+        resume_course(again.out)
         journal = Journal(again.out)
         if journal.opened is None:
             raise BadUsage(f"nothing has been graded in {again.out} yet: use lab grade")
         old = dict(journal.grades)
         again = replace(again, students=_ids(again.students, old, again.out))
+        if again.points:
+            return _reweight(journal, journal.opened, again)
         if again.add is not None or again.reason is not None:
             _correct(journal, again)
             status = Grader(again.out, journal, journal.opened, again.plan).run([], len(old))
             _show_difference(old, journal.grades, again.students, "These have changed")
             return status
         return _run_again(journal, journal.opened, again)
+
+
+def _reweight(journal: Journal, opened: JournalHeader, again: RegradeOptions) -> int:
+    """Bring the whole class to today's points, and drop the tests that are left out today."""
+    if again != RegradeOptions(again.out, again.plan, dry_run=again.dry_run, points=True):
+        raise BadUsage("--points is for the whole class and all tests. Use it alone, or with --dry-run")
+    header, old, status = scale.today(opened), dict(journal.grades), PASSED
+    if added := set(header.settings.tests) - set(opened.settings.tests):
+        raise BadUsage(f"there are no results for new tests, such as {min(added)}. Leave out --points to run them")
+    if not scale.differ(opened, header):
+        print(f"The points have not changed: {scale.described(opened)}")
+        return PASSED
+    new = {
+        name: msgspec.structs.replace(reweighted(grade, header.catalogue, opened.settings.policy), before=grade.points)
+        for name, grade in old.items()
+    }
+    if not again.dry_run:
+        journal.add(Rescaled(header, list(new.values())))
+        status = Grader(again.out, journal, header, again.plan).run([], len(old))
+    _show_difference(old, new, list(old), "These would change" if again.dry_run else "These have changed")
+    print(f"Today's scale has {scale.described(header)} (before: {scale.described(opened)})")
+    return status
 
 
 def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions) -> int:
@@ -221,7 +248,7 @@ def _chosen(journal: Journal, again: RegradeOptions) -> dict[str, set[str]]:
     assert journal.opened
     meant = {test.test for test in journal.opened.catalogue} - journal.removed
     if again.keyword is not None:
-        files = dict.fromkeys(str(root() / test.partition("::")[0]) for test in sorted(meant))
+        files = dict.fromkeys(str(locate(test.partition("::")[0])) for test in sorted(meant))
         meant &= {test.test for test in catalogue(tuple(files), again.keyword)}
         if not meant:
             raise BadUsage(f"no test that was graded matches -k {again.keyword!r}")

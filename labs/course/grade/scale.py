@@ -3,40 +3,28 @@
 All grades of a folder use one scale, also if the tests have changed since. Only a full `lab regrade` changes it.
 """
 
+import os
 import re
 from collections import Counter
 from pathlib import Path
-from typing import Final
 
 from msgspec.structs import replace
 
 from labs.course.grade.grades import is_hidden
 from labs.course.grade.journal import JournalHeader, Selection, Settings, now
+from labs.old_names import RELEASED_SIZES
 from labs.runner.suites_run import catalogue
 from labs.scoring.results import Attempt, Points, rounded
+from labs.support.course import VARIABLE
 from labs.support.paths import command, root, short
-from labs.support.suites import find_suites
+from labs.support.suites import find_suites, id_of_file
 from labs.support.usage import BadUsage
-
-RELEASED_SIZES: Final = {
-    "viewservice": {21: 30, 24: 30},
-    "pbservice": {43: 70, 56: 70},
-    "paxos": {42: 45, 49: 49},
-    "paxosrsm": {17: 17, 18: 18},
-    "kvpaxos": {31: 38, 33: 33},
-    "shardmaster": {37: 40, 39: 41},
-    "shardkv": {36: 60, 44: 59},
-    "durability": {26: 50},
-    "sharddurability": {12: 24},
-    "counter": {7: 100},
-}
-"""Each suite's numbers of tests, with their points, in the two releases that recorded no `Selection`."""
 
 
 def selected(selection: Selection) -> list[Attempt]:
     """Return the tests that a selection means today. Raises `BadUsage`."""
     hidden = _hidden(Path(selection.hidden) if selection.hidden else None)
-    tests = catalogue((*selection.labs, *hidden), selection.keyword)
+    tests = catalogue((*selection.labs, *hidden), selection.keyword, selection.original)
     return [test for test in tests if not selection.only or {test.suite, _name(test)}.intersection(selection.only)]
 
 
@@ -46,7 +34,8 @@ def today(opened: JournalHeader) -> JournalHeader:
     tests = selected(selection)
     if not tests:
         raise BadUsage("none of the graded tests exists any more. Grade the class into another --out")
-    return JournalHeader(replace(opened.settings, tests=tuple(test.test for test in tests)), tests, now(), selection)
+    settings = replace(opened.settings, tests=tuple(test.test for test in tests))
+    return JournalHeader(settings, tests, now(), selection, os.environ.get(VARIABLE, ""))
 
 
 def _inferred(tests: list[Attempt]) -> Selection:
@@ -109,7 +98,7 @@ def kept(opened: JournalHeader, out: Path) -> str:
     """Explain that a folder keeps its scale."""
     return (
         f"The tests or their points have changed, but this folder keeps its {described(opened)}. "
-        f"To bring the whole class to today's: {command()} regrade {short(out)}"
+        f"To bring the whole class to today's: {command()} regrade {short(out)} (with --points, no test runs again)"
     )
 
 
@@ -132,6 +121,8 @@ def _hidden(folder: Path | None) -> list[str]:
         raise BadUsage(
             f"move {folder} out of {root()}: tests in there are public, and students would see their messages"
         )
+    if any(map(id_of_file, files)):
+        raise BadUsage(f"{folder} has the public tests of a lab. Leave out --tests, or name a folder with other tests")
     names = Counter(name for file in files for name in re.findall(r"def (test_\w+)", file.read_text()))
     if names and max(names.values()) > 1:
         raise BadUsage(f"two tests in {folder} are called {names.most_common(1)[0][0]}: rename one of them")

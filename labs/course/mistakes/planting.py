@@ -106,7 +106,7 @@ def _tables_in(folder: Path) -> tuple[dict[str, list[Mistake]], dict[str, Mistak
     except Exception as error:  # a table is Python code, so any error is possible
         raise BadUsage(f"a table in {folder} cannot be read: {error!r}") from error
     if not there:
-        raise BadUsage(f"expected tables of mistakes (lab1.py, …) in {folder}, found none")
+        raise BadUsage(f"expected tables of mistakes ({SUITES[0].lab}.py, …) in {folder}, found none")
     return there, kinds
 
 

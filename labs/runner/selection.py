@@ -1,0 +1,89 @@
+"""Apply `course.toml` to the graded tests: which are left out, their points, and checkpoints (docs/course.md)."""
+
+from dataclasses import replace
+from functools import cache
+from itertools import accumulate, pairwise
+
+from labs.cluster.grading import GradingInfo
+from labs.runner.discovery import graded_items
+from labs.runner.graded_item import GradedItem
+from labs.scoring.results import rounded
+from labs.support.course import Course, course
+from labs.support.manifest import suggestion
+from labs.support.usage import BadUsage
+
+
+class CourseTests:
+    """The settings of a course, with tests in place of their names. Raises `BadUsage` if a name means no test."""
+
+    def __init__(self, chosen: Course) -> None:
+        self._course = chosen
+        settings = chosen.settings
+        self._left_out = {_key(item) for name in settings.leave_out for item in self._named(name)}
+        self.checkpoints = {
+            checkpoint: [item for name in names for item in self._kept(name)]
+            for checkpoint, names in settings.checkpoints.items()
+        }
+        self._points: dict[str, float] = {}
+        for name in sorted(settings.points, key=lambda name: len(self._kept(name))):
+            self._share(name, settings.points[name])
+
+    def is_left_out(self, item: GradedItem) -> bool:
+        """Whether the course does not use this test."""
+        return _key(item) in self._left_out
+
+    def grade(self, item: GradedItem) -> GradingInfo:
+        """Return a test's points and essential mark in this course."""
+        essential = item.grade.essential and self._course.settings.essential
+        return replace(item.grade, points=self._points.get(_key(item), item.grade.points), essential=essential)
+
+    def _share(self, name: str, total: float) -> None:
+        """Give these tests `total` points together. Points that a narrower name has set stay as they are."""
+        items = self._kept(name)
+        free = [item for item in items if _key(item) not in self._points]
+        fixed = rounded(sum(self._points.get(_key(item), 0) for item in items))
+        if fixed > total or (not free and fixed != total):
+            raise self._error(f"{name!r} cannot have {total:g} points, because other lines give its tests {fixed:g}.")
+        weights = [item.grade.points for item in free]
+        weights = weights if any(weights) else [1] * len(free)
+        # Rounding the running sum keeps the total exact.
+        sums = [rounded((total - fixed) * each / sum(weights)) for each in accumulate(weights)]
+        for item, (before, after) in zip(free, pairwise([0, *sums]), strict=True):
+            self._points[_key(item)] = rounded(after - before)
+
+    def _kept(self, name: str) -> list[GradedItem]:
+        kept = [item for item in self._named(name) if not self.is_left_out(item)]
+        if not kept:
+            raise self._error(f"{name!r} is left out, so it cannot have points or be in a checkpoint.")
+        return kept
+
+    def _named(self, name: str) -> list[GradedItem]:
+        every = self._course.suites
+        suites = [suite for suite in every if name.partition("::")[0] in (suite.lab, suite.name)]
+        items = [item for suite in suites or every for item in graded_items(suite).values()]
+        if found := [item for item in items if name in _names(item)]:
+            return found
+        raise self._error(
+            f"{name!r} names no test. {suggestion(name, (each for item in items for each in _names(item)))}"
+        )
+
+    def _error(self, text: str) -> BadUsage:
+        return BadUsage(f"{self._course.file}: {text}")
+
+
+def _names(item: GradedItem) -> list[str]:
+    """Return all names in `course.toml` that include this test."""
+    lab, suite, grade = item.suite.lab, item.suite.name, item.grade
+    return [lab, suite, f"{lab}::{grade.part}", *(f"{suite}::{each}" for each in (grade.part, item.name, grade.title))]
+
+
+def _key(item: GradedItem) -> str:
+    return f"{item.file.resolve()}::{item.name}"
+
+
+_course_tests = cache(CourseTests)
+
+
+def course_tests() -> CourseTests:
+    """Return the tests of the current course. Raises `BadUsage`."""
+    return _course_tests(course())
