@@ -23,7 +23,7 @@ course_option = click.option(
     envvar=VARIABLE,
     is_eager=True,
     expose_value=False,
-    callback=lambda _context, _option, path: path and choose(path),
+    callback=lambda _context, _option, path: choose(path) if path else None,
     help=f"For staff: a course.toml, or the folder of your own lab. You can also set {VARIABLE}.",
 )
 STEPS = "Stop a search after this many steps. Without this option it continues until it has a result."

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from labs.course.grade.grades import is_hidden
 from labs.course.grade.journal import JournalHeader, Selection, Settings, now
-from labs.old_names import RELEASED_SIZES
+from labs.course.grade.old_suites import RELEASED_SIZES
 from labs.runner.suites_run import catalogue
 from labs.scoring.results import Attempt, Points, rounded
 from labs.support.course import VARIABLE
