@@ -1,0 +1,13 @@
+"""The cluster that `lab up counter` starts. At its prompt, try `send ck-1 Increment`."""
+
+from labs.live.layouts import Layout, Start
+
+
+def counter() -> Layout:
+    """Start the server and two clerks."""
+    clerks = [Start("clerk", name, {"server": "counter"}) for name in ("ck-1", "ck-2")]
+    return Layout([Start("server", "counter"), *clerks])
+
+
+LAYOUTS = {"counter": counter}
+"""The layout of each suite."""
