@@ -14,7 +14,7 @@ from typing import Final
 
 from playwright.sync_api import Browser, ViewportSize, sync_playwright
 
-from labs.live.teaching import EXPERIMENTS
+from labs.live.layouts import shape
 
 FOLDER: Final = Path(__file__).parent / "pictures"
 SIZE: Final[ViewportSize] = {"width": 1280, "height": 820}
@@ -69,7 +69,7 @@ def take(browser: Browser, scene: Scene) -> None:
         page.set_default_timeout(TIMEOUT)
         page.goto(url)
         page.wait_for_selector(".node")
-        (experiment,) = (each for each in EXPERIMENTS if each.name == scene.experiment)
+        (experiment,) = (each for each in shape(scene.lab).experiments if each.name == scene.experiment)
         for step in experiment.steps[: scene.steps]:
             page.evaluate("(line) => panel._do(line)", step.line)
         page.evaluate(scene.look)

@@ -16,6 +16,7 @@ Its packages. Each one imports only those above it:
 * `prompt`: The prompt of `lab debug` and `lab up`: its commands, completion and help.
 * `debugger`: The commands `lab debug`, `lab shrink` and `lab replay` for simulated runs.
 * `live`: `lab up` starts a live cluster to play with.
+* `live_labs`: The clusters, commands and experiments of labs 1 to 3 in `lab up`.
 * `starter`: A student's files, from `lab new` and `lab update` to `lab pack` and the unpacking for grading.
 * `course`: Handouts, grading a class, and planted mistakes that test the tests.
 * `benchmark`: The measurements of `lab bench`.

@@ -1,14 +1,13 @@
 """`lab up`: start a cluster of real processes and control it from the terminal or the browser.
 
 * `up`: The command `lab up`. It starts the cluster, and cleans up at the end.
-* `layouts`: Which servers and clerks each lab starts with.
+* `layouts`: How a lab describes its servers, clerks and commands. Ours are in `labs.live_labs`.
 * `data_folder`: The folder of `lab up --data`, in which a cluster keeps its data.
 * `live_session`: The running cluster, and the commands that the user has given.
 * `cluster_state`: Describes the state of the cluster, using the answers of its servers.
-* `command_table`: The table of commands, and the function that carries one out. `commands`, `teaching` and `scripts`
-  add the commands.
-* `scripts`: Saves a session as a script, or as a graded test.
-* `actors`: Clerks that append again and again, and servers that only ping.
+* `command_table`: The table of commands, and the function that carries one out.
+* `key_value` and `*_commands`: The commands. Their docstrings are the help texts.
+* `scripts`, `code`: Save a session as a script, or as a graded test.
 * `terminal`: The prompt, with a line below it that shows all servers.
 * `panel`: The page in the browser. Its scripts are in `static`.
 

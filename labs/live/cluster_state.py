@@ -1,47 +1,24 @@
 """Describe the state of a live cluster, using the answers of its servers. These functions never wait.
 
-The terminal and the panel both show a `ClusterPicture`. Some facts are not in any answer, such as which Paxos server is
+The terminal and the panel both show a `ClusterPicture`. Some facts are not in any answer, such as which server is
 the leader. The leader is guessed from the number of requests between the servers, and the headline says that it is a
 guess.
 """
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
 import msgspec
 
-from common.protocol import (
-    NOBODY,
-    Applied,
-    Config,
-    GetApplied,
-    GetShards,
-    GetView,
-    Max,
-    Min,
-    Number,
-    Shards,
-    View,
-)
 from common.wire import Request
 from labs.cluster import Held, Link
 from labs.cluster.disks import SOUND
 from labs.cluster.faults import NONE, Faults
-from labs.live.layouts import FAMILIES, ClusterLayout
 from labs.traces.history import Operation
 
 State = Literal["running", "paused", "dead"]
 
-QUESTIONS: Final[Mapping[str, tuple[Request[Any], ...]]] = {
-    "viewserver": (GetView(),),
-    "paxos": (Max(), Min()),
-    "rsm": (GetApplied(),),
-    "kvpaxos": (Max(), Min()),
-    "shardmaster": (Min(),),
-    "shardkv": (GetShards(),),
-}
-"""Requests that the session sends to servers regularly, by role. They change no data, and servers may refuse them."""
 LEADS_FROM: Final = 4
 """A leader must have sent at least this many requests to its peers lately."""
 LEADS_SHARE: Final = 0.55
@@ -64,6 +41,8 @@ class SeenServer(msgspec.Struct):
     deaf: bool = False
     """Whether nobody can call it, because its own socket file is deleted."""
     is_clerk: bool = False
+    above: bool = False
+    """Whether the panel draws it above the other servers, because it manages them."""
     disk: str = ""
     """The faults of its disk, or "no faults". Empty if it has no disk."""
 
@@ -92,10 +71,10 @@ class ClusterPicture(msgspec.Struct):
     links: list[SeenLink]
     operations: list[Operation]
     """The newest operations."""
-    config: Config | None = None
-    """In lab 3, the newest configuration that the session knows."""
+    config: int | None = None
+    """If the data is sharded, the number of the newest known configuration."""
     shards: list[list[Any]] = []
-    """In lab 3, a row for each shard: its number, its owner in the configuration, and its state at each server."""
+    """If the data is sharded, a row for each shard: its number, its owner, and its state at each server."""
 
 
 @dataclass(slots=True)
@@ -111,11 +90,38 @@ class Observed:
     """The faults of its disk, or "no faults". Empty if it has no disk."""
 
 
+class Observer:
+    """Shows the state of a lab's servers in `status` and in the panel. A lab overrides the methods that it needs."""
+
+    def questions(self, role: str) -> Sequence[Request[Any]]:
+        """Return the requests to send regularly to a server. They must change no data. Servers may refuse them."""
+        return ()
+
+    def update(self, now: float, observed: Mapping[str, Observed]) -> None:
+        """Take note of the newest answers."""
+
+    def describe(self, picture: ClusterPicture, observed: Mapping[str, Observed]) -> None:
+        """Fill in the headline of the picture, and the duty and detail of its servers."""
+        for server in picture.servers:
+            server.detail = "; ".join(map(repr, observed[server.name].answers.values()))
+
+    def choices(self, servers: list[str]) -> dict[str, list[str]]:
+        """Return the words that Tab offers for the arguments of the lab's commands."""
+        return {}
+
+    def until(self) -> list[str]:
+        """Return the words of a command that waits for the current state. Saved scripts prefer it to `wait`."""
+        return []
+
+    def close(self) -> None:
+        """Stop the background tasks of the lab's commands."""
+
+
 @dataclass(slots=True)
 class ServerView:
     """All facts from which a `ClusterPicture` is made."""
 
-    shape: ClusterLayout
+    observer: Observer
     now: float
     roles: Mapping[str, str]
     """The role of each server and clerk, in the order in which they were started."""
@@ -124,52 +130,27 @@ class ServerView:
     held: Mapping[tuple[str, str], list[Held]] = field(default_factory=dict)
     requests: Mapping[tuple[str, str], int] = field(default_factory=dict)
     leaders: Sequence[str] = ()
-    config: Config | None = None
     operations: Sequence[Operation] = ()
 
 
 def picture(sight: ServerView) -> ClusterPicture:
     """Make a `ClusterPicture` from the observed facts."""
-    view = _view(sight)
-    servers = [_server(sight, name, role, view) for name, role in sight.roles.items()]
-    return ClusterPicture(
-        sight.now,
-        _headline(sight, view),
-        servers,
-        [_link(sight, *pair) for pair in sight.links if pair[0] != pair[1]],
-        list(sight.operations[-RECENT:]),
-        sight.config,
-        _shard_rows(sight),
-    )
+    servers = [_server(sight, name, role) for name, role in sight.roles.items()]
+    links = [_link(sight, *pair) for pair in sight.links if pair[0] != pair[1]]
+    found = ClusterPicture(sight.now, _headline(sight, servers), servers, links, list(sight.operations[-RECENT:]))
+    sight.observer.describe(found, sight.observed)
+    for server in servers:
+        if server.name in sight.leaders and server.state != "dead":
+            server.duty = ", ".join(filter(None, ["leader", server.duty]))
+        more = [_busy(server.name, sight.operations)] if server.is_clerk else _troubles(sight.observed[server.name])
+        server.detail = "; ".join(filter(None, [server.detail, *more]))
+    return found
 
 
-# --- roles -----------------------------------------------------------------------------------------------------------
-
-
-def _view(sight: ServerView) -> View | None:
-    for seen in sight.observed.values():
-        view = seen.answers.get("GetView")
-        if isinstance(view, View):
-            return view
-    return None
-
-
-def _server(sight: ServerView, name: str, role: str, view: View | None) -> SeenServer:
-    seen = sight.observed[name]
-    own = sight.links.get((name, name))
-    server = SeenServer(name, role, seen.state, deaf=own is not None and not own.up, is_clerk=role not in FAMILIES)
-    server.group = sight.shape.group_of(name)
-    server.disk = seen.disk
-    if role == "pbserver" and view is not None:
-        server.duty = "primary" if view.primary == name else "backup" if view.backup == name else "spare"
-    elif role == "shardkv":
-        server.duty = _owns(seen.answers.get("GetShards"))
-    elif role == "viewserver" and view is not None:
-        server.duty = f"view {view.viewnum}"
-    if name in sight.leaders and seen.state != "dead":
-        server.duty = ", ".join(filter(None, ["leader", server.duty]))
-    server.detail = _busy(name, sight.operations) if server.is_clerk else _detail(seen)
-    return server
+def _server(sight: ServerView, name: str, role: str) -> SeenServer:
+    seen, own = sight.observed[name], sight.links.get((name, name))
+    deaf = own is not None and not own.up
+    return SeenServer(name, role, seen.state, deaf=deaf, is_clerk=role.endswith("clerk"), disk=seen.disk)
 
 
 def leader(peers: Collection[str], before: Mapping[tuple[str, str], int], now: Mapping[tuple[str, str], int]) -> str:
@@ -187,45 +168,13 @@ def leader(peers: Collection[str], before: Mapping[tuple[str, str], int], now: M
     return most if leads else ""
 
 
-def _owns(answer: object) -> str:
-    if not isinstance(answer, Shards):
-        return ""
-    serving = [each.shard for each in answer.shards if each.state == "serving"]
-    return f"owner of {ranges(serving)}" if serving else "owner of nothing"
-
-
-def _detail(seen: Observed) -> str:
-    """Describe the last answers of a server."""
+def _troubles(seen: Observed) -> list[str]:
     said = []
-    for answer in seen.answers.values():
-        match answer:
-            case View(_, primary, backup):
-                said.append(f"primary {primary or 'nobody'}, backup {backup or 'nobody'}")
-            case Applied(operations):
-                said.append(f"{len(operations)} applied")
-            case Shards(num, shards):
-                parts = [f"configuration {num}"]
-                for state in ("arriving", "leaving"):
-                    there = [each.shard for each in shards if each.state == state]
-                    parts += [f"{ranges(there)} {state}"] if there else []
-                said.append(", ".join(parts))
-    said += _instances(seen.answers)
     if seen.silent and seen.state == "running":
         said.append("does not answer")
     if seen.disk not in ("", SOUND.in_words()):
         said.append(f"disk: {seen.disk}")
-    return "; ".join(said)
-
-
-def _instances(answers: Mapping[str, Any]) -> list[str]:
-    highest, lowest = answers.get("Max"), answers.get("Min")
-    if isinstance(highest, Number) and isinstance(lowest, Number):
-        if highest.seq < 0:
-            return ["no instance yet"]
-        return [f"instances to {highest.seq}" + (f", before {lowest.seq} forgotten" if lowest.seq > 0 else "")]
-    if isinstance(lowest, Number):
-        return [f"forgotten before instance {lowest.seq}"]
-    return []
+    return said
 
 
 def _busy(name: str, operations: Sequence[Operation]) -> str:
@@ -235,38 +184,11 @@ def _busy(name: str, operations: Sequence[Operation]) -> str:
     return ""
 
 
-def ranges(numbers: Iterable[int]) -> str:
-    """Format numbers as ranges, such as `0-3, 7`."""
-    parts: list[list[int]] = []
-    for number in sorted(numbers):
-        if parts and parts[-1][-1] == number - 1:
-            parts[-1].append(number)
-        else:
-            parts.append([number])
-    return ", ".join(f"{part[0]}-{part[-1]}" if len(part) > 1 else f"{part[0]}" for part in parts)
-
-
-# --- the rest --------------------------------------------------------------------------------------------------------
-
-
-def _headline(sight: ServerView, view: View | None) -> str:
-    if view is not None:
-        return f"view {view.viewnum}: primary {view.primary or 'nobody'}, backup {view.backup or 'nobody'}"
-    if sight.config is not None:
-        return config_text(sight.config)
+def _headline(sight: ServerView, servers: list[SeenServer]) -> str:
     if sight.leaders:
         return f"{', '.join(sight.leaders)} leads (it sends most requests)"
-    alive = [name for name, role in sight.roles.items() if role in FAMILIES and sight.observed[name].state == "running"]
-    return f"{len(alive)} servers run"
-
-
-def config_text(config: Config) -> str:
-    """Describe a configuration in one line."""
-    owners = {gid: [s for s, owner in enumerate(config.shards) if owner == gid] for gid in config.shards}
-    parts = [f"{'nobody' if gid == NOBODY else f'group {gid}'} has {ranges(each)}" for gid, each in owners.items()]
-    idle = [gid for gid in config.groups if gid not in owners]
-    parts += [f"group {gid} has nothing" for gid in idle]
-    return f"configuration {config.num}: {'; '.join(parts)}"
+    alive = sum(server.state == "running" and not server.is_clerk for server in servers)
+    return "1 server runs" if alive == 1 else f"{alive} servers run"
 
 
 def _link(sight: ServerView, src: str, dst: str) -> SeenLink:
@@ -279,25 +201,3 @@ def _link(sight: ServerView, src: str, dst: str) -> SeenLink:
 def odds_text(faults: Faults) -> str:
     """Describe the faults that a tap causes. Empty if it causes none."""
     return "" if faults == NONE else faults.in_words()
-
-
-def _shard_rows(sight: ServerView) -> list[list[Any]]:
-    """Return a row for each shard: its number, its owner, and its state and number of keys at each server."""
-    told = {name: seen.answers.get("GetShards") for name, seen in sight.observed.items()}
-    known = {name: answer for name, answer in told.items() if isinstance(answer, Shards)}
-    if not known:
-        return []
-    count = max(len(answer.shards) for answer in known.values())
-    owners = sight.config.shards if sight.config else []
-    return [
-        [
-            shard,
-            owners[shard] if shard < len(owners) else None,
-            {
-                name: [answer.shards[shard].state, answer.shards[shard].keys]
-                for name, answer in known.items()
-                if shard < len(answer.shards)
-            },
-        ]
-        for shard in range(count)
-    ]

@@ -4,20 +4,14 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any, Final
 
-from labs.live.actors import NOBODY
-from labs.live.layouts import Start
+from labs.live.layouts import Start, requests_of
 from labs.live.live_session import GivenCommand, LiveSession, Trouble
 from labs.prompt import grammar
 from labs.prompt.grammar import Arguments, BadCommand, find, split
 from labs.support.text import shown
 
-ALL: Final = ("viewservice", "pbservice", "paxos", "paxosrsm", "kvpaxos", "shardmaster", "shardkv")
-KEY_VALUE: Final = ("pbservice", "kvpaxos", "shardkv")
-VIEWS: Final = ("viewservice", "pbservice")
-SHARDED: Final = ("shardmaster", "shardkv")
 SESSION: Final = "Session"
 """The heading in the help for commands about the session itself."""
-PAXOS: Final = ("paxos", "paxosrsm", "kvpaxos", "shardmaster", "shardkv")
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,30 +45,15 @@ Action = Callable[[TypedCommand], Awaitable[str]]
 class LiveCommand(grammar.Command):
     """A command for a live cluster."""
 
-    suites: tuple[str, ...] = ALL
-    """The suites that have this command."""
-    in_test: str | None = None
-    """The Python code for this command in a saved test, with arguments in braces. None if it has no such code."""
+    in_test: str | Callable[[TypedCommand], str] | None = None
+    """The Python code for this command in a saved test, with arguments in braces, or a function that returns it."""
     recorded: bool = True
     """Whether scripts contain this command. They leave out commands that only show something."""
 
 
-COMMANDS: Final[list[LiveCommand]] = []
-
-
-def for_suite(suite: str) -> list[LiveCommand]:
-    """Return the commands that a suite has."""
-    return [each for each in COMMANDS if suite in each.suites]
-
-
-def command(usage: str, topic: str, example: str, **more: Any) -> Callable[[Action], Action]:
-    """Add a coroutine to the table. Its docstring is the help."""
-
-    def add(action: Action) -> Action:
-        COMMANDS.append(LiveCommand(usage, topic, example, action, **more))
-        return action
-
-    return add
+def command(usage: str, topic: str, example: str, **more: Any) -> Callable[[Action], LiveCommand]:
+    """Make a command of a coroutine. Its docstring is the help."""
+    return lambda action: LiveCommand(usage, topic, example, action, **more)
 
 
 def known(session: LiveSession, name: str) -> str:
@@ -89,7 +68,7 @@ def known(session: LiveSession, name: str) -> str:
 
 async def carry_out(session: LiveSession, line: str) -> str:
     """Carry out a command line, and return the answer. Raises the exceptions in `live_session.Trouble`."""
-    found = find(for_suite(session.shape.suite.name), line)
+    found = find(session.commands, line)
     if found is None:
         return ""
     meant, arguments = found
@@ -120,7 +99,7 @@ async def open_session(session: LiveSession) -> None:
         if isinstance(step, Start):
             await session.start(step)
         else:
-            found = find(for_suite(session.shape.suite.name), step)
+            found = find(session.commands, step)
             assert found is not None
             await found[0].action(TypedCommand(session, GivenCommand(0.0, step, []), found[1]))
     await session.look()
@@ -129,25 +108,20 @@ async def open_session(session: LiveSession) -> None:
 
 def complete(session: LiveSession, words: list[str]) -> list[str]:
     """Return the words that the user can type next."""
-    return grammar.complete(for_suite(session.shape.suite.name), words, choices_of(session))
+    return grammar.complete(session.commands, words, choices_of(session))
 
 
 def choices_of(session: LiveSession) -> dict[str, list[str]]:
     """Return the possible words of each argument."""
     names = list(session.starts)
     keys = list(dict.fromkeys(operation.key for operation in session.cluster.history))
-    groups = [str(gid) for gid in session.shape.groups]
-    clerks = [*session.clerks, session.new_clerk()] if session.shape.clerk else []
+    clerks = [*session.clerks, session.new_clerk()] if session.shape.clerk is not None else []
     return {
         **dict.fromkeys(("SERVER", "SRC", "DST"), names),
         "NAMES": [*names, "|"],
-        "PRIMARY": session.servers,
-        "BACKUP": [*session.servers, NOBODY],
         "KEY": keys,
         "CLERK": clerks,
-        "GROUP": groups,
-        "SHARD": [str(shard) for shard in range(len(session.config.shards))] if session.config else [],
-        "NAME": list(session.players),
+        "MESSAGE": list(requests_of(session.shape.suite)),
         "STATE": ["slow", "full", "failing", "sound", "lost", "damaged"],
         "ODDS": [
             "unreliable",
@@ -159,4 +133,5 @@ def choices_of(session: LiveSession) -> dict[str, list[str]]:
             "delay=0.1",
             "silent",
         ],
+        **session.shape.observer.choices(session.servers),
     }

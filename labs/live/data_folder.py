@@ -21,7 +21,7 @@ from typing import Any, Final
 import msgspec
 
 from common import links, platforms
-from labs.live.layouts import FAMILIES, ClusterLayout, Start
+from labs.live.layouts import Layout, Start
 from labs.processes import leftovers
 from labs.support.paths import short
 from labs.support.usage import BadUsage
@@ -58,13 +58,13 @@ def read_description(folder: Path) -> Description | None:
 class DataFolder:
     """A folder that this process has locked."""
 
-    def __init__(self, folder: Path, command: str, layout: ClusterLayout, run: str) -> None:
+    def __init__(self, folder: Path, command: str, layout: Layout, run: str) -> None:
         """Lock the folder, and create it if it does not exist.
 
         Raises `BadUsage` if it cannot be used for this cluster. Then nothing in it has changed.
         """
         self.path = folder.absolute()
-        names = [step.name for step in layout.opening if isinstance(step, Start) and step.role in FAMILIES]
+        names = [step.name for step in layout.opening if isinstance(step, Start) and not step.is_clerk]
         self._description = Description(command, layout.suite.package, names, layout.clerk or {})
         self._peers = layout.peers
         try:

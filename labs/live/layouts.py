@@ -1,37 +1,23 @@
-"""The clusters that `lab up` can start: their servers with their roles, and their clerks."""
+"""A lab's layout: the cluster that `lab up` starts, and the lab's own commands. See `docs/layouts.md`."""
 
-from collections.abc import Mapping
+import inspect
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final
 
-from labs.support.suites import Suite, find_suites
+from common.wire import Record, Request
+from labs.live.cluster_state import Observer
+from labs.support.course import course
+from labs.support.manifest import MANIFEST, Suite
+from labs.support.paths import short
+from labs.support.suites import find_suites
 from labs.support.usage import BadUsage
 
-FIRST_GID: Final = 100
-"""The number of the first group, as in the graded tests."""
-MASTERS: Final = 3
-MASTER_CLERK: Final = "mck"
-"""The clerk that sends Join, Leave, Move and Query to the shard masters."""
+if TYPE_CHECKING:
+    from labs.live.command_table import LiveCommand
+
 FIRST_CLERKS: Final = ("ck-1", "ck-2")
 """The clerks that are started with the cluster. Other clerks are started when a command first names them."""
-USUAL_SUITE: Final = {"lab1": "pbservice", "lab2": "kvpaxos", "lab3": "shardkv"}
-"""The suite to start if the user names a whole lab."""
-USUAL_SERVERS: Final = {"pbservice": 3, "kvpaxos": 3, "paxos": 3, "paxosrsm": 3, "shardmaster": 3, "shardkv": 3}
-MOST: Final = 20
-"""The greatest number of servers, or of groups."""
-
-Family = Literal["view", "paxos", "rsm", "kv", "master", "shard"]
-"""A family of server roles. All servers of a family understand the same requests."""
-FAMILIES: Final[Mapping[str, Family]] = {
-    "viewserver": "view",
-    "pbserver": "kv",
-    "paxos": "paxos",
-    "rsm": "rsm",
-    "kvpaxos": "kv",
-    "shardmaster": "master",
-    "shardkv": "shard",
-}
-"""The family of each role."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,140 +26,115 @@ class Start:
 
     role: str
     name: str
-    arguments: dict[str, Any]
+    arguments: dict[str, Any] = field(default_factory=dict)
+
+    @property
+    def is_clerk(self) -> bool:
+        """Whether it is a client, which no server can call."""
+        return self.role.endswith("clerk")
 
 
 @dataclass(frozen=True, slots=True)
-class ClusterLayout:
-    """The servers and clerks of a live cluster."""
+class Step:
+    """A line to type, and what to look for afterwards."""
 
-    suite: Suite
-    opening: tuple[Start | str, ...]
-    """What to do at the start, in order: start a server, or carry out a command such as `until settled`."""
+    line: str
+    see: str
+
+
+@dataclass(frozen=True, slots=True)
+class Experiment:
+    """A small guided experiment."""
+
+    name: str
+    question: str
+    steps: tuple[Step, ...]
+
+
+@dataclass(slots=True)
+class Layout:
+    """The servers, clerks and commands of a live cluster."""
+
+    opening: Sequence[Start | str]
+    """What to do at the start, in order: start a server, or carry out a command."""
+    commands: Sequence["LiveCommand"] = ()
+    experiments: Sequence[Experiment] = ()
+    observer: Observer = field(default_factory=Observer)
     clerk: dict[str, Any] | None = None
-    """The arguments with which each clerk is started. None if the suite has no clerks."""
-    has_masters: bool = False
-    options: tuple[str, ...] = ()
+    """If the clerks have Get, Put and Append: the arguments with which each clerk is started."""
+    peers: Sequence[list[str]] = ()
+    """The groups of servers that decide by majority. Each group may have a leader."""
+    durable: bool = False
+    """Whether the reference solution keeps its keys and values on disks, as `--data` requires."""
+
+    suite: Suite = field(init=False)
+    options: tuple[str, ...] = field(init=False, default=())
     """The options that the user gave, such as `--servers 5`."""
-    groups: dict[int, list[str]] = field(default_factory=dict)
-    """The servers of each group of lab 3."""
-    keeps_data: bool = False
+    keeps_data: bool = field(init=False, default=False)
     """Whether the cluster's data is in a folder that the user chose. Then other programs use it, too."""
 
-    @property
-    def peers(self) -> list[list[str]]:
-        """The groups of servers that run Paxos together. Each group may have a leader."""
-        found: dict[str | int, list[str]] = {}
-        for each in self.opening:
-            if isinstance(each, Start) and each.role in ("paxos", "rsm", "kvpaxos", "shardmaster", "shardkv"):
-                found.setdefault(each.arguments.get("gid", each.role), []).append(each.name)
-        return list(found.values())
 
-    def group_of(self, name: str) -> int | None:
-        """Return the group of a server in lab 3, or None."""
-        return next((gid for gid, servers in self.groups.items() if name in servers), None)
+def clerks(arguments: dict[str, Any]) -> list[Start]:
+    """Return the clerks that are started with the cluster."""
+    return [Start("clerk", name, arguments) for name in FIRST_CLERKS]
 
 
-def shape(name: str, servers: int | None = None, groups: int | None = None, disks: bool = False) -> ClusterLayout:
-    """Return the layout for a lab or a suite. In lab 3, `servers` is the number in each group. Raises `BadUsage`.
+def shape(name: str, servers: int | None = None, groups: int | None = None, disks: bool = False) -> Layout:
+    """Return the layout of a suite, or of a lab's last suite that has one. Raises `BadUsage`.
 
     If `disks` is true, every server has a disk.
     """
-    try:
-        found = find_suites(name)
-    except ValueError as error:
-        raise BadUsage(str(error)) from None
-    suite = found[0] if len(found) == 1 else find_suites(USUAL_SUITE[found[0].lab])[0]
-    if suite.name not in _SHAPES:
-        names = ", ".join([*USUAL_SUITE, *_SHAPES])
-        raise BadUsage(f"`lab up` cannot start {name!r}. Choose one of {names}")
-    if servers is not None and suite.name not in USUAL_SERVERS:
-        raise BadUsage(f"--servers does not work with {suite.name}, which has only one server")
-    if groups is not None and suite.name != "shardkv":
-        raise BadUsage(f"--groups works only with lab3 and shardkv. {suite.name} has no groups")
-    count = USUAL_SERVERS.get(suite.name, 1) if servers is None else servers
-    found_shape = _SHAPES[suite.name](suite, count, 2 if groups is None else groups)
-    asked = {"--servers": servers, "--groups": groups}
-    options = [f"{option} {number}" for option, number in asked.items() if number is not None]
+    suite, make = _find(name)
+    asked = {option: number for option, number in (("servers", servers), ("groups", groups)) if number is not None}
+    for option in asked:
+        if option not in inspect.signature(make).parameters:
+            raise BadUsage(f"--{option} does not work with {suite.name}. Leave it out")
+    layout = make(**asked)
+    if not isinstance(layout, Layout):
+        raise BadUsage(f"the function for {suite.name} in LAYOUTS must return a Layout. See docs/layouts.md")
+    layout.suite = suite
+    layout.options = tuple(f"--{option} {number}" for option, number in asked.items())
     if disks:
-        found_shape = replace(found_shape, opening=tuple(map(_with_disk, found_shape.opening)))
-        options.append("--disks")
-    return replace(found_shape, options=tuple(options))
+        layout.opening = tuple(map(_with_disk, layout.opening))
+        layout.options += ("--disks",)
+    return layout
 
 
 def _with_disk(step: Start | str) -> Start | str:
-    if isinstance(step, Start) and step.role in FAMILIES:
+    if isinstance(step, Start) and not step.is_clerk:
         return replace(step, arguments=step.arguments | {"disk": True})
     return step
 
 
-def _viewservice(suite: Suite, servers: int, groups: int) -> ClusterLayout:
-    return ClusterLayout(suite, (Start("viewserver", "vs", {}),))
+def _find(name: str) -> tuple[Suite, Callable[..., object]]:
+    try:
+        suites = find_suites(name)
+    except ValueError as error:
+        raise BadUsage(str(error)) from None
+    lab = course().known[suites[0].lab]
+    if not lab.layout:
+        others = ", ".join(each.name for each in course().labs if each.layout)
+        raise BadUsage(
+            f"`lab up` cannot start {name!r}. Choose one of {others}, or name a layout in"
+            f" {short(lab.folder / MANIFEST)} (see docs/layouts.md)"
+        )
+    layouts = getattr(lab.load(lab.layout), "LAYOUTS", {})
+    for suite in reversed(suites):
+        if callable(layouts.get(suite.name)):
+            return suite, layouts[suite.name]
+    raise BadUsage(f'{lab.layout} needs LAYOUTS = {{"{suites[-1].name}": FUNCTION}}. See docs/layouts.md')
 
 
-def _pbservice(suite: Suite, servers: int, groups: int) -> ClusterLayout:
-    known = {"viewserver": "vs"}
-    names = [f"pb-{number}" for number in range(1, servers + 1)]
-    opening: list[Start | str] = [Start("viewserver", "vs", {})]
-    for number, name in enumerate(names):
-        opening.append(Start("pbserver", name, known))
-        opening += [f"until view {names[0]} {'nobody' if number == 0 else names[1]}"] if number < 2 else []
-    opening.append("until replicated")
-    return ClusterLayout(suite, (*opening, *_clerks(known)), known)
+def messages_of(suite: Suite) -> dict[str, type[Record]]:
+    """Return the official messages of a suite's lab, and the records inside them, by name."""
+    lab = course().known[suite.lab]
+    return {
+        name: each
+        for name, each in vars(lab.load(lab.messages)).items()
+        if isinstance(each, type) and issubclass(each, Record) and each.__module__ != Record.__module__
+    }
 
 
-def _clerks(known: dict[str, Any]) -> list[Start]:
-    """Return the clerks that are started with the cluster."""
-    return [Start("clerk", name, known) for name in FIRST_CLERKS]
-
-
-def _alike(role: str, prefix: str, argument: str, count: int) -> tuple[Start, ...]:
-    """Return servers with the same role that all know each other."""
-    names = [f"{prefix}-{number}" for number in range(count)]
-    return tuple(Start(role, name, {argument: names}) for name in names)
-
-
-def _paxos(suite: Suite, servers: int, groups: int) -> ClusterLayout:
-    return ClusterLayout(suite, _alike("paxos", "px", "peers", servers))
-
-
-def _paxosrsm(suite: Suite, servers: int, groups: int) -> ClusterLayout:
-    return ClusterLayout(suite, _alike("rsm", "rsm", "peers", servers))
-
-
-def _kvpaxos(suite: Suite, servers: int, groups: int) -> ClusterLayout:
-    starts = _alike("kvpaxos", "kv", "servers", servers)
-    known = starts[0].arguments
-    return ClusterLayout(suite, (*starts, *_clerks(known)), known)
-
-
-def _shardmaster(suite: Suite, servers: int, groups: int) -> ClusterLayout:
-    masters = _alike("shardmaster", "sm", "servers", servers)
-    clerk = Start("masterclerk", MASTER_CLERK, masters[0].arguments)
-    return ClusterLayout(suite, (*masters, clerk), has_masters=True)
-
-
-def _shardkv(suite: Suite, servers: int, groups: int) -> ClusterLayout:
-    masters = _alike("shardmaster", "sm", "servers", MASTERS)
-    names = [each.name for each in masters]
-    parts = {gid: [f"kv-{gid}-{number}" for number in range(servers)] for gid in range(FIRST_GID, FIRST_GID + groups)}
-    starts = [
-        Start("shardkv", name, {"gid": gid, "masters": names, "servers": part})
-        for gid, part in parts.items()
-        for name in part
-    ]
-    clerk = Start("masterclerk", MASTER_CLERK, {"servers": names})
-    known = {"masters": names}
-    opening: tuple[Start | str, ...] = (*masters, *starts, clerk, *_clerks(known), f"join {FIRST_GID}", "until settled")
-    return ClusterLayout(suite, opening, known, has_masters=True, groups=parts)
-
-
-_SHAPES: Final = {
-    "viewservice": _viewservice,
-    "pbservice": _pbservice,
-    "paxos": _paxos,
-    "paxosrsm": _paxosrsm,
-    "kvpaxos": _kvpaxos,
-    "shardmaster": _shardmaster,
-    "shardkv": _shardkv,
-}
+def requests_of(suite: Suite) -> dict[str, type[Request[Any]]]:
+    """Return the official requests of a suite's lab, by name."""
+    return {name: each for name, each in messages_of(suite).items() if issubclass(each, Request)}

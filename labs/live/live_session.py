@@ -4,24 +4,26 @@ import asyncio
 import contextlib
 from collections import Counter, deque
 from collections.abc import Callable, Coroutine
-from dataclasses import dataclass
-from typing import Any, Final
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final
 
 from common.host import CallFailed, CallRefused
-from common.protocol import Config, Query, View
 from common.wire import Request
 from labs.cluster import Clerk, NotInTime, ServerStopped
 from labs.linearizability.phrases import describe
-from labs.live.actors import PlayedServer, Stream
-from labs.live.cluster_state import QUESTIONS, ClusterPicture, Observed, ServerView, leader, picture
-from labs.live.layouts import FAMILIES, FIRST_CLERKS, MASTER_CLERK, ClusterLayout, Start
+from labs.live.cluster_state import ClusterPicture, Observed, ServerView, leader, picture
+from labs.live.layouts import FIRST_CLERKS, Layout, Start
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import KeeperFailed, PackageNotImported
 from labs.prompt.grammar import BadCommand
+from labs.services.actors import Stream
 from labs.support.text import shown
 from labs.traces.events import Event
 from labs.traces.history import Operation, OperationKind
 from labs.traces.recorder import Recorder
+
+if TYPE_CHECKING:
+    from labs.live.command_table import LiveCommand
 
 LOOK_EVERY: Final = 0.25
 """Seconds between two updates of the state of all servers."""
@@ -31,8 +33,6 @@ RESTART_AFTER: Final = 2.0
 """With `--data`, a server that has ended by itself is restarted after this many seconds."""
 PATIENCE: Final = 1.0
 """Seconds that a command waits for an answer. After that, the operation continues in the background."""
-MASTERS_WITHIN: Final = 10.0
-"""Seconds that a command waits for an answer from the shard masters."""
 TRAFFIC: Final = 3.0
 """To find the leader, the session counts the requests of this many seconds."""
 Trouble = (BadCommand, CallFailed, CallRefused, ServerStopped, NotInTime, KeeperFailed, PackageNotImported)
@@ -48,11 +48,14 @@ class GivenCommand:
     """The line as it was typed."""
     words: list[str]
     """The words of the line, with the full name of the command."""
-    view: tuple[str, str] | None = None
-    """In lab 1, the primary and the backup at the time of the command."""
+    until: list[str] = field(default_factory=list)
+    """A command that waits for the state in which the cluster was at the time of this command."""
     ended: float | None = None
     operation: Operation | None = None
     """The client operation that the command started, if any."""
+    request: Request[Any] | None = None
+    """The request that `send` sent."""
+    answered: bool = False
     awaited: bool = False
     """Whether the operation was answered before the command ended."""
     said: str = ""
@@ -64,10 +67,13 @@ class GivenCommand:
 class LiveSession:
     """A session. After `watch` has been called, it updates the state of its servers regularly."""
 
-    def __init__(self, cluster: ProcessCluster, shape: ClusterLayout, recorder: Recorder) -> None:
+    def __init__(
+        self, cluster: ProcessCluster, shape: Layout, recorder: Recorder, commands: "list[LiveCommand]"
+    ) -> None:
         """`recorder` must be the recorder of `cluster`, so that the session sees all messages."""
         self.cluster = cluster
         self.shape = shape
+        self.commands = commands
         self.entries: list[GivenCommand] = []
         self.hearers: list[Callable[[str], None]] = []
         """These functions are called with a text when something happens without a command, such as a late answer."""
@@ -79,12 +85,9 @@ class LiveSession:
         self.pending: dict[str, Operation] = {}
         """For each busy clerk, the operation that it is working on."""
         self.streams: dict[str, Stream] = {}
-        self.players: dict[str, PlayedServer] = {}
+        self.unanswered: dict[asyncio.Task[Any], str] = {}
+        """The operations and requests that continue in the background, each with its description."""
         self.paused: set[str] = set()
-        self.views: list[tuple[float, View]] = []
-        """In lab 1, all views so far, each with the time at which it was seen."""
-        self.config: Config | None = None
-        """In lab 3, the newest configuration that is known."""
         self.scripts = 0
         """How many scripts are running. There can be several, because a script can run another script."""
         self._observed: dict[str, Observed] = {}
@@ -108,7 +111,7 @@ class LiveSession:
         """Start a server or a clerk."""
         await self.cluster.start(start.role, start.name, **start.arguments)
         self.starts[start.name] = start
-        if start.role == "clerk":
+        if start.role == "clerk" and self.shape.clerk is not None:
             self.clerks[start.name] = Clerk(self.cluster, start.name)
         self._observed[start.name] = Observed("running")
 
@@ -123,9 +126,9 @@ class LiveSession:
 
     def close(self) -> None:
         """Stop all background tasks. The cluster itself stops the servers."""
-        tasks = [*self.streams.values(), *self.players.values()]
-        for actor in tasks:
-            actor.abandon()
+        for stream in self.streams.values():
+            stream.abandon()
+        self.shape.observer.close()
         if self._watching is not None:
             self._watching.cancel()
 
@@ -139,9 +142,7 @@ class LiveSession:
                 self.cluster.spawn(self._restart(name))
         await asyncio.gather(*(self._look_at(name, start.role) for name, start in self.starts.items()))
         self._look_at_traffic()
-        view = self._view()
-        if view is not None and (not self.views or self.views[-1][1] != view):
-            self.views.append((self.cluster.now(), view))
+        self.shape.observer.update(self.cluster.now(), self._observed)
 
     async def _restart(self, name: str) -> None:
         """Restart a server that has ended by itself. If this fails, the next `look` tries again."""
@@ -161,7 +162,7 @@ class LiveSession:
         seen.disk = disk
         seen.state = "paused" if name in self.paused else "running"
         if seen.state == "running":
-            for question in QUESTIONS.get(role, ()):
+            for question in self.shape.observer.questions(role):
                 await self._ask(name, seen, question)
 
     async def _ask(self, name: str, seen: Observed, question: Request[Any]) -> None:
@@ -192,10 +193,6 @@ class LiveSession:
         if event.kind == "request":
             self._requests[event.src, event.dst] += 1
 
-    def _view(self) -> View | None:
-        seen = self._observed.get("vs")
-        return None if seen is None else seen.answers.get("GetView")
-
     def observed(self, name: str) -> Observed:
         """Return the last known state of a server."""
         return self._observed[name]
@@ -205,7 +202,7 @@ class LiveSession:
         pairs = {(src, dst): self.cluster.link(src, dst) for src in self.starts for dst in self.starts}
         return picture(
             ServerView(
-                self.shape,
+                self.shape.observer,
                 self.cluster.now(),
                 {name: start.role for name, start in self.starts.items()},
                 self._observed,
@@ -213,7 +210,6 @@ class LiveSession:
                 {pair: held for pair in pairs if (held := self.cluster.held(*pair))},
                 self._requests,
                 [name for name in self._leaders.values() if self.cluster.running(name)],
-                self.config,
                 self.cluster.history.operations,
             )
         )
@@ -222,15 +218,14 @@ class LiveSession:
 
     def entry(self, line: str, words: list[str]) -> GivenCommand:
         """Record a command."""
-        view = self._view()
-        entry = GivenCommand(self.cluster.now(), line, words, None if view is None else (view.primary, view.backup))
+        entry = GivenCommand(self.cluster.now(), line, words, self.shape.observer.until())
         self.entries.append(entry)
         return entry
 
     @property
     def servers(self) -> list[str]:
         """All servers, without the clerks."""
-        return [name for name, start in self.starts.items() if start.role in FAMILIES]
+        return [name for name, start in self.starts.items() if not start.is_clerk]
 
     async def clerk(self, name: str) -> Clerk:
         """Return the clerk with this name. Start it if it does not exist."""
@@ -276,35 +271,31 @@ class LiveSession:
         entry.operation = operation = next(each for each in history[place:] if each.client == clerk)
         self.pending[clerk] = operation
         task.add_done_callback(lambda _: self.pending.pop(clerk, None))
+        said = await self.answer(entry, task, f"{clerk}: {_asked(operation)}", lambda _: _answer(operation))
+        return said or f"no answer yet. {clerk} keeps trying. You can go on with another clerk: by {self.new_clerk()}"
+
+    async def answer(
+        self, entry: GivenCommand, task: "asyncio.Task[Any]", what: str, text: Callable[[Any], str]
+    ) -> str:
+        """Return the `text` of a task's result. After a second without one, return "" and show it when it comes."""
+
+        def late(_: object) -> None:
+            del self.unanswered[task]
+            try:
+                if not task.cancelled():
+                    self.say(f"{what}: {text(task.result())}")
+                    entry.answered = True
+            except Trouble as error:
+                self.say(f"{what} will never be answered: {error}")
+
         await asyncio.wait([task], timeout=PATIENCE * self.cluster.patience)
         if task.done():
-            task.result()
-            entry.awaited = True
-            return _answer(operation)
-        task.add_done_callback(lambda _: self._late(task, operation))
-        return f"no answer yet. {clerk} keeps trying. You can go on with another clerk: by {self.new_clerk()}"
-
-    def _late(self, task: "asyncio.Task[str | None]", operation: Operation) -> None:
-        if task.cancelled():
-            return
-        error = task.exception()
-        if error is None:
-            self.say(f"{operation.client}: {_asked(operation)}: {_answer(operation)}")
-        elif isinstance(error, Trouble):
-            self.say(f"{operation.client}: {_asked(operation)} will never be answered: {error}")
-        else:
-            raise error
-
-    async def ask_masters(self, request: Request[Any]) -> Any:
-        """Send a request to the shard masters through their clerk. Raises `CallFailed`."""
-        if not self.shape.has_masters:
-            raise BadCommand(f"{self.shape.suite.name} has no masters")
-        return await self.cluster.call(MASTER_CLERK, request, MASTERS_WITHIN * self.cluster.patience)
-
-    async def newest_config(self) -> Config:
-        """Ask the shard masters for the newest configuration."""
-        self.config = await self.ask_masters(Query(-1))
-        return self.config
+            said = text(task.result())
+            entry.awaited = entry.answered = True
+            return said
+        self.unanswered[task] = what
+        task.add_done_callback(late)
+        return ""
 
 
 def _asked(operation: Operation) -> str:

@@ -16,9 +16,10 @@ import msgspec
 from aiohttp import WSMsgType, web
 
 from labs.live import scripts
-from labs.live.command_table import ALL, carry_out, choices_of, complete, for_suite
+from labs.live.command_table import SESSION, carry_out, choices_of, complete
 from labs.live.live_session import GivenCommand, LiveSession, Trouble
-from labs.live.teaching import experiments_of
+from labs.live.network_commands import NETWORK
+from labs.live.server_commands import SERVERS
 from labs.support.paths import LABS
 from labs.traces.events import Event
 from labs.traces.recorder import Recorder
@@ -167,18 +168,17 @@ class Panel:
         """Return the first message to a page."""
         suite = self._session.shape.suite
         fields = ("usage", "does", "example", "topic", "recorded")
-        own_first = sorted(for_suite(suite.name), key=lambda each: each.suites == ALL)
+        own_first = sorted(self._session.commands, key=lambda each: each.topic in (SERVERS, NETWORK, SESSION))
         known = [{field: getattr(each, field) for field in fields} for each in own_first]
         return {
             "hello": {
                 "suite": suite.name,
                 "title": suite.title,
                 "commands": known,
-                "experiments": [msgspec.to_builtins(each) for each in experiments_of(suite.name)],
+                "experiments": [msgspec.to_builtins(each) for each in self._session.shape.experiments],
                 "transcript": list(self._transcript),
                 "header": self._header,
                 "events": [*self._events],
-                "groups": {str(gid): names for gid, names in self._session.shape.groups.items()},
             },
             **self._shown(),
         }

@@ -7,14 +7,11 @@ from pathlib import Path
 from string import Formatter
 from typing import Any, Final
 
-from labs.cluster.disks import SOUND, DiskFaults
-from labs.cluster.faults import EVIL, UNRELIABLE, Faults
-from labs.live.actors import NOBODY
-from labs.live.command_table import SESSION, TypedCommand, carry_out, command, for_suite
-from labs.live.commands import DISK_FAULTS, group_servers, parts_of, read_odds
-from labs.live.layouts import FIRST_CLERKS, ClusterLayout, Start
+from labs.live.code import literal, variable
+from labs.live.command_table import SESSION, TypedCommand, carry_out, command
+from labs.live.layouts import FIRST_CLERKS, Layout, Start, messages_of
 from labs.live.live_session import GivenCommand, LiveSession, Trouble
-from labs.prompt.grammar import Arguments, BadCommand, find, joined
+from labs.prompt.grammar import Arguments, BadCommand, find, joined, split
 from labs.traces.history import Operation
 
 SHORTEST_PAUSE: Final = 0.15
@@ -43,22 +40,21 @@ class ScriptLine:
 def lines_of(entries: Sequence[GivenCommand]) -> Iterator[ScriptLine]:
     """Yield the commands of a session, with the pauses between them.
 
-    If the view changed during a pause, the script waits for that view instead.
+    If the cluster's state changed during a pause, the script waits for that state instead (see `Observer.until`).
     """
     before: GivenCommand | None = None
     waited: list[str] = []
     for entry in entries:
         if before is not None and before.ended is not None:
             gap = min(entry.began - before.ended, LONGEST_PAUSE)
-            view = ["until", "view", *(name or NOBODY for name in entry.view or ())]
-            if entry.view is not None and entry.view != before.view and view not in (waited, entry.words):
-                waited = view
-                yield ScriptLine(view)
+            if entry.until and entry.until not in (before.until, waited, entry.words):
+                waited = entry.until
+                yield ScriptLine(waited)
             elif gap >= SHORTEST_PAUSE:
                 yield ScriptLine(["wait", f"{gap:.1f}"])
         yield ScriptLine(entry.words, entry)
         before = entry
-        waited = entry.words if entry.words[:2] == ["until", "view"] else waited
+        waited = entry.words if entry.words[:2] == entry.until[:2] else waited
 
 
 def as_script(session: LiveSession) -> str:
@@ -75,7 +71,7 @@ def as_script(session: LiveSession) -> str:
     return "\n".join(text) + "\n"
 
 
-def _options(shape: ClusterLayout) -> str:
+def _options(shape: Layout) -> str:
     """Return the options that the user gave for the layout of the cluster."""
     return "".join(f" {option}" for option in shape.options)
 
@@ -83,47 +79,51 @@ def _options(shape: ClusterLayout) -> str:
 # --- as a test -------------------------------------------------------------------------------------------------------
 
 IMPORTS: Final = {
-    "common.protocol": ("DoneUpTo", "Join", "Leave", "Move", "Ping", "Start", "Submit"),
     "labs.cluster": ("Cluster",),
     "labs.cluster.disks": ("DiskFaults",),
     "labs.cluster.faults": ("EVIL", "UNRELIABLE", "Faults"),
-    "labs.cluster.grading": ("graded",),
+    "labs.cluster.grading": ("expect_equal", "graded"),
     "labs.cluster.operations": ("Asking",),
-    "labs.live.actors": ("PlayedServer", "Stream", "held_request", "until_replicated", "until_settled", "until_view"),
+    "labs.services.actors": (
+        "PlayedServer",
+        "Stream",
+        "held_request",
+        "until_replicated",
+        "until_settled",
+        "until_view",
+    ),
 }
-"""The names that a saved test may import, by module."""
+"""The names that a saved test may import, by module, besides the messages of its lab."""
 
 
 @dataclass(slots=True)
 class _Test:
     """Builds the code of a test, line by line."""
 
-    shape: ClusterLayout
+    session: LiveSession
     body: list[str] = field(default_factory=list)
     clerks: set[str] = field(default_factory=set)
-    late: dict[str, Operation] = field(default_factory=dict)
-    """Operations that had no answer yet when the next command was given. The key is the operation's variable in the
-    test."""
-    added: int = 0
+    late: list[GivenCommand] = field(default_factory=list)
+    """Commands that had no answer yet when the next one was given. Their tasks are called `late_1`, `late_2`, …"""
 
     def add(self, code: str) -> None:
         self.body += code.splitlines()
 
     def start(self, start: Start) -> None:
         """Add the start of a server."""
-        self.add(f"await cluster.start({_code(start.role)}, {_code(start.name)}{_keywords(start.arguments)})")
+        self.add(f"await cluster.start({literal(start.role)}, {literal(start.name)}{_keywords(start.arguments)})")
 
     def clerk(self, name: str) -> str:
         """Return the variable of a clerk. When the clerk is first used, also add the line that starts it."""
-        variable = _variable(name)
+        target = variable(name)
         if name not in self.clerks:
             self.clerks.add(name)
-            self.add(f"{variable} = await cluster.clerk({_code(name)}{_keywords(self.shape.clerk or {})})")
-        return variable
+            self.add(f"{target} = await cluster.clerk({literal(name)}{_keywords(self.session.shape.clerk or {})})")
+        return target
 
     def line(self, line: ScriptLine) -> None:
         """Add a line of the script."""
-        found = find(for_suite(self.shape.suite.name), joined(line.words))
+        found = find(self.session.commands, joined(line.words))
         assert found is not None
         meant, arguments = found
         if line.entry is not None and line.entry.failed:
@@ -132,63 +132,60 @@ class _Test:
             self._operation(line.entry, line.entry.operation, arguments)
         elif line.words == ["until", "answered"]:
             self._finish()
+        elif line.entry is not None and line.entry.request is not None:
+            self._message(line.entry, arguments)
+        elif callable(meant.in_test):
+            if "CLERK" in meant.usage and self.session.shape.clerk is not None:
+                self.clerk(arguments.word("CLERK", FIRST_CLERKS[0]))
+            self.add(meant.in_test(TypedCommand(self.session, line.entry or GivenCommand(0.0, "", []), arguments)))
         elif meant.in_test:
-            if meant.name == "add":
-                self.added += 1
-            if "CLERK" in meant.usage:
-                self.clerk(arguments.get("CLERK", [FIRST_CLERKS[0]])[0])
-            self.add(_Code().vformat(meant.in_test, (), self._fields(arguments)))
+            self.add(_Code().vformat(meant.in_test, (), {name: arguments.word(name) for name in arguments}))
+        elif meant.recorded:
+            self.add(f"# {meant.name} is left out, because this command has no `in_test`")
+
+    def _spawn(self, entry: GivenCommand, call: str) -> None:
+        self.late.append(entry)
+        self.add(f"late_{len(self.late)} = cluster.spawn({call})")
+
+    def _message(self, entry: GivenCommand, arguments: Arguments) -> None:
+        call = f"cluster.call({literal(arguments.word('SERVER'))}, {entry.request!r}"
+        if entry.awaited:
+            self.add(f"expect_equal({literal(entry.line)}, repr(await {call})), {literal(entry.said)})")
+        else:
+            self._spawn(entry, f"{call}, timeout=None)")
 
     def _operation(self, entry: GivenCommand, operation: Operation, arguments: Arguments) -> None:
         ck = self.clerk(operation.client)
-        key, value = _code(operation.key), "" if operation.value is None else f", {_code(operation.value)}"
+        key, value = literal(operation.key), "" if operation.value is None else f", {literal(operation.value)}"
         if not entry.awaited:
-            variable = f"late_{len(self.late) + 1}"
-            self.late[variable] = operation
-            self.add(f"{variable} = cluster.spawn({ck}.{operation.op}({key}{value}))")
+            self._spawn(entry, f"{ck}.{operation.op}({key}{value})")
         elif operation.op == "get":
             expected = arguments.get("VALUE", [operation.result or ""])[0]
-            self.add(f"await asking.check({ck}, {key}, {_code(expected)})")
+            self.add(f"await asking.check({ck}, {key}, {literal(expected)})")
         else:
             self.add(f"await asking.{operation.op}({ck}, {key}{value})")
 
     def _finish(self) -> None:
-        for variable, operation in self.late.items():
-            if operation.return_ is not None:
-                self.add(f"await asking.finish({variable}, {_code(f'{operation.op} by {operation.client}')})")
+        for number, entry in enumerate(self.late, 1):
+            if entry.answered:
+                self.add(f"await asking.finish(late_{number}, {literal(entry.line)})")
             else:
-                self.add(f"{variable}.cancel()  # the session ended without an answer to it")
+                self.add(f"late_{number}.cancel()  # the session ended without an answer to it")
         self.late.clear()
-
-    def _fields(self, arguments: Arguments) -> dict[str, Any]:
-        """`Command.in_test` contains names in braces. Return the value for each of them."""
-        first: dict[str, Any] = {name: words[0] for name, words in arguments.items()}
-        known = {name: "" if first.get(name) == NOBODY else first.get(name, "") for name in ("PRIMARY", "BACKUP")}
-        fields = first | known
-        fields["clerk_"] = _variable(first.get("CLERK", FIRST_CLERKS[0]))
-        fields["player"] = f"player_{_variable(first.get('NAME', ''))}"
-        fields["viewnum"] = first.get("VIEWNUM", "0")
-        fields["groups"] = ", ".join(map(_code, parts_of(arguments.get("NAMES", []))))
-        fields["faults"] = _faults(read_odds(arguments["ODDS"])) if "ODDS" in arguments else ""
-        fields["sources"] = f", {_code([first['SRC']])}" if "SRC" in first else ""
-        first_servers = sum(isinstance(each, Start) and each.role == "pbserver" for each in self.shape.opening)
-        fields["added"] = f"pb-{first_servers + self.added}"
-        dst = _code(first.get("DST"))
-        fields["untap"] = f"tap({dst}, Faults(){fields['sources']})" if fields["sources"] else f"untap({dst})"
-        fields["disk"] = _disk_call(_code(first.get("SERVER")), first.get("STATE", ""))
-        fields["all_groups"] = _code(self.shape.groups)
-        if "GROUP" in first:
-            fields["servers"] = group_servers(self.shape.groups, int(first["GROUP"]), arguments)
-        return fields
 
     def text(self, session: LiveSession) -> str:
         """Return the content of the file."""
         self._finish()
-        suite = self.shape.suite
+        suite = self.session.shape.suite
+        if any("asking." in line for line in self.body):
+            self.body.insert(0, "asking = Asking(cluster)")
         body = "\n".join(f"    {each}" for each in self.body)
+        modules: dict[str, list[str]] = {}
+        for name, message in sorted(messages_of(suite).items()):
+            modules.setdefault(message.__module__, []).append(name)
         imports = [
             f"from {module} import {', '.join(used)}"
-            for module, names in IMPORTS.items()
+            for module, names in (modules | IMPORTS).items()
             if (used := [name for name in names if re.search(rf"\b{name}\b", body) or name in ("Cluster", "graded")])
         ]
         return _FILE.format(
@@ -201,7 +198,7 @@ class _Test:
 
 _FILE: Final = '''"""A session of `lab up {suite}`, saved as a test: `lab test FILE`, or with `--world sim`.
 
-Each Get must return the same value as in the session. The whole history must also be linearizable.
+Each request must get the same answer as in the session. The whole history must also be correct.
 """
 
 {imports}
@@ -218,16 +215,14 @@ async def test_session(cluster: Cluster) -> None:
 
 def as_test(session: LiveSession) -> str:
     """Write the session as a file with a graded test."""
-    test = _Test(session.shape)
-    if session.shape.clerk is not None:
-        test.add("asking = Asking(cluster)")
+    test = _Test(session)
     for step in session.shape.opening:
-        if isinstance(step, Start) and step.role == "clerk":
+        if isinstance(step, Start) and step.name in session.clerks:
             test.clerk(step.name)
         elif isinstance(step, Start):
             test.start(step)
         else:
-            test.line(ScriptLine(step.split()))
+            test.line(ScriptLine(split(step)))
     for line in lines_of(session.entries):
         test.line(line)
     return test.text(session)
@@ -237,47 +232,11 @@ class _Code(Formatter):
     """A formatter for lines of code. A field with `!r` is written as a Python literal."""
 
     def convert_field(self, value: Any, conversion: str | None) -> Any:
-        return _code(value) if conversion == "r" else value
-
-
-def _code(value: object) -> str:
-    """Write a value as a Python literal, with strings in double quotes."""
-    match value:
-        case str() if value.isprintable():
-            escaped = value.replace("\\", "\\\\").replace('"', '\\"')
-            return f'"{escaped}"'
-        case list():
-            return f"[{', '.join(map(_code, value))}]"
-        case dict():
-            return f"{{{', '.join(f'{_code(key)}: {_code(each)}' for key, each in value.items())}}}"
-    return repr(value)
+        return literal(value) if conversion == "r" else value
 
 
 def _keywords(arguments: Mapping[str, Any]) -> str:
-    return "".join(f", {name}={_code(value)}" for name, value in arguments.items())
-
-
-def _variable(name: str) -> str:
-    return re.sub(r"\W", "_", name)
-
-
-def _faults(faults: Faults) -> str:
-    if faults in (UNRELIABLE, EVIL):
-        return "UNRELIABLE" if faults == UNRELIABLE else "EVIL"
-    return _changed_fields(faults, Faults())
-
-
-def _disk_call(server: str, state: str) -> str:
-    if state in DISK_FAULTS:
-        return f"disturb_disk({server}, {_changed_fields(DISK_FAULTS[state], SOUND)})"
-    return f"{'lose_disk' if state == 'lost' else 'flip_bit'}({server})"
-
-
-def _changed_fields(value: Faults | DiskFaults, usual: Faults | DiskFaults) -> str:
-    """Return the code that makes this value. Fields with their default value are left out."""
-    fields = {name: getattr(value, name) for name in value.__slots__}
-    changed = (f"{name}={field!r}" for name, field in fields.items() if field != getattr(usual, name))
-    return f"{type(value).__name__}({', '.join(changed)})"
+    return "".join(f", {name}={literal(value)}" for name, value in arguments.items())
 
 
 # --- the commands ----------------------------------------------------------------------------------------------------

@@ -5,17 +5,19 @@ import contextlib
 import math
 import signal
 import sys
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from common.main import new_event_loop
-from labs.live import scripts, teaching  # noqa: F401  # teaching adds to the table of commands
-from labs.live.command_table import open_session
+from labs.live import key_value, network_commands, scripts, server_commands
+from labs.live.command_table import LiveCommand, open_session
 from labs.live.data_folder import DataFolder
-from labs.live.layouts import FIRST_CLERKS, ClusterLayout, Start, shape
+from labs.live.layouts import FIRST_CLERKS, Layout, Start, shape
 from labs.live.live_session import LiveSession, Trouble
+from labs.live.message_commands import messages, send
 from labs.live.scripts import ScriptFailed
+from labs.live.session_commands import experiments, help_, until_answered, wait
 from labs.live.terminal import ask
 from labs.processes import leftovers
 from labs.processes.process_cluster import ProcessCluster
@@ -23,7 +25,7 @@ from labs.processes.servers import Keepers
 from labs.prompt.loop import show
 from labs.support.paths import command, short
 from labs.support.runfolders import Run
-from labs.support.submission import check_offered, commands
+from labs.support.submission import check_offered, commands, module_path
 from labs.support.usage import FAILED, INTERRUPTED, BadUsage
 from labs.traces.events import FILE, Header
 from labs.traces.recorder import Recorder
@@ -60,21 +62,21 @@ def run(options: UpOptions) -> int:
     """
     found = shape(options.lab, options.servers, options.groups, options.disks)
     package = found.suite.package
-    folders, program = [], None
+    program = None
     if options.submission is not None:
         check_offered(options.submission, package, "process")
-        folders, program = [options.submission], commands(options.submission).get(package)
+        program = commands(options.submission).get(package)
     if options.script is not None and not options.script.is_file():
         raise BadUsage(f"there is no script {options.script}")
     run = Run.begin(None if options.out is None else str(options.out))
     data = _open_data(options, found, run)
     if data is not None:
-        # The first group joins only once. Later, it may have left again.
-        steps = [step for step in found.opening if data.is_new or isinstance(step, Start)]
-        found = replace(found, opening=tuple(steps), keeps_data=True)
+        # The layout's commands run only once, because their effect is part of the data.
+        found.opening = [step for step in found.opening if data.is_new or isinstance(step, Start)]
+        found.keeps_data = True
     run.make_folder()
     keepers = Keepers(run.id)
-    keeper = keepers.get(package, folders, program)
+    keeper = keepers.get(package, module_path(options.submission, package), program)
     folder = run.folder / found.suite.name
     recorder = Recorder(_header(options, found), folder / FILE)
     # With `--data`, the session may last for months, so its messages are not recorded.
@@ -91,17 +93,32 @@ def run(options: UpOptions) -> int:
     return status
 
 
-def _open_data(options: UpOptions, found: ClusterLayout, run: Run) -> DataFolder | None:
+def commands_of(layout: Layout) -> list[LiveCommand]:
+    """Return all commands of a cluster. An abbreviation means the first one that fits, so scripts rely on the order."""
+    operations = key_value.COMMANDS if layout.clerk is not None else ()
+    session = (wait, until_answered, scripts.save_, scripts.run_, help_, experiments)
+    return [
+        *operations,
+        *server_commands.COMMANDS,
+        *network_commands.COMMANDS,
+        *layout.commands,
+        send,
+        messages,
+        *session,
+    ]
+
+
+def _open_data(options: UpOptions, found: Layout, run: Run) -> DataFolder | None:
     if options.data is None:
         return None
-    if found.suite.name not in ("kvpaxos", "shardkv"):
-        raise BadUsage(f"--data works only with lab2 and lab3, not with {options.lab}")
+    if not found.durable:
+        raise BadUsage(f"--data works only with a key/value service that uses disks, not with {options.lab}")
     if options.disks or options.submission is not None:
         raise BadUsage("--data works neither with --disks nor with --submission")
     return DataFolder(options.data, " ".join(["lab up", options.lab, *found.options]), found, run.id)
 
 
-def _header(options: UpOptions, found: ClusterLayout) -> Header:
+def _header(options: UpOptions, found: Layout) -> Header:
     """Make the header of the session's trace."""
     suite = found.suite
     return Header(
@@ -114,7 +131,7 @@ def _header(options: UpOptions, found: ClusterLayout) -> Header:
 
 
 async def _until_ended(
-    options: UpOptions, found: ClusterLayout, cluster: ProcessCluster, recorder: Recorder, data: DataFolder | None
+    options: UpOptions, found: Layout, cluster: ProcessCluster, recorder: Recorder, data: DataFolder | None
 ) -> int:
     """Run the session until it ends or a signal stops it."""
     session = asyncio.ensure_future(_live(options, found, cluster, recorder, data))
@@ -129,11 +146,11 @@ async def _until_ended(
 
 
 async def _live(
-    options: UpOptions, found: ClusterLayout, cluster: ProcessCluster, recorder: Recorder, data: DataFolder | None
+    options: UpOptions, found: Layout, cluster: ProcessCluster, recorder: Recorder, data: DataFolder | None
 ) -> int:
     panel: Panel | None = None
     async with cluster:
-        session = LiveSession(cluster, found, recorder)
+        session = LiveSession(cluster, found, recorder, commands_of(found))
         try:
             panel = _panel(session, recorder) if options.web else None
             if data is not None:
@@ -179,7 +196,7 @@ async def _check_answers(session: LiveSession) -> None:
         logs = [cluster.log(name).splitlines() for name in session.servers]
         first = [next((line for line in log if not line.startswith("---")), "") for log in logs]
         show(
-            "! The servers do not answer all requests. In lab 3, check with `shards` that each shard has an owner."
+            "! The servers do not answer all requests. If the data is sharded, check that each shard has an owner."
             " Otherwise, the files of too many servers are probably damaged: then restore the data from a backup.\n"
             "The first line that each server has written:\n" + "\n".join(f"    {line}" for line in first if line)
         )
@@ -194,10 +211,11 @@ def _panel(session: LiveSession, recorder: Recorder) -> "Panel":
 def _greeting(options: UpOptions, session: LiveSession) -> str:
     picture = session.picture()
     names = ", ".join(session.servers)
+    hint = "`experiments` suggests what to try" if session.shape.experiments else "`messages` lists what you can `send`"
     whose = f"the submission {short(options.submission)}" if options.submission else "the reference"
     return (
         f"{session.shape.suite.title}, by {whose}: {names}\n{picture.headline}\n"
-        f"`help` lists the commands, `experiments` suggests what to try, and Ctrl-D ends the session."
+        f"`help` lists the commands, {hint}, and Ctrl-D ends the session."
     )
 
 

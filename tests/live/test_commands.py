@@ -1,37 +1,33 @@
-"""Check that the table of commands of `lab up` is complete."""
-
-from typing import Final
+"""Test the table of commands of `lab up`, and how `send` reads a request."""
 
 import pytest
 
-from labs.live import commands, scripts, teaching
-from labs.live.command_table import ALL, COMMANDS, LiveCommand, for_suite
-from labs.live.teaching import EXPERIMENTS
-from labs.prompt.grammar import find
-
-ADDED: Final = (commands, scripts, teaching)
-"""Modules that add commands to the table. They only have to be imported."""
-
-
-@pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.usage)
-def test_every_command_has_a_help_text_and_a_valid_example(command: LiveCommand) -> None:
-    assert command.does.endswith(".")
-    assert len(command.help.splitlines()) > 2, "the help must explain what the command teaches"
-    for suite in command.suites:
-        found = find(for_suite(suite), command.example)
-        assert found is not None
-        assert found[0] is command
+from common.protocol import Join, Put
+from labs.live.layouts import requests_of, shape
+from labs.live.message_commands import read_request
+from labs.live.up import commands_of
+from labs.prompt.grammar import BadCommand, find
+from labs.support.suites import SUITES
 
 
-def test_every_recorded_command_can_be_part_of_a_saved_test() -> None:
-    operations = {"put", "get", "append", "expect", "until"}  # in a saved test, their code depends on their results
-    missing = [each.usage for each in COMMANDS if each.recorded and not each.in_test and each.name not in operations]
-    assert missing == []
+@pytest.mark.parametrize("suite", [each.name for each in SUITES])
+def test_commands_have_help_an_example_and_code_and_experiments_are_valid(suite: str) -> None:
+    layout = shape(suite)
+    commands = commands_of(layout)
+    operations = {"put", "get", "append", "expect", "until", "send"}  # their code depends on their results
+    for command in commands:
+        assert command.does.endswith(".")
+        assert len(command.help.splitlines()) > 2, "the help must explain what the command teaches"
+        assert (find(commands, command.example) or [None])[0] is command
+        assert command.in_test or not command.recorded or command.name in operations
+    assert layout.experiments
+    assert all(find(commands, step.line) for each in layout.experiments for step in each.steps)
 
 
-def test_every_suite_has_an_experiment_with_valid_commands() -> None:
-    assert {suite for each in EXPERIMENTS for suite in each.suites} == set(ALL)
-    for experiment in EXPERIMENTS:
-        for suite in experiment.suites:
-            for step in experiment.steps:
-                assert find(for_suite(suite), step.line) is not None, step.line
+def test_send_reads_each_field_by_its_type() -> None:
+    requests = requests_of(shape("lab3").suite)
+    assert read_request(requests, "Put", ["1", "true"]) == Put("1", "true")
+    assert read_request(requests, "Join", ["1", '["a"]']) == Join(1, ["a"])
+    for name, error in [("Leave", "GID must be of the type int"), ("Put", "Put KEY VALUE"), ("View", "no request")]:
+        with pytest.raises(BadCommand, match=error):
+            read_request(requests, name, ["x"])

@@ -105,3 +105,13 @@ def test_a_disk_can_fail_and_be_lost_and_a_saved_test_does_the_same(tmp_path: Pa
     assert '    cluster.flip_bit("kv-0")\n' in saved
     assert "lab up kvpaxos --disks --script" in next((tmp_path / "run").rglob("session.lab")).read_text()
     assert '"disk fault","src":"kv-0"' in next((tmp_path / "run").rglob("trace.jsonl")).read_text()
+
+
+def test_any_request_can_be_sent_and_a_saved_test_expects_the_same_reply(tmp_path: Path) -> None:
+    late = ("cut ck-1 counter", "send ck-1 Increment", "heal", "until answered")
+    done = up(tmp_path, "counter", "send ck-2 Increment", *late, "send counter GetCount", "save saved.py")
+    assert done.returncode == 0, done.stdout
+    assert "ck-1: Increment(): Count(value=2)" in done.stdout
+    assert 'GetCount())), "Count(value=2)")' in (tmp_path / "saved.py").read_text()
+    test = [sys.executable, "-m", "labs", "test", str(tmp_path / "saved.py"), "-n0", f"--out={tmp_path / 'out'}"]
+    subprocess.run([*test, "--world=sim", "--seed=1"], check=True)

@@ -5,8 +5,9 @@ from typing import Any
 from common.protocol import Applied, Config, Number, Shard, Shards, View
 from labs.cluster import Held, Link
 from labs.cluster.faults import UNRELIABLE, Faults
-from labs.live.cluster_state import ClusterPicture, Observed, ServerView, State, leader, odds_text, picture, ranges
+from labs.live.cluster_state import ClusterPicture, Observed, ServerView, State, leader, odds_text, picture
 from labs.live.layouts import Start, shape
+from labs.live_labs.lab3 import ranges
 from labs.traces.history import History
 
 
@@ -23,7 +24,8 @@ def look(
     }
     links = {(src, dst): Link() for src in roles for dst in roles}
     links |= more.pop("links", {})
-    return picture(ServerView(found, 1.0, roles, observed, links, **more))
+    vars(found.observer)["config"] = more.pop("config", None)
+    return picture(ServerView(found.observer, 1.0, roles, observed, links, **more))
 
 
 def duties(seen: ClusterPicture) -> dict[str, str]:

@@ -15,7 +15,7 @@ from typing import Final, Self
 
 import pytest
 
-from labs.live.teaching import EXPERIMENTS, Experiment
+from labs.live.layouts import shape
 from tests.live.sessions import NOTHING_LEFT, PATIENT, SOON, UP, Told, answers, script, up
 from tests.marked import MARK, marked
 
@@ -137,12 +137,12 @@ def test_the_end_of_a_server_is_reported_and_it_can_be_restarted(tmp_path: Path)
 
 
 @pytest.mark.parametrize(
-    "experiment",
-    [each for each in EXPERIMENTS if each.name in ("failover", "late-message", "minority", "stopped-handover")],
-    ids=lambda each: each.name,
+    ("lab", "name"),
+    [("lab1", "failover"), ("lab1", "late-message"), ("lab2", "minority"), ("lab3", "stopped-handover")],
 )
-def test_the_experiments_of_the_guide_succeed(tmp_path: Path, experiment: Experiment) -> None:
-    done = up(tmp_path, experiment.suites[-1], *(step.line for step in experiment.steps), "check")
+def test_the_experiments_of_the_guide_succeed(tmp_path: Path, lab: str, name: str) -> None:
+    (experiment,) = (each for each in shape(lab).experiments if each.name == name)
+    done = up(tmp_path, lab, *(step.line for step in experiment.steps), "check")
     assert done.returncode == 0, done.stdout
     assert answers(done)["check"].startswith("linearizable")
 
@@ -151,8 +151,8 @@ def test_the_experiments_of_the_guide_succeed(tmp_path: Path, experiment: Experi
     ("words", "said"),
     [
         (["lab9"], "there is no lab or suite named 'lab9'. Choose one of lab1, lab2, lab3, durability, "),
-        (["counter"], "`lab up` cannot start 'counter'. Choose one of lab1, lab2, lab3, viewservice, pbservice"),
-        (["lab1", "--groups", "2"], "--groups works only with lab3 and shardkv"),
+        (["durability"], "`lab up` cannot start 'durability'. Choose one of lab1, lab2, lab3"),
+        (["lab1", "--groups", "2"], "--groups does not work with pbservice"),
         (["viewservice", "--servers", "2"], "--servers does not work with viewservice"),
     ],
 )

@@ -19,7 +19,7 @@ SKELETONS: Final = "labs/starter/skeleton/**/*.py"
 """The files with which students begin. They are stored in the harness, but are not part of it."""
 PACKAGES: Final = (
     *("support", "traces", "cluster", "services", "processes", "sandbox", "simulation", "linearizability", "scoring"),
-    *("report", "runner", "prompt", "debugger", "live", "starter", "course", "benchmark"),
+    *("report", "runner", "prompt", "debugger", "live", "live_labs", "starter", "course", "benchmark"),
 )
 """The packages of the harness. Each one imports only itself and the packages before it."""
 DATA_TOOLS: Final = (
@@ -110,7 +110,7 @@ def test_a_package_of_the_harness_imports_only_those_before_it(package: str) -> 
 
 
 def test_the_packages_are_listed_in_their_order() -> None:
-    listed = re.findall(r"^\* `([a-z]+)`: ", labs.__doc__ or "", re.MULTILINE)
+    listed = re.findall(r"^\* `([a-z_]+)`: ", labs.__doc__ or "", re.MULTILINE)
     assert tuple(listed) == PACKAGES
     assert {file.parent.name for file in files("labs/*/__init__.py")} == set(PACKAGES)
 

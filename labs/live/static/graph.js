@@ -93,7 +93,7 @@ export class Graph {
 
   _groupWords(gid) {
     const shards = this.picture.shards.filter(([, owner]) => owner === gid).map(([shard]) => shard);
-    return `group ${gid}` + (this.picture.config ? ` · owner of ${shards.length ? shards.join(" ") : "no shard"}` : "");
+    return `group ${gid}` + (this.picture.config !== null ? ` · owner of ${shards.length ? shards.join(" ") : "no shard"}` : "");
   }
 
   // --- servers ------------------------------------------------------------------------------------------------------

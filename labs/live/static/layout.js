@@ -4,13 +4,12 @@ export const NODE = {width: 132, height: 58};
 const GAP = 26, MARGIN = 14, HEADING = 24, ZIGZAG = 34;
 /** The greatest distance between two rows. */
 const FAR = 120;
-const ABOVE = new Set(["viewserver", "shardmaster"]);
 
-/** The rows of the picture, from the top: view service and masters, servers, clerks. */
+/** The rows of the picture, from the top: servers that manage the others, servers, clerks. */
 function rowsOf(servers) {
   const clerks = servers.filter((each) => each.is_clerk);
-  const watch = servers.filter((each) => !each.is_clerk && ABOVE.has(each.role));
-  const serve = servers.filter((each) => !each.is_clerk && !ABOVE.has(each.role));
+  const watch = servers.filter((each) => !each.is_clerk && each.above);
+  const serve = servers.filter((each) => !each.is_clerk && !each.above);
   return [serve.length ? watch : [], serve.length ? serve : watch, clerks];
 }
 

@@ -221,7 +221,7 @@ class Page {
       return el("td", {class: `shard-${state}`}, states.join(" / ") || "?");
     };
     this.shardTable.replaceChildren(
-      el("caption", {}, config ? `configuration ${config[0]}` : ""),
+      el("caption", {}, config !== null ? `configuration ${config}` : ""),
       el("thead", {}, el("tr", {}, ...["shard", "owner", ...[...groups.keys()].map((gid) => `group ${gid}`)].map((each) => el("th", {scope: "col"}, each)))),
       el("tbody", {}, ...shards.map(([shard, owner, told]) => el("tr", {}, el("th", {scope: "row"}, String(shard)), el("td", {}, owner ? `group ${owner}` : "nobody"),
         ...[...groups.values()].map((members) => cell(told, members))))));

@@ -1,34 +1,12 @@
-"""The commands `help` and `experiments`, and the experiments: what to type, and what to look for."""
+"""The guided experiments of each suite: what to type, and what to look for."""
 
-from dataclasses import dataclass
 from typing import Final
 
-from labs.live.command_table import SESSION, TypedCommand, command, for_suite
-from labs.prompt.grammar import BadCommand, explain
+from labs.live.layouts import Experiment, Step
 
-
-@dataclass(frozen=True, slots=True)
-class Step:
-    """A line to type, and what to look for afterwards."""
-
-    line: str
-    see: str
-
-
-@dataclass(frozen=True, slots=True)
-class Experiment:
-    """A small guided experiment."""
-
-    name: str
-    suites: tuple[str, ...]
-    question: str
-    steps: tuple[Step, ...]
-
-
-EXPERIMENTS: Final = (
+PBSERVICE: Final = (
     Experiment(
         "failover",
-        ("pbservice",),
         "How long does a client wait when the primary dies, and is anything lost or done twice?",
         (
             Step("stream log by ck-2", "a clerk appends twenty times a second"),
@@ -44,7 +22,6 @@ EXPERIMENTS: Final = (
     ),
     Experiment(
         "old-primary",
-        ("pbservice",),
         "Does a primary that has been replaced without noticing still answer?",
         (
             Step("put a old", "ck-1 now knows the primary"),
@@ -61,7 +38,6 @@ EXPERIMENTS: Final = (
     ),
     Experiment(
         "late-message",
-        ("pbservice",),
         "What if a message of the old primary arrives when its receiver is primary itself?",
         (
             Step("hold pb-1 pb-2", "from now on, requests from the primary to its backup are held back"),
@@ -78,7 +54,6 @@ EXPERIMENTS: Final = (
     ),
     Experiment(
         "dead-view-service",
-        ("pbservice",),
         "What still works without the view service?",
         (
             Step("put a 1", ""),
@@ -91,9 +66,11 @@ EXPERIMENTS: Final = (
             ),
         ),
     ),
+)
+
+VIEWSERVICE: Final = (
     Experiment(
         "acknowledge",
-        ("viewservice",),
         "Why does a view have to be acknowledged?",
         (
             Step("alive a", "the first to ping is primary of view 1"),
@@ -105,9 +82,11 @@ EXPERIMENTS: Final = (
             Step("views", "which views had to wait for an acknowledgement?"),
         ),
     ),
+)
+
+KVPAXOS: Final = (
     Experiment(
         "minority",
-        ("kvpaxos",),
         "What does a server do when it is cut off with a minority?",
         (
             Step("put a 1 by ck-2", "any server can accept it"),
@@ -123,7 +102,6 @@ EXPERIMENTS: Final = (
     ),
     Experiment(
         "leader",
-        ("kvpaxos",),
         "What does the death of the leader cost?",
         (
             Step("stream log", "a clerk appends, and soon `status` shows the leader"),
@@ -139,9 +117,11 @@ EXPERIMENTS: Final = (
             Step("check", ""),
         ),
     ),
+)
+
+PAXOS: Final = (
     Experiment(
         "duel",
-        ("paxos",),
         "Two peers propose different values for the same instance. Which one wins?",
         (
             Step("partition px-0 | px-1 px-2", "px-0 cannot reach a majority"),
@@ -153,9 +133,11 @@ EXPERIMENTS: Final = (
             Step("instances", "px-0 has learnt blue, although it proposed red"),
         ),
     ),
+)
+
+PAXOSRSM: Final = (
     Experiment(
         "same-order",
-        ("paxosrsm",),
         "Do all replicas apply the same operations in the same order?",
         (
             Step("submit one at rsm-0", ""),
@@ -167,9 +149,11 @@ EXPERIMENTS: Final = (
             Step("applied", "rsm-2 has caught up"),
         ),
     ),
+)
+
+SHARDMASTER: Final = (
     Experiment(
         "balance",
-        ("shardmaster", "shardkv"),
         "How are shards divided between the groups, and how many have to move?",
         (
             Step("configurations", "all configurations so far"),
@@ -179,9 +163,12 @@ EXPERIMENTS: Final = (
             Step("configurations", "each time, as few shards as possible have moved"),
         ),
     ),
+)
+
+SHARDKV: Final = (
+    *SHARDMASTER,
     Experiment(
         "handover",
-        ("shardkv",),
         "What do clients notice while shards move?",
         (
             Step("stream a", "key a is in shard 7, because its byte is 97, and 97 modulo 10 is 7"),
@@ -195,7 +182,6 @@ EXPERIMENTS: Final = (
     ),
     Experiment(
         "stopped-handover",
-        ("shardkv",),
         "What if the group that gets a shard cannot be reached?",
         (
             Step("put a 1", ""),
@@ -216,37 +202,3 @@ EXPERIMENTS: Final = (
         ),
     ),
 )
-
-
-@command("help [COMMAND]", SESSION, "help hold", recorded=False)
-async def help_(words: TypedCommand) -> str:
-    """Explain a command, or list all commands.
-
-    `experiments` suggests what you can do with these commands.
-    """
-    return explain(for_suite(words.session.shape.suite.name), words.get("COMMAND", ""))
-
-
-def experiments_of(suite: str) -> list[Experiment]:
-    """Return the experiments for a suite."""
-    return [each for each in EXPERIMENTS if suite in each.suites]
-
-
-@command("experiments [EXPERIMENT]", SESSION, "experiments failover", recorded=False)
-async def experiments(words: TypedCommand) -> str:
-    """List small guided experiments, or show the steps of one.
-
-    Before each step, guess what you will see. If the result surprises you, write a test for it.
-    """
-    known = experiments_of(words.session.shape.suite.name)
-    if "EXPERIMENT" not in words.arguments:
-        width = max(len(each.name) for each in known)
-        return "\n".join(
-            [*(f"{each.name:{width}}  {each.question}" for each in known), "`experiments NAME` shows the steps."]
-        )
-    for each in known:
-        if each.name == words["EXPERIMENT"]:
-            width = max(len(step.line) for step in each.steps)
-            steps = [f"  {step.line:{width}}  {step.see}".rstrip() for step in each.steps]
-            return "\n".join([each.question, *steps])
-    raise BadCommand(f"there is no such experiment. Choose one of {', '.join(each.name for each in known)}")

@@ -11,8 +11,9 @@ from weakref import WeakKeyDictionary
 from common.host import CallFailed
 from common.protocol import PING_INTERVAL, GetShards, GetView, Ping, Query, View
 from labs.cluster import Clerk, Cluster, NotInTime, ServerStopped
-from labs.live.layouts import MASTER_CLERK
 
+MASTER_CLERK: Final = "mck"
+"""The clerk that sends Join, Leave, Move and Query to the shard masters."""
 STREAM_EVERY: Final = 0.05
 """Seconds between the answer to an append and the next append."""
 VIEW_WITHIN: Final = 10.0

@@ -1,0 +1,30 @@
+"""Write values as Python code, for the lines of a saved test."""
+
+import re
+
+from labs.cluster.disks import DiskFaults
+from labs.cluster.faults import Faults
+
+
+def literal(value: object) -> str:
+    """Write a value as a Python literal, with strings in double quotes."""
+    match value:
+        case str() if value.isprintable():
+            escaped = value.replace("\\", "\\\\").replace('"', '\\"')
+            return f'"{escaped}"'
+        case list():
+            return f"[{', '.join(map(literal, value))}]"
+        case dict():
+            return f"{{{', '.join(f'{literal(key)}: {literal(each)}' for key, each in value.items())}}}"
+    return repr(value)
+
+
+def variable(name: str) -> str:
+    return re.sub(r"\W", "_", name)
+
+
+def changed_fields(value: Faults | DiskFaults, usual: Faults | DiskFaults) -> str:
+    """Return the code that makes this value. Fields with their default value are left out."""
+    fields = {name: getattr(value, name) for name in value.__slots__}
+    changed = (f"{name}={field!r}" for name, field in fields.items() if field != getattr(usual, name))
+    return f"{type(value).__name__}({', '.join(changed)})"

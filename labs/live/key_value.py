@@ -1,0 +1,161 @@
+"""The commands for a cluster whose clerks have Get, Put and Append."""
+
+import asyncio
+from typing import Final
+
+from labs import linearizability
+from labs.cluster import NotInTime
+from labs.linearizability.phrases import describe
+from labs.live.code import literal, variable
+from labs.live.command_table import TypedCommand, command
+from labs.live.layouts import FIRST_CLERKS
+from labs.prompt.grammar import BadCommand
+from labs.services.actors import (
+    Stream,
+)
+from labs.support.course import course
+from labs.support.text import shown
+
+SHOWN_HISTORY: Final = 20
+OPERATIONS: Final = "Operations"
+
+
+@command("put KEY VALUE [by CLERK]", OPERATIONS, "put a hello")
+async def put(words: TypedCommand) -> str:
+    """Set KEY to VALUE.
+
+    The clerk is a process, too. It asks the servers until one of them answers. If you do not name a CLERK, ck-1 sends
+    the request.
+    """
+    return await words.session.operate(
+        words.entry, words.get("CLERK", FIRST_CLERKS[0]), "put", words["KEY"], words["VALUE"]
+    )
+
+
+@command("get KEY [by CLERK]", OPERATIONS, "get a by ck-2")
+async def get(words: TypedCommand) -> str:
+    """Show the value of KEY.
+
+    If a key was never written, its value is the empty string. No clerk may ever read an older value after a newer one.
+    """
+    return await words.session.operate(words.entry, words.get("CLERK", FIRST_CLERKS[0]), "get", words["KEY"], None)
+
+
+@command("append KEY VALUE [by CLERK]", OPERATIONS, "append a x")
+async def append(words: TypedCommand) -> str:
+    """Add VALUE to the end of the value of KEY.
+
+    If an append is executed twice, the value shows it. If a put is executed twice, the value is the same as after one
+    put.
+    """
+    return await words.session.operate(
+        words.entry, words.get("CLERK", FIRST_CLERKS[0]), "append", words["KEY"], words["VALUE"]
+    )
+
+
+@command(
+    "stream KEY [by CLERK]",
+    OPERATIONS,
+    "stream log by ck-2",
+    in_test=lambda words: f"stream_{_clerk(words)} = Stream({_clerk(words)}, {literal(words['KEY'])})",
+)
+async def stream(words: TypedCommand) -> str:
+    """Let a clerk append to KEY again and again, until you `stop` it.
+
+    Meanwhile, kill a server or cut a link. `stop` then says how long the clerk had to wait for an answer.
+    """
+    session = words.session
+    name = words.get("CLERK", FIRST_CLERKS[0])
+    ck = await session.free_clerk(name)
+    session.streams[name] = Stream(ck, words["KEY"])
+    return f"{name} appends to {words['KEY']} until you type: stop {name}"
+
+
+@command(
+    "stop [CLERK]",
+    OPERATIONS,
+    "stop ck-2",
+    in_test=lambda words: "\n".join(
+        f"await stream_{variable(line.split()[0])}.stop()" for line in words.entry.said.splitlines()
+    ),
+)
+async def stop(words: TypedCommand) -> str:
+    """Stop a stream, and show its longest wait for an answer.
+
+    After a failure, clients have to wait for a timeout, an election, or a new view. The longest wait shows how long
+    this took.
+    """
+    session = words.session
+    names = [words["CLERK"]] if "CLERK" in words.arguments else list(session.streams)
+    if not names or names[0] not in session.streams:
+        raise BadCommand(f"name a clerk with a stream. There are: {', '.join(session.streams) or 'none'}")
+    told = []
+    for name in names:
+        stream = session.streams.pop(name)
+        count = await stream.stop()
+        told.append(
+            f"{name} appended {count} times to {stream.key}. Its longest wait for an answer was {stream.longest:.3f} s"
+        )
+    return "\n".join(told)
+
+
+@command("expect KEY VALUE [by CLERK]", OPERATIONS, 'expect a "hello"')
+async def expect(words: TypedCommand) -> str:
+    """Get KEY, and fail unless it has this VALUE.
+
+    Use `expect` to check a value in a script. If the value is different, the script stops here.
+    """
+    said = await get.action(words)
+    operation = words.entry.operation
+    assert operation is not None
+    if not words.entry.awaited:
+        raise NotInTime(f"expected {shown(words['VALUE'])}: {said}")
+    if operation.result != words["VALUE"]:
+        raise BadCommand(f"expected {shown(words['VALUE'])}, got {shown(operation.result)}")
+    return f"as expected: {said}"
+
+
+@command("history [KEY]", OPERATIONS, "history a", recorded=False)
+async def history(words: TypedCommand) -> str:
+    """List the latest operations and their answers.
+
+    Only this list decides whether a service is correct: the operations of clients, their answers, and the times.
+    """
+    key = words.get("KEY", "")
+    found = [each for each in words.session.cluster.history if not key or each.key == key]
+    lines = [
+        describe(each) + (f" gave {shown(each.result)}" if each.result is not None else "")
+        for each in found[-SHOWN_HISTORY:]
+    ]
+    left_out = [f"… {len(found) - len(lines)} before"] if len(found) > len(lines) else []
+    return "\n".join([*left_out, *lines]) or "there are no operations yet"
+
+
+@command("check", OPERATIONS, "check", recorded=False)
+async def check(words: TypedCommand) -> str:
+    """Check whether all answers so far are linearizable.
+
+    Answers are linearizable if a single server that does one operation at a time could have given them. A lab
+    may have its own check instead.
+    """
+    if words.session.shape.keeps_data:
+        raise BadCommand("with --data, this is impossible: other sessions and programs may have written values, too")
+    operations = list(words.session.cluster.history)
+    if own_check := course().history_check(words.session.cluster.package):
+        try:
+            own_check(words.session.cluster.history)
+        except AssertionError as error:
+            return f"the history fails this lab's check: {error}"
+        return "the history passes this lab's check"
+    verdict = await asyncio.to_thread(linearizability.check, operations)
+    count = f"{len(operations)} operations"
+    if verdict.ok:
+        return f"linearizable ({count})"
+    return f"not linearizable ({count}): {verdict.explanation}" if verdict.ok is False else verdict.explanation
+
+
+def _clerk(words: TypedCommand) -> str:
+    return variable(words.get("CLERK", FIRST_CLERKS[0]))
+
+
+COMMANDS: Final = (put, get, append, stream, stop, expect, history, check)

@@ -1,0 +1,314 @@
+"""The commands that cut links, and that lose, delay or hold back messages."""
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any, Final
+
+from labs.cluster.faults import EVIL, UNRELIABLE, Faults
+from labs.live.cluster_state import odds_text
+from labs.live.code import changed_fields, literal
+from labs.live.command_table import TypedCommand, command, known
+from labs.prompt.grammar import BadCommand
+from labs.services.actors import held_request
+from labs.support.text import shown
+
+NETWORK: Final = "Network"
+
+
+@command("cut SRC DST", NETWORK, "cut pb-1 vs", in_test="cluster.cut({SRC!r}, {DST!r})")
+async def cut(words: TypedCommand) -> str:
+    """Cut the link from SRC to DST.
+
+    DST can still call SRC. The link is the socket file net/SRC/DST. `cut` deletes this file, so SRC cannot start new
+    calls.
+    """
+    src, dst = _pair(words)
+    words.session.cluster.cut(src, dst)
+    return f"{src} cannot call {dst}" + (f"; {dst} can still call {src}" if _is_up(words, dst, src) else "")
+
+
+@command("join SRC DST", NETWORK, "join pb-1 vs", in_test="cluster.join({SRC!r}, {DST!r})")
+async def join_link(words: TypedCommand) -> str:
+    """Restore the link from SRC to DST.
+
+    The socket file is created again, so the next call works.
+    """
+    src, dst = _pair(words)
+    words.session.cluster.join(src, dst)
+    return f"{src} can call {dst}"
+
+
+@command(
+    "partition NAMES...",
+    NETWORK,
+    "partition kv-0 kv-1 | kv-2 ck-1",
+    in_test=lambda words: f"cluster.partition({', '.join(map(literal, parts_of(words.arguments['NAMES'])))})",
+)
+async def partition(words: TypedCommand) -> str:
+    """Separate the servers into parts that cannot reach each other.
+
+    Which part can still answer clients? Which part must not answer, and how do its servers notice this? Clerks that you
+    do not name reach all parts.
+    """
+    parts = parts_of(words.arguments["NAMES"])
+    for name in (each for part in parts for each in part):
+        known(words.session, name)
+    if len(parts) < 2:
+        raise BadCommand("name at least two parts, with | between them, as in: partition a b | c")
+    words.session.cluster.partition(*parts)
+    return " and ".join("{" + ", ".join(part) + "}" for part in parts) + " cannot reach each other"
+
+
+@command(
+    "isolate SERVER",
+    NETWORK,
+    "isolate kv-0",
+    in_test="for other in cluster.names:\n"
+    "    if other != {SERVER!r}:\n"
+    "        cluster.partition([{SERVER!r}], [other])",
+)
+async def isolate(words: TypedCommand) -> str:
+    """Cut all links from and to a server.
+
+    The server cannot know whether it is cut off, or whether all others are dead.
+    """
+    name = words.server()
+    for other in words.session.starts:
+        if other != name:
+            words.session.cluster.partition([name], [other])
+    return f"{name} is alone"
+
+
+@command("heal", NETWORK, "heal", in_test="cluster.heal()")
+async def heal(words: TypedCommand) -> str:
+    """Restore all links. Taps stay.
+
+    Now every operation should be answered sooner or later. This property is called liveness.
+    """
+    words.session.cluster.heal()
+    return "all links are up"
+
+
+@command("deafen SERVER", NETWORK, "deafen kv-0", in_test="cluster.deafen({SERVER!r})")
+async def deafen(words: TypedCommand) -> str:
+    """Cut all links to a server, but none from it.
+
+    The server's own socket file is deleted. It can still send: a primary that nobody can reach continues to ping.
+    """
+    name = words.server()
+    words.session.cluster.deafen(name)
+    return f"nobody can call {name}"
+
+
+@command("undeafen SERVER", NETWORK, "undeafen kv-0", in_test="cluster.undeafen({SERVER!r})")
+async def undeafen(words: TypedCommand) -> str:
+    """Let everybody call the server again.
+
+    It has missed all requests since `deafen`. How does it catch up?
+    """
+    name = words.server()
+    words.session.cluster.undeafen(name)
+    return f"{name} can be called"
+
+
+def _tap_code(words: TypedCommand) -> str:
+    dst, faults = literal(words["DST"]), read_odds(words.arguments.get("ODDS", []))
+    odds = {UNRELIABLE: "UNRELIABLE", EVIL: "EVIL"}.get(faults) or changed_fields(faults, Faults())
+    if "SRC" in words.arguments:
+        return f"cluster.tap({dst}, {odds}, {literal([words['SRC']])})"
+    return f"cluster.tap({dst}, {odds})" if "ODDS" in words.arguments else f"cluster.untap({dst})"
+
+
+@command("tap DST [from SRC] ODDS...", NETWORK, "tap pb-1 loss=10% reply-loss=20% delay=0.05", in_test=_tap_code)
+async def tap(words: TypedCommand) -> str:
+    """Lose, delay, duplicate or reorder requests to DST from now on.
+
+    If you name SRC, only requests from SRC are affected. ODDS are loss=N%, reply-loss=N%, duplicate=N%, reorder=N%,
+    delay=SECONDS and silent; or `unreliable`, as in MIT 6.824, or `evil`. The caller cannot tell a lost request from a
+    lost reply. But if only the reply was lost, the request was executed.
+    """
+    faults = read_odds(words.arguments["ODDS"])
+    dst = words.server("DST")
+    sources = [words.server("SRC")] if "SRC" in words.arguments else None
+    words.session.cluster.tap(dst, faults, sources)
+    return f"requests from {sources[0] if sources else 'anybody'} to {dst}: {odds_text(faults) or 'no faults'}"
+
+
+@command("untap DST [from SRC]", NETWORK, "untap pb-1", in_test=_tap_code)
+async def untap(words: TypedCommand) -> str:
+    """Stop the faults that `tap` causes for requests to DST, and release held requests.
+
+    If you name SRC, only the faults for requests from SRC stop. Lost requests stay lost, unless the caller sends them
+    again.
+    """
+    dst = words.server("DST")
+    sources = [words.server("SRC")] if "SRC" in words.arguments else None
+    cluster = words.session.cluster
+    for src in sources or [name for name in words.session.starts if name != dst]:
+        cluster.release(src, dst)
+    if sources is None:
+        cluster.untap(dst)
+    else:
+        cluster.tap(dst, sources=sources)
+    return f"requests to {dst} have no faults any more"
+
+
+@command("hold SRC DST", NETWORK, "hold pb-1 pb-2", in_test="cluster.hold({SRC!r}, {DST!r})")
+async def hold(words: TypedCommand) -> str:
+    """Hold back every request from SRC to DST.
+
+    Change the cluster meanwhile, and then let one of the requests arrive late.
+    """
+    src, dst = _pair(words)
+    words.session.cluster.hold(src, dst)
+    return f"requests from {src} to {dst} are held back. `held` lists them"
+
+
+@command("release SRC DST", NETWORK, "release pb-1 pb-2", in_test="cluster.release({SRC!r}, {DST!r})")
+async def release(words: TypedCommand) -> str:
+    """Let all held requests from SRC to DST arrive.
+
+    They are old, and the cluster may have changed. Does DST notice that?
+    """
+    src, dst = _pair(words)
+    count = len(words.session.cluster.held(src, dst))
+    words.session.cluster.release(src, dst)
+    return f"{count} requests are sent from {src} to {dst}"
+
+
+@command("held", NETWORK, "held", recorded=False)
+async def held(words: TypedCommand) -> str:
+    """List the requests that are held.
+
+    Each request has a number. Use this number with `deliver` and `drop`.
+    """
+    return (
+        "\n".join(
+            f"{link.src} → {link.dst}  {each.number}: {each.method}({each.params})"
+            for link in words.session.picture().links
+            for each in link.held
+        )
+        or "nothing is held"
+    )
+
+
+@command(
+    "deliver SRC DST NUMBER",
+    NETWORK,
+    "deliver pb-1 pb-2 1",
+    in_test="await held_request(cluster, {SRC!r}, {DST!r}, {NUMBER})\ncluster.deliver({SRC!r}, {DST!r}, {NUMBER})",
+)
+async def deliver(words: TypedCommand) -> str:
+    """Let one of the held requests arrive.
+
+    You can choose any order.
+    """
+    src, dst = _pair(words)
+    return await _one_held(words, lambda number: words.session.cluster.deliver(src, dst, number), "is sent")
+
+
+@command(
+    "drop SRC DST NUMBER",
+    NETWORK,
+    "drop pb-1 pb-2 1",
+    in_test="await held_request(cluster, {SRC!r}, {DST!r}, {NUMBER})\ncluster.drop({SRC!r}, {DST!r}, {NUMBER})",
+)
+async def drop(words: TypedCommand) -> str:
+    """Lose one of the held requests.
+
+    The caller learns that no reply will come. It cannot know whether the request or the reply was lost.
+    """
+    src, dst = _pair(words)
+    return await _one_held(words, lambda number: words.session.cluster.drop(src, dst, number), "is lost")
+
+
+async def _one_held(words: TypedCommand, do: Callable[[int], None], becomes: str) -> str:
+    number = words.number("NUMBER", 1)
+    src, dst = _pair(words)
+    if words.session.cluster.link(src, dst).held:
+        await held_request(words.session.cluster, src, dst, number)  # in a script, the request may not be there yet
+    try:
+        do(number)
+    except ValueError as error:
+        raise BadCommand(str(error)) from None
+    return f"request {number} {becomes}"
+
+
+def parts_of(names: list[str]) -> list[list[str]]:
+    """Split a list of names at each `|`."""
+    parts: list[list[str]] = [[]]
+    for name in names:
+        if name == "|":
+            parts.append([])
+        else:
+            parts[-1].append(name)
+    return [part for part in parts if part]
+
+
+_ODDS: Final = {"loss": "request_lost", "reply-loss": "reply_lost", "duplicate": "duplicate", "reorder": "reorder"}
+MOST_DELAY: Final = 60.0
+
+
+def read_odds(words: list[str]) -> Faults:
+    """Read the faults that `tap` should cause. Raises `BadCommand`."""
+    faults = Faults()
+    for word in words:
+        name, _, value = word.partition("=")
+        if word in ("unreliable", "evil"):
+            faults = UNRELIABLE if word == "unreliable" else EVIL
+        elif word == "silent":
+            faults = replace(faults, silent=True)
+        elif name == "delay":
+            faults = replace(faults, delay=_fraction(value, word, MOST_DELAY))
+        elif name in _ODDS:
+            share = value.removesuffix("%")
+            most = 100.0 if share != value else 1.0
+            odds: dict[str, Any] = {_ODDS[name]: _fraction(share, word, most) / most}
+            faults = replace(faults, **odds)
+        else:
+            raise BadCommand(
+                f"{shown(word)} is not a fault. Use {', '.join(f'{each}=N%' for each in _ODDS)}, delay=SECONDS, silent,"
+                " unreliable or evil"
+            )
+    return faults
+
+
+def _fraction(text: str, word: str, most: float) -> float:
+    try:
+        number = float(text)
+    except ValueError:
+        number = -1.0
+    if not 0 <= number <= most:
+        raise BadCommand(f"the number in {shown(word)} must be from 0 to {most:g}")
+    return number
+
+
+def _pair(words: TypedCommand) -> tuple[str, str]:
+    src, dst = words.server("SRC"), words.server("DST")
+    if src == dst:
+        raise BadCommand(f"SRC and DST are both {src}. To cut all links to a server, use: deafen {src}")
+    if not words.session.cluster.may_call(src, dst):
+        raise BadCommand(f"there is no link from {src} to {dst}: nobody can call a clerk")
+    return src, dst
+
+
+def _is_up(words: TypedCommand, src: str, dst: str) -> bool:
+    return words.session.cluster.link(src, dst).up
+
+
+COMMANDS: Final = (
+    cut,
+    join_link,
+    partition,
+    isolate,
+    heal,
+    deafen,
+    undeafen,
+    tap,
+    untap,
+    hold,
+    release,
+    held,
+    deliver,
+    drop,
+)

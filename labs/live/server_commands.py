@@ -1,0 +1,182 @@
+"""The commands that show, kill, pause and restart servers."""
+
+from typing import Final
+
+from labs.cluster import stuck
+from labs.cluster.disks import SOUND, DiskFaults
+from labs.live.cluster_state import SeenServer
+from labs.live.code import changed_fields, literal
+from labs.live.command_table import TypedCommand, command
+from labs.prompt.grammar import BadCommand
+from labs.support.text import shown
+
+LOG_LINES: Final = 20
+SERVERS: Final = "Servers"
+
+
+@command("status", SERVERS, "status", recorded=False)
+async def status(words: TypedCommand) -> str:
+    """Show all servers and clerks, and the links that are cut, held or tapped.
+
+    Servers report their state. The leader is found by counting who sends the most requests.
+    """
+    await words.session.look()
+    seen = words.session.picture()
+    width = max(len(server.name) for server in seen.servers)
+    lines = [seen.headline, *(f"  {server.name:{width}}  {described(server)}" for server in seen.servers)]
+    broken = [
+        f"{link.src} → {link.dst}: "
+        + ", ".join(
+            filter(None, ["" if link.up else "cut", f"holds {len(link.held)}" if link.holds else "", link.odds])
+        )
+        for link in seen.links
+        if not link.up or link.holds or link.odds
+    ]
+    return "\n".join([*lines, *(["links:"] * bool(broken)), *(f"  {line}" for line in broken)])
+
+
+def described(server: SeenServer) -> str:
+    """Describe a server in one line."""
+    state = "" if server.state == "running" else server.state
+    return ", ".join(filter(None, [state, "deaf" * server.deaf, server.duty or server.role, server.detail]))
+
+
+@command("kill SERVER", SERVERS, "kill pb-1", in_test="await cluster.kill({SERVER!r})")
+async def kill(words: TypedCommand) -> str:
+    """Kill a process, as a power failure would.
+
+    It gets a SIGKILL and loses its memory. If it has a disk, it can also lose data that it did not sync. Which servers
+    notice the failure, and how soon?
+    """
+    name = words.server()
+    if not words.session.cluster.running(name):
+        raise BadCommand(f"{name} is dead already")
+    await words.session.cluster.kill(name)
+    words.session.paused.discard(name)
+    return f"{name} is dead"
+
+
+@command("restart SERVER", SERVERS, "restart pb-1", in_test="await cluster.restart({SERVER!r})")
+async def restart(words: TypedCommand) -> str:
+    """Start a dead process again, with an empty memory.
+
+    The new process has no data, unless it has a disk and uses it. May it vote? May it answer clients?
+    """
+    name = words.server()
+    cluster = words.session.cluster
+    cluster.bury()
+    if cluster.running(name):
+        raise BadCommand(f"{name} is running. Kill it first")
+    await cluster.restart(name)
+    has_disk = name in cluster.disks or words.session.shape.keeps_data
+    return f"{name} is running again, {'with its disk' if has_disk else 'without its data'}"
+
+
+DISK_FAULTS: Final = {
+    "slow": DiskFaults(delay=1.0),
+    "full": DiskFaults(capacity=0),
+    "failing": DiskFaults(sync_fails=True),
+    "sound": SOUND,
+}
+"""The states that the command `disk` can give to a disk at any time."""
+
+
+def _disk_code(words: TypedCommand) -> str:
+    server, state = literal(words["SERVER"]), words["STATE"]
+    if state in DISK_FAULTS:
+        return f"cluster.disturb_disk({server}, {changed_fields(DISK_FAULTS[state], SOUND)})"
+    return f"cluster.{'lose_disk' if state == 'lost' else 'flip_bit'}({server})"
+
+
+@command("disk SERVER STATE", SERVERS, "disk kv-0 slow", in_test=_disk_code)
+async def disk(words: TypedCommand) -> str:
+    """Make a server's disk slow, full, failing or sound. If the server is dead, its disk can also be lost or damaged.
+
+    A slow disk needs one more second for each sync. On a failing disk, every sync fails: what should the server do? If
+    the disk is lost, the server starts again with an empty disk, and has forgotten its promises: may it vote?
+    """
+    name, state = words.server(), words["STATE"]
+    cluster = words.session.cluster
+    if name not in cluster.disks:
+        raise BadCommand(f"{name} has no simulated disk. `lab up LAB --disks` gives each server one")
+    if state in DISK_FAULTS:
+        cluster.disturb_disk(name, DISK_FAULTS[state])
+    elif state not in ("lost", "damaged"):
+        raise BadCommand(f"a disk cannot be {shown(state)}. Choose one of {', '.join(DISK_FAULTS)}, lost, damaged")
+    elif cluster.running(name):
+        raise BadCommand(f"{name} is running. Kill it first")
+    elif state == "lost":
+        cluster.lose_disk(name)
+    else:
+        cluster.flip_bit(name)
+    return f"the disk of {name} is {state}"
+
+
+@command("pause SERVER", SERVERS, "pause pb-1", in_test="cluster.pause({SERVER!r})")
+async def pause(words: TypedCommand) -> str:
+    """Freeze a process. It keeps its memory.
+
+    It gets a SIGSTOP. The others think it is dead, but later it continues as if nothing had happened. That makes it
+    more dangerous than a dead server.
+    """
+    name = _running(words)
+    words.session.cluster.pause(name)
+    words.session.paused.add(name)
+    return f"{name} is paused"
+
+
+@command("resume SERVER", SERVERS, "resume pb-1", in_test="cluster.resume({SERVER!r})")
+async def resume(words: TypedCommand) -> str:
+    """Let a frozen process continue.
+
+    Send it a request at once, before it learns what has happened. For example, some clerk may still consider this
+    server the primary. Let this clerk do `get a`.
+    """
+    name = _running(words)
+    words.session.cluster.resume(name)
+    words.session.paused.discard(name)
+    return f"{name} continues"
+
+
+@command("log SERVER [LINES]", SERVERS, "log pb-2 5", recorded=False)
+async def log(words: TypedCommand) -> str:
+    """Show the end of a server's log.
+
+    The harness also writes to the log: it notes when the server was started, killed or paused.
+    """
+    name = words.server()
+    count = words.number("LINES", 1, LOG_LINES)
+    lines = words.session.cluster.log(name).splitlines()
+    return "\n".join(lines[-count:]) or f"{name} has written nothing"
+
+
+@command("memory", SERVERS, "memory", recorded=False)
+async def memory(words: TypedCommand) -> str:
+    """Show how much memory each process uses for itself.
+
+    Put a value of a megabyte, and see which servers keep it. Does any server keep it forever?
+    """
+    session = words.session
+    names = [name for name in session.starts if session.cluster.running(name)]
+    width = max(map(len, names), default=0)
+    lines = [f"{name:{width}}  {session.cluster.memory(name) / 1024**2:6.1f} MiB" for name in names]
+    return session.cluster.remark or "\n".join(lines)
+
+
+@command("stuck", SERVERS, "stuck", recorded=False)
+async def stuck_(words: TypedCommand) -> str:
+    """Show what each server is waiting for, and where in its code.
+
+    The list contains the calls without an answer, and the line of code at which each task is waiting.
+    """
+    return await stuck.describe(words.session.cluster)
+
+
+def _running(words: TypedCommand) -> str:
+    name = words.server()
+    if not words.session.cluster.running(name):
+        raise BadCommand(f"{name} is dead")
+    return name
+
+
+COMMANDS: Final = (status, kill, restart, disk, pause, resume, log, memory, stuck_)

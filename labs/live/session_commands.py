@@ -1,0 +1,74 @@
+"""The commands that wait, and those that explain the other commands."""
+
+from typing import Final
+
+from labs.cluster import NotInTime
+from labs.live.command_table import SESSION, TypedCommand, command
+from labs.prompt.grammar import BadCommand, explain
+
+ANSWERED_WITHIN: Final = 20.0
+"""How long `until answered` waits, in seconds."""
+LONGEST_WAIT: Final = 600.0
+
+
+@command("wait SECONDS", SESSION, "wait 1", in_test="await cluster.sleep({SECONDS})")
+async def wait(words: TypedCommand) -> str:
+    """Wait for this many seconds.
+
+    This is useful in scripts.
+    """
+    try:
+        seconds = float(words["SECONDS"])
+    except ValueError:
+        seconds = -1.0
+    if not 0 <= seconds <= LONGEST_WAIT:
+        raise BadCommand(f"SECONDS must be a number from 0 to {LONGEST_WAIT:g}, not {words['SECONDS']!r}")
+    await words.session.cluster.sleep(seconds)
+    return ""
+
+
+@command("until answered", SESSION, "until answered")
+async def until_answered(words: TypedCommand) -> str:
+    """Wait until all operations are answered, except those of streams.
+
+    This is useful in scripts. For example, every operation should be answered after `heal`.
+    """
+    session = words.session
+    within = ANSWERED_WITHIN * session.cluster.patience
+    began = session.cluster.now()
+    while session.unanswered:
+        if session.cluster.now() - began > within:
+            raise NotInTime(f"waited {within:g} s for an answer to {', '.join(session.unanswered.values())}")
+        await session.cluster.sleep(0.02)
+    return "everything is answered"
+
+
+@command("help [COMMAND]", SESSION, "help hold", recorded=False)
+async def help_(words: TypedCommand) -> str:
+    """Explain a command, or list all commands.
+
+    `experiments` suggests what you can do with these commands.
+    """
+    return explain(words.session.commands, words.get("COMMAND", ""))
+
+
+@command("experiments [EXPERIMENT]", SESSION, "experiments failover", recorded=False)
+async def experiments(words: TypedCommand) -> str:
+    """List small guided experiments, or show the steps of one.
+
+    Before each step, guess what you will see. If the result surprises you, write a test for it.
+    """
+    known = words.session.shape.experiments
+    if not known:
+        return "this lab has no experiments. `messages` lists the requests that you can send"
+    if "EXPERIMENT" not in words.arguments:
+        width = max(len(each.name) for each in known)
+        return "\n".join(
+            [*(f"{each.name:{width}}  {each.question}" for each in known), "`experiments NAME` shows the steps."]
+        )
+    for each in known:
+        if each.name == words["EXPERIMENT"]:
+            width = max(len(step.line) for step in each.steps)
+            steps = [f"  {step.line:{width}}  {step.see}".rstrip() for step in each.steps]
+            return "\n".join([each.question, *steps])
+    raise BadCommand(f"there is no such experiment. Choose one of {', '.join(each.name for each in known)}")
