@@ -14,13 +14,13 @@ from labs.support.usage import FAILED, PASSED, BadUsage
 def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
     """Return the commands in order. The tests come last, because their last line is the most interesting one."""
     tests = f"pytest -q -n {workers} --dist worksteal --world both --seeds {seeds} tests"
-    if quick:
-        tests += " --quick"
+    mutants = ["tests.mutants", "--exit-zero", "--results", time.strftime("runs/mutants-%Y%m%d-%H%M%S.jsonl")]
     return {
         "lint": ["ruff", "check", "."],
         "format": ["ruff", "format", "--check", "."],
         "types": ["mypy"],
-        "tests": tests.split(),
+        **({} if quick else {"mutants": mutants}),
+        "tests": tests.split() + (["--quick"] if quick else []),
     }
 
 

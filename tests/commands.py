@@ -1,11 +1,17 @@
 """Helpers that run the `lab` command, and create submissions with a mistake from the tables in `tests/mistakes`."""
 
+import io
 import os
 import subprocess
 import sys
+from contextlib import chdir, redirect_stderr, redirect_stdout
 from pathlib import Path
 from typing import Final
+from unittest.mock import patch
 
+import pytest
+
+from labs import cli
 from labs.course.mistakes import load, plant
 
 ROOT: Final = Path(__file__).parents[1]
@@ -29,6 +35,26 @@ def lab(*words: object, folder: Path = ROOT, typed: str = "", **environment: str
         timeout=LIMIT,
         check=False,
     )
+
+
+def refused(*words: object, folder: Path = ROOT) -> str:
+    """Check that `lab` refuses these arguments with one line and status 2, and return the line.
+
+    To save time, this starts no process. So it only suits errors that the command finds before it loads any tests.
+    """
+    with (
+        chdir(folder),
+        patch.dict(os.environ),
+        patch.object(sys, "argv", ["lab", *map(str, words)]),
+        redirect_stdout(io.StringIO()) as output,
+        redirect_stderr(io.StringIO()) as errors,
+        pytest.raises(SystemExit) as ended,
+    ):
+        cli.main()
+    assert (ended.value.code, output.getvalue()) == (2, ""), errors.getvalue()
+    (line,) = errors.getvalue().splitlines()
+    assert line.startswith("lab: ")
+    return line
 
 
 def planted(package: str, name: str, folder: Path) -> Path:

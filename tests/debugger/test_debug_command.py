@@ -7,7 +7,7 @@ from typing import Final
 import pytest
 
 from labs.debugger.schedules import Schedule
-from tests.commands import lab, planted
+from tests.commands import lab, planted, refused
 
 ROOT: Final = Path(__file__).parents[2]
 TEST: Final = "pbservice::test_old_primary_serves_no_gets"
@@ -88,12 +88,9 @@ def test_an_impossible_command_gets_an_error_message() -> None:
 def test_bad_usage_is_one_line(tmp_path: Path) -> None:
     (tmp_path / "bad.json").write_text("{")
     for words, message in [
-        (("debug",), "name a graded test, such as kvpaxos::test_basic, or use --schedule FILE"),
+        (("debug",), "name a graded test as SUITE::TEST, or use --schedule FILE"),
         (("debug", "test_nothing"), "there is no 'test_nothing' in any suite"),
         (("debug", "--schedule", tmp_path / "bad.json"), "is not a schedule from `lab shrink` or `lab debug`"),
         (("debug", "pbservice::test_add_backup", "--submission", tmp_path), "there is no lab in"),
     ]:
-        done = lab(*words)
-        assert (done.returncode, done.stdout) == (2, ""), words
-        assert message in done.stderr
-        assert len(done.stderr.splitlines()) == 1
+        assert message in refused(*words)

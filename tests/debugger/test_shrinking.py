@@ -19,7 +19,7 @@ from labs.debugger.shrinking import Shrinker, way_of
 from labs.simulation.choices import NEVER, Choice
 from labs.simulation.one_run import Outcome
 from labs.support.usage import INTERRUPTED, BadUsage
-from tests.commands import lab, planted
+from tests.commands import lab, planted, refused
 
 TEST: Final = "paxos::test_peers_in_a_storm"
 MISTAKE: Final = "an acceptor accepts without looking at what it promised"
@@ -310,10 +310,7 @@ def test_bad_usage_is_one_line(tmp_path: Path) -> None:
         (("shrink", "test_nothing", "--seed", 1, "--out", tmp_path / "x"), "there is no 'test_nothing' in any suite"),
         (("shrink", TEST, "--seed", 1, "--out", tmp_path / "no" / "x"), "there is no folder"),
     ]:
-        done = lab(*words)
-        assert done.returncode == 2
-        assert done.stderr.count("\n") == 1
-        assert message in done.stderr
+        assert message in refused(*words)
 
 
 def test_a_test_is_found_by_each_of_its_names() -> None:

@@ -20,7 +20,7 @@ from labs.course.mistakes.matrix import matrix
 from labs.course.mistakes.matrix_table import tables as tables_of
 from labs.course.mistakes.measuring import MeasuredCase, NoticeCount
 from labs.support.usage import BadUsage
-from tests.commands import LIMIT
+from tests.commands import LIMIT, refused
 from tests.marked import is_alive
 
 ROOT: Final = Path(__file__).parents[2]
@@ -258,18 +258,12 @@ def test_an_interrupted_run_saves_its_results_and_leaves_no_processes(tmp_path: 
         (["--add", "broken/lab1.py"], "what `lab mistakes --json` writes in broken/lab1.py: JSON is malformed"),
     ],
 )
-@pytest.mark.sampled
 def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str) -> None:
     (tmp_path / "broken").mkdir()
     (tmp_path / "broken" / "lab1.py").write_text("MISTAKES = nothing\n")
     if "--tables" not in words:
         words = [*words, "--tables", str(tables(tmp_path, "GOOD"))]
-    with start(tmp_path, *words) as run:
-        _, errors = run.communicate(timeout=LIMIT)
-    assert run.returncode == 2
-    (line,) = errors.splitlines()
-    assert line.startswith("lab: ")
-    assert said in line
+    assert said in refused("mistakes", *words, folder=tmp_path)
 
 
 def test_the_command_needs_a_checkout(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -152,17 +152,24 @@ def measure_planted(tables: Sequence[str], seeds: int, workers: int) -> bool:
 @click.option("--workers", default=2, show_default=True, help="Try N changes at once.", metavar="N")
 @click.option("--sample", type=int, help="Try only N changes, chosen at random.", metavar="N")
 @click.option("--results", default="runs/mutants.jsonl", show_default=True, help="The file of results.", metavar="FILE")
+@click.option("--exit-zero", is_flag=True, help="Succeed even if no test notices a change.")
 def main(
-    targets: tuple[str, ...], is_planted: bool, seeds: int, workers: int, sample: int | None, results: str
+    targets: tuple[str, ...],
+    is_planted: bool,
+    seeds: int,
+    workers: int,
+    sample: int | None,
+    results: str,
+    exit_zero: bool,
 ) -> None:
     """Run the command."""
     with guard.installed():
         if is_planted:
-            sys.exit(measure_planted(targets, seeds, workers))
+            sys.exit(measure_planted(targets, seeds, workers) and not exit_zero)
         chosen = select(targets)
         if sample is not None:
             chosen = sorted(random.Random(1).sample(chosen, min(sample, len(chosen))))
-        sys.exit(measure(chosen, seeds, workers, Path(results)))
+        sys.exit(measure(chosen, seeds, workers, Path(results)) and not exit_zero)
 
 
 if __name__ == "__main__":

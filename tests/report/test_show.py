@@ -15,7 +15,7 @@ from labs.course import mistakes
 from labs.report.gathering import gather
 from labs.traces import events
 from labs.traces.events import Event, Unreadable
-from tests.commands import LIMIT
+from tests.commands import LIMIT, refused
 from tests.traces.made_up import made_up
 
 ROOT: Final = Path(__file__).parents[2]
@@ -115,13 +115,11 @@ def test_show_accepts_a_folder_that_contains_traces(lab: Lab, trace: Path, tmp_p
         (["page.html"], r"page\.html is already a report\. Open it in a browser"),
     ],
 )
-def test_bad_usage_is_one_clear_line(lab: Lab, tmp_path: Path, words: list[str], said: str) -> None:
+def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str) -> None:
     (tmp_path / "empty").mkdir()
     (tmp_path / "wrong.jsonl").write_text("no trace\n")
     (tmp_path / "page.html").write_text("")
-    done = lab("show", *words)
-    assert (done.returncode, done.stdout) == (2, "")
-    assert re.fullmatch(f"lab: .*{said}.*\n", done.stderr)
+    assert re.search(said, refused("show", *words, folder=tmp_path))
 
 
 def test_the_first_and_last_event_of_a_trace_can_be_read(trace: Path, tmp_path: Path) -> None:

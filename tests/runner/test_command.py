@@ -18,6 +18,7 @@ from labs import cli
 from labs.processes import quota
 from labs.runner import options, suites_run
 from tests import commands
+from tests.commands import refused
 
 ROOT: Final = Path(__file__).parents[2]
 CRASH: Final = 'ROLES["viewserver"] = lambda host: 1 / 0\n'
@@ -359,22 +360,31 @@ def test_a_wrong_solution_gets_no_points_under_any_policy(lab: Lab, tmp_path: Pa
         (["test", "--world", "sim", "--for", "5m", "--watch"], "choose either"),
         (["test", "--world", "sim", "--for", "5m", "--json", "r.json"], "--json"),
         (["test", "--policy", "lucky"], "lucky"),
-        (["test", "lab1", "-k", "no_such_test"], "no_such_test"),
-        (["test", "lab1", "-k", "not ("], "not ("),
         (["test", "--json", "no/such/folder/r.json"], "no/such/folder"),
         (["test", "--out", "full"], "full"),
         (["test", "--out", "full/file/run"], "full/file/run"),
-        (["test", "full/file"], "full/file"),
-        (["test", str(ROOT / "tests/graded/lab1/test_viewservice.py::test_nothing")], "test_nothing"),
         (["tset"], "tset"),
         (["test", "--sumbission", "x"], "--sumbission"),
     ],
 )
-@pytest.mark.sampled
-def test_bad_usage_is_one_clear_line(lab: Lab, tmp_path: Path, words: list[str], said: str) -> None:
+def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str) -> None:
     (tmp_path / "full").mkdir()
     (tmp_path / "full" / "file").touch()
-    done = lab(*words, *(["--out", "run"] if words[0] == "test" and "--out" not in words else []))
+    assert said in refused(*words, folder=tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        (["test", "lab1", "-k", "no_such_test"], "no_such_test"),
+        (["test", "lab1", "-k", "not ("], "not ("),
+        (["test", "notes"], "notes"),
+        (["test", str(ROOT / "tests/graded/lab1/test_viewservice.py::test_nothing")], "test_nothing"),
+    ],
+)
+def test_a_choice_without_tests_is_one_clear_line(lab: Lab, tmp_path: Path, words: list[str], said: str) -> None:
+    (tmp_path / "notes").touch()
+    done = lab(*words, "--out", "run")
     assert done.returncode == 2, done.stdout + done.stderr
     (line,) = done.stderr.splitlines()
     assert line.startswith("lab: ")

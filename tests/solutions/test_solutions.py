@@ -11,15 +11,15 @@ from labs.runner.discovery import find_item, graded_items
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions as Options
 from labs.simulation.workers import SimWorker
+from labs.support.course import course
 from labs.support.suites import find_suites
-from tests.commands import ROOT
 from tests.solutions.table import HERE, NOT_REPLICATED, QUICK, VARIANTS
 
 
 def changes(variant):
     """Return the changes of a variant, and the package to which they apply."""
     package = find_suites(variant.suite)[0].package
-    reference = ROOT / "examples/counter/solution" if package == "counter" else ROOT
+    reference = course().lab_of(package).solution
     return Mistake("", variant.name, "", variant.edits, ()), (variant.source or reference) / package
 
 
