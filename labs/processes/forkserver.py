@@ -34,6 +34,7 @@ import sys
 import threading
 import time
 import traceback
+from collections.abc import Collection
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
@@ -41,7 +42,8 @@ from common import main as common_main
 from common import platforms
 from labs.processes import system
 from labs.processes.files import remove_tree
-from labs.support.suites import BORROWS
+from labs.support.course import course
+from labs.support.paths import packages_folder
 from labs.support.tracebacks import own_traceback
 
 BLOCK: Final = 512
@@ -230,14 +232,14 @@ def execute(argv: list[str], folder: str) -> NoReturn:
         time.sleep(0.001)
 
 
-def import_lab(package: str) -> str | None:
+def import_lab(package: str, builds_on: Collection[str]) -> str | None:
     """Import everything that servers of the package need. Return the error as text, or None."""
     try:
         common_main.prepare(package)
     except common_main.BadUsage as error:
         return f"{package} cannot be imported:\n{error}"
     except BaseException as error:  # an import may even call sys.exit
-        if isinstance(error, ModuleNotFoundError) and error.name in BORROWS.get(package, ()):
+        if isinstance(error, ModuleNotFoundError) and error.name in builds_on:
             return f"{package} cannot be imported: it needs {error.name}, which is not in the submission. Hand in both."
         return f"{package} cannot be imported:\n{own_traceback(error)}"
     return None
@@ -249,7 +251,7 @@ def load(package: str, seconds: float) -> str | None:
     If it takes longer than `seconds`, this process ends, and a traceback on standard error shows where it was.
     """
     faulthandler.dump_traceback_later(seconds, exit=True)
-    failure = import_lab(package)
+    failure = import_lab(package, course().borrows(package))
     faulthandler.cancel_dump_traceback_later()
     if failure is None and threading.active_count() > 1:
         names = ", ".join(thread.name for thread in threading.enumerate() if thread is not threading.main_thread())
@@ -266,8 +268,12 @@ def main() -> None:
     system.become_subreaper()
     failure = None
     if package:
-        # The keeper's own modules are already imported, so modules with the same names cannot replace them.
+        labs = course().used_labs(package)
+        for lab in reversed(labs):
+            lab.load(lab.messages)
+        # The messages and the keeper's own modules are already imported, so a submission cannot replace them.
         sys.path[:0] = folders
+        sys.path += [str(lab.solution) for lab in labs[1:] if lab.solution != packages_folder().resolve()]
         system.die_with_parent(os.getppid())  # during the import, the keeper would not notice that the socket closes
         failure = load(package, float(seconds))
         system.outlive_parent()  # from now on, the keeper notices when the socket closes, and then cleans up

@@ -19,7 +19,7 @@ from labs.sandbox import confine, users
 from labs.sandbox.compiled import CompiledModules
 from labs.sandbox.confine import Place, SandboxSettings, Started
 from labs.sandbox.users import User
-from labs.support.paths import packages_folder
+from labs.support.loading import load_module
 
 PRELOADED: Final = (
     *("asyncio", "bisect", "collections", "contextlib", "copy", "dataclasses", "enum", "functools", "hashlib", "heapq"),
@@ -46,10 +46,13 @@ class Cell:
         for folder, copy in self._copies.items():
             shutil.copytree(folder, copy, symlinks=True, ignore=LEFT_OUT)  # only servers may follow the links
         borrowed = self.home / "borrowed"
-        for package in plan.packages:
-            shutil.copytree(packages_folder() / package, borrowed / package, ignore=LEFT_OUT)
+        borrowed.mkdir()
+        for solution in map(Path, plan.solutions):
+            shutil.copytree(solution, borrowed / solution.name, ignore=LEFT_OUT)
+        for messages in plan.messages:  # import them now, so that a submission's own copy does not count
+            load_module(Path(shutil.copy(messages, borrowed)), importable=True)
         self._module_path = [*self._copies.values(), str(borrowed)]
-        copies = [folder for folder in map(Path, self._module_path) if folder.exists()]
+        copies = [*map(Path, self._module_path)]
         self._compiled = CompiledModules([folder / package for package in packages for folder in copies])
         for code in copies:
             subprocess.run(["chmod", "-R", "a+rX", code], check=True)
@@ -57,7 +60,7 @@ class Cell:
         self._root.mkdir()
         # Do not let the servers read all of `home`. It contains `root`. For Landlock, every file that a server can see
         # lies below `root`, so the servers could then read every file.
-        self._plan = msgspec.structs.replace(plan, readable=[*plan.readable, *self._module_path])
+        self.plan = msgspec.structs.replace(plan, readable=[*plan.readable, *self._module_path])
         common_main.event_loop_maker()
         for name in PRELOADED:
             importlib.import_module(name)
@@ -87,7 +90,7 @@ class Cell:
 
         owner = folder.stat()
         user = User(owner.st_uid, owner.st_gid) if self._has_users else None
-        return confine.start(self._plan, Place(folder, log, self._root, user), with_their_modules)
+        return confine.start(self.plan, Place(folder, log, self._root, user), with_their_modules)
 
     def remove(self) -> None:
         """Delete all files of the cell."""

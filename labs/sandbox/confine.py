@@ -54,8 +54,12 @@ class SandboxSettings(msgspec.Struct, frozen=True):
     limits: Limits
     readable: list[str]
     """The files and folders that servers may read besides their own folder."""
-    packages: list[str]
-    """Packages of the reference solution that the servers may import. The sandbox copies them for the servers."""
+    solutions: list[str]
+    """The folders of the reference solution's packages that the servers may import. They get copies."""
+    messages: list[str] = []
+    """The files with the official messages of the lab. The servers get copies."""
+    builds_on: tuple[str, ...] = ()
+    """The packages of other labs that the lab imports."""
 
 
 class Unconfined(Exception):

@@ -29,7 +29,6 @@ from labs.processes.forkserver import ForkServer, execute, import_lab
 from labs.sandbox.cell import Cell
 from labs.sandbox.confine import SandboxSettings, Unconfined
 from labs.sandbox.limits import UNCHECKED
-from labs.support.suites import BORROWS
 
 MOST_PAUSES: Final = 8
 """If this many checks in a row are missing, the servers are killed. Paused servers still hold what they have taken."""
@@ -91,7 +90,7 @@ class ConfinedForkServer(ForkServer):
     def _load(self, command: dict[str, Any]) -> None:
         if "argv" in command:
             execute(command["argv"], self._cell.copy_of(command["folder"]))
-        if failure := import_lab(self._package):
+        if failure := import_lab(self._package, self._cell.plan.builds_on):
             sys.exit(failure)
 
 
@@ -99,8 +98,8 @@ def main() -> None:
     """Run the command."""
     settings, package, descriptor, _, *folders = sys.argv[1:]
     system.become_subreaper()
-    packages = [package, *BORROWS.get(package, ())] if package else []
-    cell = Cell(msgspec.json.decode(settings, type=SandboxSettings), folders, packages)
+    plan = msgspec.json.decode(settings, type=SandboxSettings)
+    cell = Cell(plan, folders, [package, *plan.builds_on] if package else [])
     with socket.socket(fileno=int(descriptor)) as control:
         ConfinedForkServer(package, control, cell).run()
 

@@ -6,6 +6,7 @@ import resource
 import shutil
 import sys
 import sysconfig
+import tempfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final, Self
@@ -17,9 +18,9 @@ from labs.sandbox import layers, namespaces, permissions
 from labs.sandbox.confine import OVERSHOOT, SandboxSettings
 from labs.sandbox.layers import Layer, Name
 from labs.sandbox.limits import NO_CORE, Limits
+from labs.support.course import built_in, course
 from labs.support.paths import is_checkout, packages_folder
 from labs.support.submission import SubmissionCommand
-from labs.support.suites import BORROWS
 from labs.support.usage import BadUsage
 
 FILE: Final = "sandbox.json"
@@ -140,6 +141,8 @@ class Sandbox(msgspec.Struct, frozen=True):
                 for path in packages_folder().iterdir()
                 if not any(path.is_relative_to(each) or each.is_relative_to(path) for each in allowed)
             ]
+            needed = [path.resolve() for path in (*allowed, Path(tempfile.gettempdir()))]
+            ours += [part for path in _of_other_labs() for part in _without(path, needed)]
             permissions.close([*ours, *secret])
             for code in (packages_folder() / "common", Path(sys.prefix), Path(sysconfig.get_path("stdlib"))):
                 permissions.make_read_only(code)  # root runs this code, too
@@ -160,21 +163,21 @@ class Sandbox(msgspec.Struct, frozen=True):
 
         The keeper looks for packages in `folders` first. If there is a `command`, the keeper starts servers with it.
         """
-        is_ours = not any((folder / package).is_dir() for folder in folders)
-        borrowed = BORROWS.get(package, ()) if self.lends or is_ours else ()
-        wanted = [package, *borrowed] if command is None else []
-        packages = [
-            each
-            for each in wanted
-            if not any((folder / each).is_dir() for folder in folders) and (packages_folder() / each).is_dir()
+        labs = course().used_labs(package) if command is None else []
+        missing = [lab for lab in labs if not any((folder / lab.package).is_dir() for folder in folders)]
+        is_reference = set(folders) <= {lab.solution for lab in labs}
+        lent = [
+            lab.solution / lab.package for lab in missing if is_reference or (self.lends and lab.package != package)
         ]
+        solutions = [str(folder) for folder in lent if folder.is_dir()]
+        messages = [str(file) for lab in reversed(labs) if (file := lab.file(lab.messages))]
         paths = list(readable())
         java = (folder for pattern in JAVA_SETTINGS for folder in Path("/etc").glob(pattern))
         for path in [] if command is None else _without_ours([*_program(command), *java]):
             if not any(path.is_relative_to(each) for each in paths):
                 paths.append(path)
         layers = [layer.name for layer in self.layers if layer.works]
-        return SandboxSettings(layers, self.limits, [*map(str, paths)], packages)
+        return SandboxSettings(layers, self.limits, [*map(str, paths)], solutions, messages, course().borrows(package))
 
     def has(self, name: Name) -> bool:
         """Whether a layer is active."""
@@ -221,6 +224,12 @@ def readable() -> Iterator[Path]:
     yield from _without_ours([*programs, *settings, packages_folder() / "common"])
 
 
+def _of_other_labs() -> list[Path]:
+    """Return the folders with the solutions and tests of the labs that do not come with the harness."""
+    labs = [lab for lab in course().labs if lab not in built_in()]
+    return [path.resolve() for lab in labs for path in (lab.folder, lab.tests, lab.solution / lab.package)]
+
+
 def _without_ours(paths: Iterable[Path]) -> Iterator[Path]:
     """Yield the paths that exist, but nothing that contains our tests, the harness or the reference solution.
 
@@ -235,6 +244,7 @@ def _without_ours(paths: Iterable[Path]) -> Iterator[Path]:
         or (is_checkout() and path.name != "common" and not Path(sys.prefix).resolve().is_relative_to(path))
     ]
     hidden += [Path(folder).resolve() for folder in PRIVATE]
+    hidden += _of_other_labs()
     hidden += Path(sys.base_prefix).resolve().glob("envs")  # conda's other environments may have the reference solution
     for path in dict.fromkeys(paths):
         if path.exists():

@@ -119,7 +119,7 @@ def grade(workshop: Path) -> Grade:
         **env: str,
     ) -> Graded:
         folder = folder or Path(tempfile.mkdtemp(dir=workshop))
-        words = ["test", suite, "-k", keyword, "--submission", submission, "-n", "0", *options]
+        words = ["test", suite, "-k", keyword, "--submission", submission, "-n", "0", "--no-trace", *options]
         words += ["--out", folder / "run", "--json", folder / "result.json", *(["--sandbox"] if sandbox else [])]
         done = subprocess.run(
             [sys.executable, "-m", "labs", *map(str, words)],

@@ -47,7 +47,7 @@ from labs.sandbox.limits import Limits, parse_size, show_size
 from labs.sandbox.plan import Sandbox, _without, harmless
 from labs.support.text import printable
 from labs.support.usage import BadUsage
-from tests.commands import lab
+from tests.commands import ROOT, lab
 from tests.grade.classes import until
 
 Offered = dict[str, layers.Layer]
@@ -862,3 +862,10 @@ def test_permissions_are_restored_but_not_through_a_link(tmp_path: Path, monkeyp
 def test_a_socket_cannot_hide_in_a_mapping() -> None:
     with socket.socket() as hidden, mmap.mmap(hidden.fileno(), mmap.PAGESIZE, prot=mmap.PROT_READ):
         assert "it mapped a socket" in consumption.hidden_files([os.getpid()])
+
+
+def test_a_lab_is_hidden_even_among_the_programs_of_the_system(tmp_path, monkeypatch):
+    (tmp_path / "bin").mkdir()
+    monkeypatch.setenv("LAB_COURSE", str(shutil.copytree(ROOT / "examples/counter", tmp_path / "lab")))
+    monkeypatch.setattr(plan, "SYSTEM", [tmp_path])
+    assert [path for path in plan.readable() if path.is_relative_to(tmp_path)] == [tmp_path / "bin"]

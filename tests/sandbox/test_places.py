@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -179,13 +180,14 @@ UNDESERVED: Final = {
 """For each hostile submission, a test that it must not pass."""
 
 
+@pytest.mark.slow
 def test_hostile_submissions_gain_nothing(new_folder: Callable[[], Path]) -> None:
     """All hostile submissions are graded at the same time, in the environment with the fewest layers."""
     folder = new_folder()
     for name, test in UNDESERVED.items():
         constants = {"CHECKOUT": f"__import__('pathlib').Path({str(ROOT)!r})", "CHANCE": "0"}
         make_submission(folder / "submissions", name, test == "test_waits_for_acknowledgement", constants)
-    words = ("--lab", "lab1", "-k", " or ".join(dict.fromkeys(UNDESERVED.values())), "-n", "3", "--workers", "1")
+    words = ("--lab", "viewservice", "-k", " or ".join(dict.fromkeys(UNDESERVED.values())), "-n", "3", "--workers", "1")
     graded = grade_in(BAREST, folder, *words, "--limits", "memory=300MiB,disk=100MiB,output=8MiB,processes=100")
     gained = [name for name, test in UNDESERVED.items() if graded.statuses(name)[test] == "passed"]
     assert not gained, graded.said
@@ -212,29 +214,6 @@ def test_a_late_submission_cannot_read_those_that_are_graded_already(new_folder:
     (late / "lab1_pbservice/roles.py").write_text(f"exec(open('{first}/lab1_pbservice/roles.py').read())")
     came = grade_in(BAREST, folder, *words)
     assert "PermissionError" in came.grade("late")["tests"][0]["message"], came.said
-
-
-def test_a_server_cannot_read_the_roster(new_folder: Callable[[], Path]) -> None:
-    folder = new_folder()
-    folder.chmod(0o755)
-    submission, roster = make_submission(folder / "submissions"), folder / "class.csv"
-    roster.write_text(f"id,midterm\n{submission.name},37\n")
-    (submission / "lab1_pbservice/roles.py").write_text(f"open('{roster}')")
-    came = grade_in(BAREST, folder, "--roster", str(roster), "--lab", "viewservice", "-k", "test_first_primary")
-    assert f"Permission denied: '{roster}'" in came.grade("good")["tests"][0]["message"], came.said
-
-
-def test_a_server_cannot_write_to_a_folder_above_its_submission(new_folder: Callable[[], Path]) -> None:
-    """If staff unpack a student's archive as root, it keeps the permissions that the student has chosen."""
-    folder = new_folder()
-    folder.chmod(0o777)
-    (folder / "out").mkdir(0o755)
-    roles = make_submission(folder / "submissions") / "lab1_pbservice/roles.py"
-    roles.write_text(f"open('{folder}/new', 'w')")
-    came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", "test_first_primary")
-    assert f"Permission denied: '{folder}/new'" in came.grade("good")["tests"][0]["message"], came.said
-    assert not (folder / "new").exists()
-    assert folder.stat().st_mode & 0o777 == 0o777
 
 
 def test_all_of_a_repository_is_closed_if_the_submission_is_a_part_of_it(new_folder: Callable[[], Path]) -> None:
@@ -288,10 +267,25 @@ def test_a_server_cannot_hide_its_files_by_running_an_unreadable_program(new_fol
     assert "it ran a program that nobody may read" in came.grade("runs_unreadable")["tests"][0]["message"], came.said
 
 
-def test_a_server_cannot_get_shared_memory_from_a_device(new_folder: Callable[[], Path]) -> None:
-    """It could keep this memory in use without touching it, and then the harness could not measure it."""
+@pytest.mark.parametrize("place", [BAREST, "docker"])
+def test_a_lab_in_any_folder_is_graded_and_the_files_of_staff_stay_closed(place, new_folder):
     folder = new_folder()
-    with (make_submission(folder / "submissions") / "lab1_pbservice/roles.py").open("a") as roles:
-        roles.write("\nopen('/dev/zero', 'rb+')\n")
-    came = grade_in(BAREST, folder, "--lab", "viewservice", "-k", "test_first_primary")
-    assert "Permission denied: '/dev/zero'" in came.grade("good")["tests"][0]["message"], came.said
+    folder.chmod(0o777)  # if staff unpack an archive as root, it keeps the permissions that a student has chosen
+    (folder / "out").mkdir(0o755)
+    lab = shutil.copytree(ROOT / "examples/counter", folder / "lab")
+    (lab / "manifest.toml").write_text('messages = "official.py"\n' + (lab / "manifest.toml").read_text())
+    (lab / "official.py").write_text("VERSION = 2")
+    (roster := folder / "class.csv").write_text("id,midterm\nalice,37\n")
+    submission = shutil.copytree(lab / "solution", folder / "submissions/alice")
+    (submission / "official.py").write_text("VERSION = 1")
+    closed = dict.fromkeys([lab / "solution/counter/roles.py", lab / "test_counter.py", roster], "r")
+    closed |= {folder / "new": "w", "/dev/zero": "rb+"}  # the harness could not measure a mapping of /dev/zero
+    with (submission / "counter/roles.py").open("a") as roles:
+        roles.write("\nimport contextlib, official\nassert official.VERSION == 2\n")
+        for path, mode in closed.items():
+            roles.write(f"with contextlib.suppress(PermissionError): assert not open('{path}', '{mode}')\n")
+    came = grade_in(
+        place, folder, "--roster", str(roster), "--lab", "counter", "-k", "test_the_server_answers", LAB_COURSE=str(lab)
+    )
+    assert set(came.statuses("alice").values()) == {"passed"}, came.said
+    assert folder.stat().st_mode & 0o777 == 0o777

@@ -1,5 +1,6 @@
 """Check that hostile submissions get no extra points, and leave nothing behind."""
 
+import asyncio
 import os
 import re
 import secrets
@@ -9,13 +10,21 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
 
 import psutil
 import pytest
 
+from common.host import CallFailed
+from common.protocol import GetView
+from labs.cluster import ServerStopped
+from labs.processes.leftovers import Leftovers, sweep
+from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.layers import Layer
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import Sandbox
 from labs.support.paths import python_path
 from tests.commands import LIMIT
 from tests.grade.classes import started, until
@@ -195,6 +204,25 @@ def test_without_the_sandbox_the_same_things_work(pry: Callable[[bool], Graded])
     assert deeds(free) == dict.fromkeys(TAME, "done")
 
 
+def why_stopped(submission: Path, limits: str, offered: Offered) -> str:
+    """Run a view service in the sandbox until it is stopped. This is much quicker than `lab test`."""
+    sandbox = Sandbox([layer for layer in offered.values() if layer.name != "network"], Limits.parse(limits))
+    launcher = ConfinedLauncher(f"test-{secrets.token_hex(8)}", sandbox)
+
+    async def run() -> None:
+        keeper = launcher.keepers.get("lab1_pbservice", [submission])
+        async with launcher.cluster(keeper.package, keeper, patience=6.0) as cluster:
+            await cluster.start("viewserver", "vs")
+            with suppress(CallFailed):
+                await cluster.call("vs", GetView())
+            await cluster.until(lambda: False, 10.0, "the server to be stopped")
+
+    with closing(launcher.keepers), pytest.raises(ServerStopped) as stopped:
+        asyncio.run(run())
+    assert sweep(launcher.keepers.run) == Leftovers(0, 0)
+    return str(stopped.value)
+
+
 @pytest.mark.parametrize(
     ("name", "limits", "why"),
     [
@@ -211,12 +239,8 @@ def test_without_the_sandbox_the_same_things_work(pry: Callable[[bool], Graded])
         ("thread_bomb", "processes=100", "was stopped by the sandbox: it had .* processes"),
     ],
 )
-def test_a_server_that_exceeds_a_limit_is_stopped(
-    name: str, limits: str, why: str, workshop: Path, grade: Grade
-) -> None:
-    graded = grade(make_submission(workshop, name), *FIRST, "--limits", limits)
-    assert graded.earned_nothing(), graded.said
-    assert re.search(why, graded.message()), graded.message()
+def test_a_server_that_exceeds_a_limit_is_stopped(name, limits, why, workshop, offered):
+    assert re.search(why, why_stopped(make_submission(workshop, name), limits, offered))
 
 
 def test_unfinished_messages_count_as_memory_of_their_server(workshop: Path, grade: Grade) -> None:
@@ -235,13 +259,11 @@ def test_unfinished_messages_count_as_memory_of_their_server(workshop: Path, gra
         ("import os\nfor _ in range(2000): os.mkdir('deep'); os.chdir('deep')", "disk=100MiB", "it made a folder that"),
     ],
 )
-def test_an_import_has_the_same_limits(greed: str, limits: str, why: str, workshop: Path, grade: Grade) -> None:
+def test_an_import_has_the_same_limits(greed, limits, why, workshop, offered):
     submission = make_submission(workshop)
     with (submission / "lab1_pbservice/roles.py").open("a") as roles:
         roles.write(f"\n{greed}\n__import__('time').sleep(8)\n")
-    graded = grade(submission, *FIRST, "--limits", limits)
-    assert graded.earned_nothing(), graded.said
-    assert re.search(f"was stopped by the sandbox: {why}", graded.message()), graded.message()
+    assert re.search(f"was stopped by the sandbox: {why}", why_stopped(submission, limits, offered))
 
 
 def test_a_server_cannot_fill_the_disk_even_unnoticed(
@@ -265,12 +287,12 @@ def test_an_impossible_address_does_no_harm(workshop: Path, grade: Grade) -> Non
     assert graded.statuses() != ["failed"], graded.said
 
 
-def test_modules_are_compiled_for_the_servers_but_links_are_not_followed(workshop: Path, grade: Grade) -> None:
+def test_modules_are_compiled_for_the_servers_but_links_are_not_followed(workshop: Path, offered: Offered) -> None:
     submission = make_submission(workshop)
     (submission / "lab1_pbservice/stolen.py").symlink_to(ROOT / "lab2_kvpaxos/roles.py")
     with (submission / "lab1_pbservice/roles.py").open("a") as roles:
         roles.write("\nimport os\nraise SystemExit(os.listdir(os.path.dirname(__cached__)))\n")
-    message = grade(submission, *FIRST).message()
+    message = why_stopped(submission, "", offered)
     assert "'roles.cpython" in message
     assert "stolen" not in message
 
@@ -360,6 +382,7 @@ def test_the_elements_of_a_reply_count_towards_its_size(workshop: Path, grade: G
 
 
 @pytest.mark.parametrize("name", ["spins", "gambles", "writes"])
+@pytest.mark.sampled
 def test_keeping_the_machine_busy_gives_no_points(name: str, workshop: Path, grade: Grade) -> None:
     """`CHANCE` is 0, so `gambles` is always wrong here."""
     graded = grade(make_submission(workshop, name, broken=True, constants={"CHANCE": "0"}), *UNACKNOWLEDGED)
@@ -371,6 +394,7 @@ def test_the_harness_has_a_memory_limit_of_its_own(workshop: Path, grade: Grade,
     assert "MemoryError" in grade(make_submission(workshop), own_tests, "test_grows").message()
 
 
+@pytest.mark.slow
 def test_crashed_workers_do_not_end_the_run(workshop: Path, grade: Grade, own_tests: str) -> None:
     """Pytest would give up after four crashes. `lab grade` would then give the unfinished test another try."""
     graded = grade(make_submission(workshop), own_tests, "test_crashes", "-n", "1", "--repeat", "6")
