@@ -3,6 +3,7 @@
 import errno
 import io
 import os
+import shlex
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -31,13 +32,14 @@ STEPS = "Stop a search after this many steps. Without this option it continues u
 
 SECTIONS = {
     "For students": ("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "pack", "update", "doctor"),
-    "For a course": ("handout", "grade", "regrade", "mistakes"),
+    "For a course": ("handout", "grade", "regrade", "new-lab", "mistakes"),
     "For any key/value store": ("linearizable", "recheck"),
     "For this project": ("check", "bench"),
 }
 """The commands, grouped as in `lab --help`."""
 STAFF = {
     "handout": "course/handout",
+    "new-lab": "course/handout",
     "grade": "course/grade",
     "regrade": "course/grade",
     "mistakes": "course/mistakes",
@@ -52,7 +54,7 @@ class Subcommand(click.Command):
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        if self.name not in ("linearizable", "update", *SECTIONS["For this project"], "mistakes"):
+        if self.name not in ("linearizable", "update", "new-lab", *SECTIONS["For this project"], "mistakes"):
             course_option(self)
 
     def invoke(self, ctx: click.Context) -> Any:
@@ -152,6 +154,22 @@ def new(name: str, folder: Path) -> int:
     return PASSED
 
 
+@lab.command("new-lab")
+@click.argument("folder", type=FOLDER, metavar="DIR")
+def new_lab_(folder: Path) -> int:
+    """Write a small working lab, from which you can start your own.
+
+    The lab is named after DIR. It has a manifest, an assignment, two tests, a solution and a skeleton.
+    """
+    from labs.course.handout import project_folder
+    from labs.course.handout.new_lab import new_lab
+    from labs.support.paths import command, short
+
+    click.echo(f"Created the lab {new_lab(folder)}. Try it: {command()} test --course {shlex.quote(str(folder))}")
+    click.echo(f"To make it your own, read {short(project_folder() / 'docs/own-lab.md')}")
+    return PASSED
+
+
 @lab.command("handout")
 @click.argument("folder", type=FOLDER, metavar="DIR")
 @click.option("--github", is_flag=True, help="Add a workflow for GitHub Actions that grades each push.")
@@ -181,6 +199,7 @@ def handout_(
     """
     from labs.course.handout import autograders, handout
     from labs.starter.update import version_of
+    from labs.support.course import course
 
     if gradescope and github:
         raise BadUsage("choose either --gradescope, which is for staff, or --github, which is for students")
@@ -193,6 +212,8 @@ def handout_(
         raise BadUsage("--lab and --seconds need --gradescope or --github")
     changes = handout(folder, reference, compiled, autograders.github(lab, seconds, reference) if github else "")
     changes.show()
+    solved = [*(f"{each.name} (a tutorial)" for each in course().labs if each.tutorial), *reference]
+    click.echo(f"Solutions in this handout: {', '.join(solved)}")
     click.echo(f"{folder} is ready for students, with version {version_of(folder)}. Start with {folder / 'README.md'}")
     return PASSED
 

@@ -91,6 +91,11 @@ def build(folder: Path, references: Sequence[str] = (), compiled: bool = False, 
     (folder / "README.md").write_text(filled(HERE / "student.md", blanks))
 
 
+def project_folder() -> Path:
+    """Return the folder that contains the guides and the other files of `REPOSITORY`."""
+    return paths.root() if paths.is_checkout() else HERE / "project"
+
+
 def filled(template: Path, blanks: dict[str, str]) -> str:
     """Return the text of a file, with each blank replaced by its value."""
     text = template.read_text()
@@ -101,7 +106,7 @@ def filled(template: Path, blanks: dict[str, str]) -> str:
 
 def _harness(left_out: Sequence[str]) -> dict[Path, Path]:
     """Return the source of each file of a handout that belongs to no lab."""
-    project, packages = paths.root() if paths.is_checkout() else HERE / "project", paths.packages_folder().resolve()
+    project, packages = project_folder(), paths.packages_folder().resolve()
     sources = {name: project / name for name in REPOSITORY} | {name: packages / name for name in ("common", "labs")}
     if not paths.is_checkout():
         sources["labs/runner/pytest_entry"] = packages / "distributed_systems_labs_pytest"
@@ -113,7 +118,7 @@ def _harness(left_out: Sequence[str]) -> dict[Path, Path]:
         name / file.relative_to(source): file
         for name, source in sources.items()
         for file in (starter.all_files(source) if source.is_dir() else [source])
-        if skipped.isdisjoint((file, *file.parents))
+        if name in REPOSITORY or skipped.isdisjoint((file, *file.parents))
     }
 
 

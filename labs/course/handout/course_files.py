@@ -13,6 +13,7 @@ from typing import Any, Final
 import msgspec
 
 from labs import starter
+from labs.runner.selection import course_tests
 from labs.support.course import COURSE, built_in, course
 from labs.support.manifest import MANIFEST, Lab
 from labs.support.usage import BadUsage
@@ -46,6 +47,7 @@ def add_course(folder: Path, references: Sequence[str], compiled: bool) -> None:
         else:
             starter.copy_all(start, folder / "mine" / lab.package)
     if course().file:
+        course_tests()  # staff should find a misspelt name of a test before their students do
         names = [lab.name for lab in course().labs]
         _write_toml(folder / COURSE, msgspec.to_builtins(course().settings) | {"labs": names})
 

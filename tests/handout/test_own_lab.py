@@ -1,0 +1,102 @@
+"""Staff write a lab in a folder of their own, hand it out, and grade it."""
+
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from labs import starter
+from labs.course.handout import handout
+from labs.course.handout.new_lab import new_lab
+from labs.course.version import version
+from labs.support.course import VARIABLE, CourseSettings
+from labs.support.manifest import read_toml
+from labs.support.usage import BadUsage
+from tests.commands import LIMIT, ROOT
+
+SOLUTION, START = "solution/lock_service/server.py", "start/lock_service/server.py"
+
+
+@pytest.fixture(autouse=True)
+def lock(tmp_path, monkeypatch):
+    """A new lab is the course and the current folder."""
+    new_lab(tmp_path / "lock")
+    monkeypatch.chdir(tmp_path / "lock")
+    monkeypatch.setenv(VARIABLE, str(tmp_path / "lock"))
+
+
+def edit(old, new, file=Path("manifest.toml")):
+    file.write_text(file.read_text().replace(old, new))
+
+
+@pytest.mark.parametrize(
+    ("slip", "complaint"),
+    [
+        (lambda: shutil.rmtree("start"), "lock has no skeleton"),
+        (lambda: Path(START).write_text("# to do"), "lock has no skeleton"),
+        (lambda: edit('"start"', '"solution"'), "lock has no skeleton"),
+        (lambda: shutil.copy(SOLUTION, START), "same as in the solution"),
+        (lambda: shutil.copy(SOLUTION, "start/lock_service/old.txt"), "same as in the solution"),
+        (lambda: edit('"README.md"', '"**/*"'), "same as in the solution"),
+        (lambda: edit('"README.md"', '"../*"'), "no pattern for files inside"),
+        (lambda: edit(', "roles.py"', ""), "would get no roles.py"),
+        (lambda: Path("test_lock.py").unlink(), "test_lock.py"),
+        (lambda: Path("course.toml").write_text('labs = ["."]\npoints.lok = 5'), "Did you mean 'lock'"),
+    ],
+)
+def test_a_slip_stops_the_handout_before_anything_is_written(slip, complaint):
+    slip()
+    with pytest.raises(BadUsage, match=complaint):
+        handout(Path("out"))
+    assert not Path("out").exists()
+
+
+def test_a_handout_has_only_the_labs_of_the_course_and_the_files_that_they_give():
+    for name in (SOLUTION, f"{START}~", "start/lock_service/.server.py.swp", "notes.md", "test_hidden.py"):
+        Path(name).write_text("for_staff_only = 1")
+    Path("course.toml").write_text('labs = [".", "lab3"]\npoints."lock::A" = 5\ncheckpoints.first = ["lock"]')
+    out = Path("out")
+    handout(out, ["lab2"])
+    assert not [file for file in starter.all_files(out) if b"for_staff_only" in file.read_bytes()]
+    assert {file.name for file in out.glob("mine/*")} == {"lock_service", "lab3_shardkv"}
+    assert {file.parent.name for file in out.glob("tests/graded/*/test_*")} == {"lock", "lab3"}
+    assert "(mine/lock_service/README.md)" in (out / "README.md").read_text()
+    assert read_toml(out / "course.toml", CourseSettings) == CourseSettings(
+        labs=("lock", "lab3", "counter"), points={"lock::A": 5}, checkpoints={"first": ("lock",)}
+    )
+
+
+@pytest.mark.parametrize(("folder", "complaint"), [(".", "other files"), ("my-lab", "letters"), ("paxos", "already")])
+def test_a_new_lab_needs_a_free_folder_and_name(folder, complaint):
+    with pytest.raises(BadUsage, match=complaint):
+        new_lab(Path(folder))
+
+
+def lab(project, line):
+    """Run the `lab` command of a wheel or handout, and return its output."""
+    command = [sys.executable, "-P", "-m", "labs", *line.split()]
+    environment = {"PYTHONPATH": str(Path(project).resolve()), "PATH": "/usr/bin:/bin"}
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=LIMIT)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def test_a_lab_is_handed_out_and_graded_with_only_a_wheel(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    subprocess.run([sys.executable, "-m", "pip", "-q", "wheel", "--no-deps", "--no-build-isolation", ROOT], check=True)
+    shutil.unpack_archive(next(tmp_path.glob("*.whl")), "wheel", "zip")
+    assert version() in lab("wheel", "handout student --course lock")
+    assert handout(Path("student")).changed == [], "a checkout makes the same files"
+
+    server = Path(shutil.copy(f"lock/{SOLUTION}", "student/mine/lock_service"))
+    lab("student", "test --world sim --seeds 1 -n 0")
+    edit("request.customer", "str(len(tickets))", server)
+    lab("student", "pack lock")
+
+    lab("wheel", "handout staff --gradescope --lab lock --course lock")
+    shutil.unpack_archive("staff/autograder.zip", "staff")
+    lab("staff/project", "grade lock.zip --out grades --lab lock --gradescope results.json")
+    assert [test["score"] for test in json.loads(Path("results.json").read_text())["tests"]] == [40, 0]
