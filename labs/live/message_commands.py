@@ -17,7 +17,7 @@ from labs.support.text import shown
 async def send(words: TypedCommand) -> str:
     """Send a request to a server or a clerk, and show the reply.
 
-    `messages` lists the requests and their fields. Type strings as they are, and other values as JSON: 3, true, [1,2].
+    `messages` lists the requests and their fields. Type strings as they are, and others as JSON: 3, '["a"]'.
     No fault affects this request. To see the effect of faults, send it to a clerk, which then calls the servers.
     """
     session, name = words.session, words.server()

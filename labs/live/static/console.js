@@ -13,7 +13,7 @@ export class Console {
     this.place = 0;
     this.log = el("ol", {class: "transcript", role: "log", "aria-label": "commands and answers", tabindex: 0});
     this.input = el("input", {type: "text", "aria-label": "command", autocomplete: "off", autocapitalize: "off", spellcheck: "false",
-      placeholder: "a command, such as: put a 1   (Tab completes, ↑ shows earlier commands, help lists all)", onkeydown: (event) => this._key(event)});
+      placeholder: "a command, such as: status   (Tab completes, ↑ shows earlier commands, help lists all)", onkeydown: (event) => this._key(event)});
     this.offers = el("p", {class: "offers", "aria-live": "polite"});
     const form = el("form", {onsubmit: (event) => {
       event.preventDefault();
