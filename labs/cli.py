@@ -565,7 +565,7 @@ def linearizable(file: Path, json: bool, html: Path | None, steps: int | None) -
     help="Only events of this kind (see the fourth column), or all of: message, operation, process, fault.",
 )
 @click.option("--key", metavar="KEY", help="Only events about this key.")
-@click.option("--seq", type=int, metavar="N", help="Only events about this Paxos instance.")
+@click.option("--seq", type=int, metavar="N", help="Only events about this instance of agreement.")
 @click.option("--view", type=int, metavar="N", help="Only events about this view.")
 @click.option("--config", type=int, metavar="N", help="Only events about this configuration.")
 @click.option("--value", "values", multiple=True, metavar="TEXT", help="Only events that contain this text or number.")

@@ -33,7 +33,7 @@ from labs.runner import output
 from labs.runner.discovery import is_called
 from labs.runner.one_test import GradedItem, Runner, World
 from labs.runner.options import OPTIONS, TestOptions
-from labs.runner.selection import course_tests
+from labs.runner.selection import course_tests, load_course
 from labs.scoring.results import Attempt, folder_name
 from labs.support.course import course
 from labs.support.loading import load_tests
@@ -114,8 +114,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Read the options, and make SIGTERM end a run in the same way as Ctrl-C."""
     try:
         options = _asked_for(config)
-        course().load_messages()
-        course_tests()  # report a misspelt name before any test runs
+        load_course()
         handed: dict[str, Any] | None = getattr(config, "workerinput", None)
         if handed:
             run = Run(handed["lab_run"], Path(handed["lab_folder"]), handed["lab_prunable"])

@@ -87,3 +87,11 @@ _course_tests = cache(CourseTests)
 def course_tests() -> CourseTests:
     """Return the tests of the current course. Raises `BadUsage`."""
     return _course_tests(course())
+
+
+def load_course() -> None:
+    """Import the code that the manifests name for tests, and check the names in `course.toml`. Raises `BadUsage`."""
+    course().load_messages()
+    for lab in course().labs:
+        course().history_check(lab.package)
+    course_tests()

@@ -88,7 +88,12 @@ class Course:
     def history_check(self, package: str) -> Callable[[Any], None] | None:
         """Return the function with which a lab checks histories, or None if they must be linearizable."""
         lab = self.lab_of(package)
-        return lab.load(lab.history).check if lab and lab.history else None
+        if lab is None or not lab.history:
+            return None
+        check: Callable[[Any], None] | None = getattr(lab.load(lab.history), "check", None)
+        if check is None:
+            raise BadUsage(f"{lab.history} of the lab {lab.name} needs a function check(history).")
+        return check
 
 
 def course() -> Course:

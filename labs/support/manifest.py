@@ -1,6 +1,7 @@
 """A lab, as its `manifest.toml` describes it. docs/own-lab.md explains how to write one."""
 
 import tomllib
+import traceback
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
@@ -83,10 +84,19 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
         return self.folder / module if module.endswith(".py") else None
 
     def load(self, module: str) -> ModuleType:
-        """Import the value of `messages`, `layout` or `history`. The latter two can import the messages."""
+        """Import the value of `messages`, `layout` or `history`. The latter two can import the messages.
+
+        Raises `BadUsage`.
+        """
         if module != self.messages:
             self.load(self.messages)
-        return load_module(self.file(module) or module, importable=module == self.messages)
+        file = self.file(module)
+        try:
+            return load_module(file or module, importable=module == self.messages)
+        except Exception as error:
+            frames = traceback.extract_tb(error.__traceback__)
+            line = "".join([f", line {frame.lineno}" for frame in frames if frame.filename == str(file)][-1:])
+            raise BadUsage(f"cannot import {file or module}{line}: {type(error).__name__}: {error}") from error
 
 
 def read_lab(file: Path) -> Lab:

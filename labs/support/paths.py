@@ -40,11 +40,6 @@ def graded_folder() -> Path:
     return root() / "tests" / "graded" if is_checkout() else root() / "graded"
 
 
-def tutorial_folder() -> Path:
-    """Return the folder of the tutorial, with its tests, starting point and solution."""
-    return root() / "examples" / "counter" if is_checkout() else root() / "tutorial"
-
-
 def runs_folder() -> Path:
     """Return the default folder for the files of runs."""
     return root() / "runs" if is_checkout() else Path("runs").absolute()
