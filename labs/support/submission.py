@@ -28,7 +28,6 @@ from labs.support.usage import BadUsage
 FILE: Final = "lab.toml"
 LARGEST: Final = 8 * 2**10
 """The maximum length of a `lab.toml`. `tomllib` can take quadratic time: half a minute for a key of 64 KiB."""
-PACKAGES: Final = tuple(dict.fromkeys(lab.package for lab in built_in()))
 
 
 class SubmissionCommand(NamedTuple):

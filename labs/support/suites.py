@@ -11,8 +11,6 @@ SUITES: Final = tuple(suite for lab in built_in() if not lab.optional and not la
 """The main suites that come with the harness, whatever the course is. Commands for any lab use `course()`."""
 OPTIONAL: Final = tuple(suite for lab in built_in() if lab.optional for suite in lab.suites)
 EVERY_SUITE: Final = tuple(suite for lab in built_in() for suite in lab.suites)
-TUTORIAL: Final = EVERY_SUITE[-1]
-BORROWS: Final = {"lab3_shardkv": ("lab2_kvpaxos",)}
 
 
 def find_suites(name: str) -> tuple[Suite, ...]:

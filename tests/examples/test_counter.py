@@ -13,7 +13,7 @@ import pytest
 from labs import starter
 from labs.runner.discovery import graded_items
 from labs.scoring.results import RunResult
-from labs.support.suites import TUTORIAL
+from labs.support.suites import find_suites
 from tests.commands import LIMIT
 
 ROOT: Final = Path(__file__).parents[2]
@@ -75,14 +75,14 @@ def test_a_submission_with_the_tutorial_is_tested_without_naming_it(lab: Lab, mi
 
 @pytest.mark.parametrize("world", ["process", "sim"])
 def test_at_the_start_every_test_says_what_is_still_to_be_written(lab: Lab, mine: Path, world: str) -> None:
-    found = lab(TUTORIAL.name, "--submission", mine, "--world", world, "-n0")
+    found = lab("counter", "--submission", mine, "--world", world, "-n0")
     assert [test.status for test in found.tests] == ["failed"] * 7
     assert all("the server is still to be written: counter/server.py" in test.message for test in found.tests)
 
 
 def test_the_text_contains_the_titles_of_all_tests() -> None:
     named = set(re.findall(r"\*\*([A-Z].+?)\*\*", TEXT.replace("\n", " ")))
-    titles = {item.grade.title for item in graded_items(TUTORIAL).values()}
+    titles = {item.grade.title for item in graded_items(*find_suites("counter")).values()}
     assert titles == named
 
 

@@ -356,4 +356,4 @@ def test_lab_3_uses_the_paxos_of_the_submission_if_there_is_one(tmp_path: Path, 
     assert "ZeroDivisionError: this is my own" in said
 
     shutil.copytree(ROOT / "lab2_kvpaxos", tmp_path / "mine" / "lab2_kvpaxos", dirs_exist_ok=True)
-    assert points(tmp_path, *words) == (1, ""), "it should pass with its own correct Paxos"
+    assert points(tmp_path, *words) == (1.5, ""), "it should pass with its own correct Paxos"
