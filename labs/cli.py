@@ -21,7 +21,6 @@ hidden_patience = click.option("--patience", type=PATIENCE, default=1.0, metavar
 course_option = click.option(
     "--course",
     type=FOLDER,
-    envvar=VARIABLE,
     is_eager=True,
     expose_value=False,
     callback=lambda _context, _option, path: choose(path) if path else None,
@@ -59,6 +58,8 @@ class Subcommand(click.Command):
 
     def invoke(self, ctx: click.Context) -> Any:
         """Use the folder around such a package. If the user has chosen no tests, choose those of the package."""
+        if path := os.environ.get(VARIABLE):
+            choose(Path(path))  # child processes may start in another folder
         given = ctx.params.get("submission")
         if given and not ctx.params.get("sandbox"):  # a sandbox must not open more than the user has named
             from labs.support.submission import submission_around
@@ -85,6 +86,7 @@ class Sections(click.Group):
 
 
 @click.group(cls=Sections, context_settings={"help_option_names": ["-h", "--help"]}, invoke_without_command=True)
+@course_option
 @click.version_option(package_name="distributed-systems-labs")
 @click.pass_context
 def lab(context: click.Context) -> None:
@@ -337,8 +339,8 @@ def regrade(**options: Any) -> int:
 @lab.command()
 @click.argument("lab", metavar="LAB")
 @with_options("submission")
-@click.option("--servers", type=click.IntRange(1, 20), metavar="N", help="Number of servers; in lab 3, per group.")
-@click.option("--groups", type=click.IntRange(1, 20), metavar="N", help="Groups of servers in lab 3.  [default: 2]")
+@click.option("--servers", type=click.IntRange(1, 20), metavar="N", help="Number of servers, per group if any.")
+@click.option("--groups", type=click.IntRange(1, 20), metavar="N", help="Groups, if the lab has them.  [default: 2]")
 @click.option("--disks", is_flag=True, help="Give each server a disk, which survives its death.")
 @click.option("--data", type=FOLDER, metavar="DIR", help="Keep the data in DIR, and continue with it next time.")
 @click.option("--script", type=EXISTING_FILE, metavar="FILE", help="Run the commands in FILE first.")

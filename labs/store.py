@@ -38,7 +38,7 @@ class Store:
         path = Path(folder)
         found = read_description(path)
         if found is None or not (path / NET).exists():
-            raise FileNotFoundError(f"no store is running in {path}. Start it with `lab up lab3 --data {path}`")
+            raise FileNotFoundError(f"no store is running in {path}. Start it with `lab up LAB --data {path}`")
         clerk = importlib.import_module(f"{found.package}.roles").ROLES["clerk"]
         self._loop = asyncio.new_event_loop()
         self._thread = Thread(target=self._loop.run_forever, name="store", daemon=True)

@@ -23,7 +23,7 @@ from labs.cluster.grading import Inconclusive
 from labs.simulation import breakpoints, guard
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import LIMIT, NOT_IMPORTED, NOT_REPEATABLE, Outcome, Test, run
-from labs.support.course import course
+from labs.support.course import built_in, course
 from labs.support.loading import load_tests
 from labs.support.tracebacks import own_traceback
 from labs.traces.events import Header
@@ -140,6 +140,8 @@ def load(job: SimJob) -> Test:
         for folder in reversed(job.path):
             if folder not in sys.path:
                 sys.path.insert(0, folder)
+        solutions = [str(lab.solution) for lab in course().used_labs(job.package)[1:] if lab not in built_in()]
+        sys.path += [folder for folder in solutions if folder not in sys.path]
         course().load_messages()
         course().history_check(job.package)  # a run must not read its file
         test: Test = getattr(load_tests(Path(job.file)), job.test)

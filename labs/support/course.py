@@ -19,7 +19,7 @@ from labs.support.manifest import MANIFEST, Lab, Suite, read_lab, read_toml, sug
 from labs.support.usage import BadUsage
 
 COURSE: Final = "course.toml"
-VARIABLE: Final = "LAB_COURSE"
+VARIABLE: Final = paths.COURSE_VARIABLE
 
 
 class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):

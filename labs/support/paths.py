@@ -8,6 +8,7 @@ from typing import Final
 
 LABS: Final = Path(__file__).parents[1]
 """The package `labs`, which is the harness."""
+COURSE_VARIABLE: Final = "LAB_COURSE"
 
 
 def root() -> Path:
@@ -46,11 +47,11 @@ def runs_folder() -> Path:
 
 
 def command() -> str:
-    """Return the `lab` command as the user has to type it in the current folder."""
-    if not is_checkout():
-        return "lab"
+    """Return the `lab` command as the user has to type it in the current folder, with the chosen course."""
     script = os.path.relpath(root() / "lab")
-    return shlex.quote(script if os.sep in script else f"./{script}")
+    program = "lab" if not is_checkout() else script if os.sep in script else f"./{script}"
+    course = os.environ.get(COURSE_VARIABLE)
+    return shlex.join([program, "--course", short(Path(course))] if course else [program])
 
 
 def short(path: Path) -> str:

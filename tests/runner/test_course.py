@@ -86,6 +86,25 @@ def test_own_check_fails_a_run_in_both_worlds_and_its_trace_has_names(staff):
     assert "customer" in lab("trace", "run/draw/test_twice.sim/1/trace.jsonl", "--course", "own", folder=staff).stdout
 
 
+def test_the_printed_replay_command_finds_the_course(staff):
+    done = lab("test", "--course", "own", "--world", "sim", "--submission", "wrong", "--out", "run", folder=staff)
+    words = re.search(r"(?m)^replay +\S+ (.*)", done.stdout)[1].split()
+    assert "sold twice" in lab(*words, "--out", "again", folder=staff).stdout
+
+
+def test_a_submission_borrows_the_solution_of_an_own_lab_in_both_worlds(staff, settings):
+    settings('labs = ["own", "next"]')
+    (staff / "next/mine/more").mkdir(parents=True)
+    (staff / "next/mine/more/__init__.py").touch()
+    (staff / "next/mine/more/roles.py").write_text("from ticketing.roles import ROLES")
+    (staff / "next/test_more.py").write_text(FILES["own/test_draw.py"].replace('"draw"', '"more"'))
+    (staff / "next/manifest.toml").write_text(
+        'name = "more"\ntitle = ""\npackage = "more"\nbuilds_on = ["tickets"]\nsuites = [{name = "more", title = ""}]'
+    )
+    found = results(staff, "--submission", "next/mine", "--world", "both", "-k", "once")
+    assert [test["status"] for test in found["tests"]] == ["passed"] * 2
+
+
 @pytest.mark.parametrize(
     ("text", "word"),
     [("", "--original"), ('leave_out = ["draw::A+"]', "tickets"), ('checkpoints.week1 = ["draw::Draw once"]', "week1")],
