@@ -24,8 +24,8 @@ async def test_one_tick_is_enough(cluster: Cluster) -> None:
     """One Ping and one interval are enough.
 
     After a single Ping by each server, the next view must follow within one tick. This applies to the first primary,
-    the first backup, and a server that comes back. Catches: a view server that needs several Pings or ticks for one
-    decision.
+    the first backup, and a server that comes back. A death is noticed without any Ping. Catches: a view server that
+    needs several Pings or ticks for one decision; a tick that never runs.
     """
 
     async def scenario(players: Players) -> None:
@@ -38,8 +38,10 @@ async def test_one_tick_is_enough(cluster: Cluster) -> None:
         expect_view(await players.view(), View(2, "ck1", "ck2"), "one tick after ck2's first Ping")
         await players.ping("ck1", 2)
         players.silence("ck1")
-        view = await players.rounds({"ck2": 2}, lambda view: view.primary == "ck2")
-        await players.ping("ck2", view.viewnum)
+        await players.rounds({"ck2": 2}, count=DEAD_PINGS)
+        await cluster.sleep(PING_INTERVAL + A_TICK)
+        expect_view(await players.view(), View(3, "ck2", ""), "ck1 is dead by now, even if no Ping has arrived since")
+        await players.ping("ck2", 3)
         await players.ping("ck1", 0)
         await cluster.sleep(A_TICK)
         expect_view(await players.view(), View(4, "ck2", "ck1"), "one tick after ck1 came back")
@@ -210,7 +212,7 @@ async def test_restarted_lone_primary(cluster: Cluster) -> None:
         players.silence("ck1")
         await players.rounds({"ck2": 0}, count=QUIET_ROUNDS)
         await players.rounds({"ck1": 0, "ck2": 0}, count=QUIET_ROUNDS // 2)
-        never_primary(players, "ck2")
+        stays_primary(players, "ck1")
 
     await play(cluster, scenario)
 
@@ -227,16 +229,16 @@ async def test_dead_lone_primary(cluster: Cluster) -> None:
         players.silence("ck1")
         await cluster.sleep(QUIET_ROUNDS * PING_INTERVAL)
         await players.rounds({"ck2": NEWEST}, count=QUIET_ROUNDS)
-        never_primary(players, "ck2")
+        stays_primary(players, "ck1")
 
     await play(cluster, scenario)
 
 
-def never_primary(players: Players, name: str) -> None:
-    """Raise `AssertionError` if this server was primary in any view."""
+def stays_primary(players: Players, name: str) -> None:
+    """Raise `AssertionError` unless this server was primary in every view."""
     for view in players.views:
-        if view.primary == name:
-            raise AssertionError(f"GetView() gave {view}, but {name} never had the data, so it must not become primary")
+        if view.viewnum > 0 and view.primary != name:
+            raise AssertionError(f"GetView() gave {view}, but only {name} ever had the data, so it must stay primary")
 
 
 @graded(part="A+", points=1, within=20.0, rules="A5")
@@ -381,12 +383,14 @@ async def test_dead_servers_are_forgotten(cluster: Cluster) -> None:
 async def test_views_are_stable(cluster: Cluster) -> None:
     """The view does not change while all servers ping.
 
-    A primary, a backup and an idle server keep pinging, and some old Pings arrive late. The test lasts three times as
-    long as it takes to notice a death. Catches: a view server that changes the view because of an idle server's
-    Ping(0), or because of a Ping with an older number.
+    A primary pings alone, and then with a backup and an idle server, for three times as long as it takes to notice a
+    death. Some old Pings arrive late. Catches: a view server that changes the view because there is no backup, because
+    of an idle server's Ping(0), or because of a Ping with an older number.
     """
 
     async def scenario(players: Players) -> None:
+        alone = await players.reach({"ck1": NEWEST}, "ck1", "")
+        expect_view(await players.rounds({"ck1": NEWEST}, count=3), alone, "no server has come or gone")
         before = await players.pair()
         numbers = {"ck1": before.viewnum, "ck2": before.viewnum - 1, "ck3": 0}
         view = await players.rounds(numbers, differs(before), count=3 * DEAD_PINGS)
