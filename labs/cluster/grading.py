@@ -17,6 +17,8 @@ from labs.support.text import contrast, shown
 GradedTest = Callable[[Cluster], Coroutine[Any, Any, None]]
 T = TypeVar("T", bound=GradedTest)
 
+NO_START: Final = "could not reach the starting state"
+"""A fixture begins its failure with this text. The mistake is then not the one that the test is about."""
 FREED_WITHIN: Final = 3.0
 """Seconds that a server has to free the memory that it no longer needs."""
 
@@ -44,6 +46,10 @@ class GradingInfo:
     """The rules of the assignment that the test checks, such as "B4"."""
     essential: bool = False
     """Whether a solution that fails this test gets at most half of the suite's points."""
+
+    def hint_for(self, message: str) -> str:
+        """Return the hint for a failure, or "" if the test has not even begun its scenario."""
+        return "" if NO_START in message else self.hint
 
     @property
     def hint(self) -> str:

@@ -21,6 +21,7 @@ from rich.table import Table
 from rich.text import Text
 from xdist.dsession import Interrupted as StoppedAfterFailure
 
+from labs.cluster.grading import NO_START
 from labs.processes.system import CRASHES
 from labs.runner import output, summary
 from labs.runner.in_simulation import SeedsLeft
@@ -319,15 +320,17 @@ def _failed(attempts: list[Attempt]) -> Attempt | None:
     return next((attempt for attempt in attempts if attempt.failure), None)
 
 
-def _difficulty(attempt: Attempt) -> tuple[bool, int, int]:
+def _difficulty(attempt: Attempt) -> tuple[bool, int, bool, int]:
     """Order failures from the easiest to the hardest.
 
-    Tests that could not run come first, then the earlier parts of the assignment, and then the shorter runs.
+    Tests that could not run come first, then the earlier parts of the assignment, and then the shorter runs. A test
+    that failed in its fixture comes late, because its title and its rules would mislead.
     """
     assert attempt.failure
     trace = Path(attempt.failure.folder) / events.FILE
     suites = [suite.name for suite in course().suites]
-    return attempt.status != "error", suites.index(attempt.suite), trace.stat().st_size if trace.is_file() else 0
+    size = trace.stat().st_size if trace.is_file() else 0
+    return attempt.status != "error", suites.index(attempt.suite), NO_START in attempt.failure.message, size
 
 
 def _was_killed(report: pytest.TestReport) -> bool:

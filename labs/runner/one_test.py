@@ -54,7 +54,7 @@ class Runner:
             with nullcontext() if self._turns is None else self._turns.taken(False):
                 report = self.simulation.run(item, seeds, folder)
         if report.failure is not None and report.status == "failed":
-            report.failure.catches = item.grade.hint
+            report.failure.catches = item.grade.hint_for(report.failure.message)
         if (failure := report.failure) and (NO_PROMPT in failure.message or "bdb.BdbQuit" in failure.message):
             failure.replay = item.replay(replace(self.options, sandbox=False, limits=None), "sim", failure.seed)
             failure.message += f"\nFor a pdb prompt, simulate one test with one seed, in a terminal:\n{failure.replay}"

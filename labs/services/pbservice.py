@@ -7,7 +7,7 @@ from typing import Final
 from common.protocol import PING_INTERVAL, GetView, View
 from labs.cluster import Clerk, Cluster, NotInTime
 from labs.cluster.faults import UNRELIABLE
-from labs.cluster.grading import check_appends, expect_equal, random_text
+from labs.cluster.grading import NO_START, check_appends, expect_equal, random_text
 from labs.cluster.operations import Asking, append_tokens
 
 VIEW_WITHIN: Final = 5.0
@@ -45,7 +45,7 @@ class Service(Asking):
             view = service._settled = await service.view()
             await cluster.gather(*(service._until_pinged(name) for name in (view.primary, view.backup) if name))
         except NotInTime as error:
-            raise NotInTime(f"could not reach the starting state: {error}") from None
+            raise NotInTime(f"{NO_START}: {error}") from None
         return service
 
     async def start_view_server(self) -> None:

@@ -11,7 +11,7 @@ from typing import Final
 
 from common.protocol import PING_INTERVAL, GetView, Ping, View
 from labs.cluster import Cluster
-from labs.cluster.grading import Inconclusive, expect_equal
+from labs.cluster.grading import NO_START, Inconclusive, expect_equal
 
 ATTEMPTS: Final = 3
 """How often a scenario that measures times may be tried."""
@@ -104,7 +104,7 @@ class Players:
         view = await self.rounds(numbers, lambda view: (view.primary, view.backup) == (primary, backup))
         if (view.primary, view.backup) != (primary, backup):
             raise AssertionError(
-                f"could not reach the starting state: after {ROUNDS} rounds of Pings by {', '.join(numbers)} the view "
+                f"{NO_START}: after {ROUNDS} rounds of Pings by {', '.join(numbers)} the view "
                 f"is {view}, expected primary {primary!r} and backup {backup!r}"
             )
         for me in (primary, backup):
@@ -127,7 +127,7 @@ async def play(cluster: Cluster, scenario: Scenario, exact: bool = False) -> Non
     Set `exact` for a scenario that measures times. On a busy machine such a scenario can fail for no reason, so it has
     several attempts and needs to pass only once.
     """
-    attempts = ATTEMPTS if exact else 1
+    attempts = ATTEMPTS if exact and cluster.world == "process" else 1
     for attempt in range(1, attempts + 1):
         started = sum(name.startswith("vs-") for name in cluster.names)
         players = Players(cluster, f"vs-{started + 1}")

@@ -44,8 +44,9 @@ class Breakpoints:
         """`terminal` is the device for the prompt. If it is empty, a breakpoint ends the run."""
         self._terminal = terminal
         self._cleanup = ExitStack()
-        self.prompt: _Prompt | None = None
-        """None until the run reaches a breakpoint."""
+        self._prompt: _Prompt | None = None
+        self.reached = False
+        """Whether the run has reached a breakpoint."""
 
     @contextmanager
     def enabled(self) -> Iterator[None]:
@@ -59,17 +60,18 @@ class Breakpoints:
         loop = guard.current_loop()
         if loop is None or os.environ.get("PYTHONBREAKPOINT") == "0":
             return
+        self.reached = True
         if not self._terminal:
             error = NotSimulated(f"{NO_PROMPT}\n{guard.who()} is at {caller()}")
             loop.halt(error)
             raise error
-        if self.prompt is None:
+        if self._prompt is None:
             stop_timers()
             keys, screen = (self._cleanup.enter_context(open(self._terminal, mode)) for mode in "rw")  # noqa: SIM115
             self._cleanup.callback(sys.settrace, sys.gettrace())
             with guard.suspended():
-                self.prompt = _Prompt(loop, keys, screen)
-        self.prompt.set_trace(sys._getframe(1))
+                self._prompt = _Prompt(loop, keys, screen)
+        self._prompt.set_trace(sys._getframe(1))
 
 
 def ignore() -> None:

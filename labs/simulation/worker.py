@@ -174,7 +174,7 @@ def _run(job: SimJob, test: Test, seed: int, after: Sequence[Callable[[Cluster],
     failed = outcome.status == "failed"
     if (job.failed_twice if failed else first) and not outcome.runaway:
         again = once(Path(job.folder) / str(seed) if failed and job.folder is not None else None)
-        if again.digest != outcome.digest and stops.prompt is None:  # at a prompt, the user can change the run
+        if again.digest != outcome.digest and not stops.reached:  # the second run has skipped the breakpoint
             outcome.status = "error"
             outcome.message = f"{NOT_REPEATABLE}\n{outcome.message}"
     if outcome.status == "passed" and seed not in job.histories:

@@ -58,6 +58,13 @@ def test_a_breakpoint_without_a_prompt_names_the_command_with_one(tmp_path, worl
     assert re.search(r"replay .* --world sim --seed 1", done.stdout)
 
 
+def test_a_breakpoint_is_not_taken_for_a_run_that_does_not_repeat(tmp_path):
+    solution(tmp_path, "breakpoint()")
+    done = commands.lab(*TEST, "--world=sim", "--seeds=20", folder=tmp_path)
+    assert "breakpoint() has no prompt" in done.stdout
+    assert "different run" not in done.stdout
+
+
 def test_coverage_names_the_lines_that_were_not_reached(tmp_path):
     line = solution(tmp_path, "if self.value < 0:\n                self.value = 0")
     done = commands.lab(*TEST, "--world=sim", "--seeds=4", "-n2", "--coverage", folder=tmp_path)

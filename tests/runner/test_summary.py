@@ -4,7 +4,8 @@ import re
 
 from rich.console import Console
 
-from labs.runner import summary
+from labs.cluster.grading import NO_START, GradingInfo
+from labs.runner import display, summary
 from labs.scoring.results import Attempt, Failure, summarise
 from tests import commands
 
@@ -18,12 +19,12 @@ def attempt(name, message="", points=1, essential=False):
 
 def test_the_points_show_the_limit_by_an_essential_test():
     results = [summarise([attempt("survives", "lost", essential=True)]), summarise([attempt("other", points=9)])]
-    console = Console(width=100, record=True)
+    console = Console(width=120, record=True)
     console.print(summary.points_of_parts("lab0", {each.id: "A" for each in results}, results, "total"))
     assert [" ".join(line.split()) for line in console.export_text().splitlines()] == [
         "part A: s 5/10 1 passed, 1 failed",
         "lab0 total 5/10 points",
-        's gives 5 points instead of 9, because the essential test "survives" fails.',
+        's gives 5 points instead of 9, because the essential test "survives" fails, which limits it to half.',
     ]
 
 
@@ -46,6 +47,14 @@ async def test_{0}(cluster):
         print(f"{0}{{cluster.seed}}", file=file)
     assert cluster.seed != {1}, "an unlucky seed"
 """
+
+
+def test_a_failure_of_a_fixture_has_no_hint_and_is_not_shown_first():
+    early, own = attempt("a", f"{NO_START}: no backup"), attempt("b", "a wrong view")
+    early.suite = own.suite = "viewservice"
+    assert min([early, own], key=display._difficulty) is own
+    info = GradingInfo("Title", "A", 1, 1.0, "a mistake.")
+    assert [info.hint_for(each.failure.message) for each in (early, own)] == ["", "a mistake."]
 
 
 def test_first_seeds_run_first_and_no_seed_follows_a_failure(tmp_path):

@@ -104,7 +104,7 @@ def test_services_that_add_up_the_tests_themselves_get_the_limited_points():
 
 def test_lab_test_shows_the_limit_and_the_rule(tmp_path):
     (tmp_path / "test_own.py").write_text(TESTS)
-    done = lab("test", tmp_path / "test_own.py", "--world", "sim", "--seeds", 1, "-n", 1, "--out", tmp_path / "run")
+    done = lab("test", tmp_path / "test_own.py", "--world=sim", "--seeds=1", "-n1", "-v", "--out", tmp_path / "run")
     result = json.loads((tmp_path / "run" / "result.json").read_text())
     assert (result["points"], result["max_points"], result["limits"]) == (5, 10, [LIMIT])
     for text in "Survives (essential)", "5/10", LIMIT, "a single copy. See rule A2 of the assignment.":
