@@ -6,12 +6,12 @@ from labs.cluster.grading import grade_of
 from labs.runner.one_test import GradedItem
 from labs.support.course import course
 from labs.support.loading import load_tests
-from labs.support.suites import Suite, find_suites, tests_of
+from labs.support.suites import Suite, find_suites, suite_files
 
 
 def graded_items(suite: Suite) -> dict[str, GradedItem]:
     """Return the graded tests of a suite by name, in the order of their files."""
-    return {name: item for file in tests_of(suite) if file.is_file() for name, item in items_in(file, suite).items()}
+    return {name: item for file in suite_files(suite) if file.is_file() for name, item in items_in(file, suite).items()}
 
 
 def items_in(file: Path, suite: Suite) -> dict[str, GradedItem]:

@@ -10,7 +10,7 @@ from labs.runner.options import TestOptions
 from labs.scoring.confidence import Decision
 from labs.scoring.results import Failure, Status, worst
 from labs.support.paths import command, short
-from labs.support.suites import Suite, tests_of
+from labs.support.suites import Suite, suite_files
 
 World = Literal["process", "sim"]
 
@@ -28,7 +28,7 @@ class GradedItem:
 
     def is_own(self) -> bool:
         """Whether the test is in a file that the user has written, and not part of a suite."""
-        return self.file not in tests_of(self.suite)
+        return self.file not in suite_files(self.suite)
 
     def replay(self, options: TestOptions, world: World, seed: int) -> str:
         """Return the command that repeats a run."""

@@ -25,7 +25,7 @@ from labs.simulation.guard import in_editor
 from labs.support.course import course
 from labs.support.paths import command, packages_folder, root, runs_folder
 from labs.support.submission import check_offered, module_path, packages
-from labs.support.suites import Suite, find_suites, tests_of
+from labs.support.suites import Suite, find_suites, suite_files
 from labs.support.usage import FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
 
 _SUITE: Final = re.compile(r"""^SUITE = ["'](\w+)["']$""", re.MULTILINE)
@@ -182,7 +182,7 @@ def _find(options: TestOptions) -> tuple[list[Suite], list[str]]:
             names = ", ".join(lab.name for lab in course().labs)
             raise BadUsage(f"no lab of this course is tested by default here. Name one of {names}")
         _check_world(options, suites)
-        return suites, [str(file) for suite in suites for file in tests_of(suite)]
+        return suites, [str(file) for suite in suites for file in suite_files(suite)]
     suites = []
     files: list[str] = []
     for target in options.targets:
@@ -198,7 +198,7 @@ def _find(options: TestOptions) -> tuple[list[Suite], list[str]]:
                 meant = list(find_suites(name))
             except ValueError as error:
                 raise BadUsage(_instead(target, options.submission) or str(error)) from None
-            files += _tests(meant, test) if test else [str(file) for suite in meant for file in tests_of(suite)]
+            files += _tests(meant, test) if test else [str(file) for suite in meant for file in suite_files(suite)]
         suites += meant
     for suite in suites:
         if suite not in offered:

@@ -36,7 +36,7 @@ def suite_named(name: str) -> Suite | None:
     return next((suite for lab in labs for suite in lab.suites if suite.name == name), None)
 
 
-def tests_of(suite: Suite) -> tuple[Path, ...]:
+def suite_files(suite: Suite) -> tuple[Path, ...]:
     """Return the files with a suite's graded tests."""
     lab = course().known.get(suite.lab)
     return lab.test_files(suite) if lab else ()

@@ -10,7 +10,7 @@ import pytest
 
 from labs.cluster.grading import GradingInfo, check_appends, expect_equal, grade_of, graded, token
 from labs.runner.discovery import graded_items
-from labs.support.suites import OPTIONAL, SUITES, Suite, find_suites, tests_of
+from labs.support.suites import OPTIONAL, SUITES, Suite, find_suites, suite_files
 
 LABS = sorted({suite.lab for suite in SUITES})
 ALL_SUITES = (*SUITES, *OPTIONAL)
@@ -26,7 +26,7 @@ def module_in(file: Path) -> ModuleType:
 
 
 def functions_in(suite: Suite) -> list[tuple[str, object]]:
-    modules = [vars(module_in(file)) for file in tests_of(suite)]
+    modules = [vars(module_in(file)) for file in suite_files(suite)]
     return [(name, test) for module in modules for name, test in module.items() if name.startswith("test_")]
 
 
@@ -57,7 +57,7 @@ def test_titles_are_unique_within_a_suite(suite: Suite) -> None:
 
 @pytest.mark.parametrize("suite", ALL_SUITES, ids=lambda suite: suite.name)
 def test_each_module_declares_its_suite(suite: Suite) -> None:
-    assert {module_in(file).SUITE for file in tests_of(suite)} == {suite.name}
+    assert {module_in(file).SUITE for file in suite_files(suite)} == {suite.name}
 
 
 @pytest.mark.parametrize("suite", ALL_SUITES, ids=lambda suite: suite.name)

@@ -10,7 +10,7 @@ import pytest
 from docs.pictures import PICTURES, draw
 from labs import starter
 from labs.runner.discovery import graded_items
-from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, tests_of
+from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, suite_files
 
 ROOT: Final = Path(__file__).parents[2]
 ASSIGNMENTS: Final = sorted(ROOT.glob("lab?_*/*.md"))
@@ -22,7 +22,7 @@ TITLE: Final = re.compile(r'^async def test_\w+\(cluster: Cluster\) -> None:\n  
 
 def titles(package: str) -> set[str]:
     """Return the titles of a lab's graded tests."""
-    files = [file for suite in EVERY_SUITE if suite.package == package for file in tests_of(suite)]
+    files = [file for suite in EVERY_SUITE if suite.package == package for file in suite_files(suite)]
     return {title for file in files for title in TITLE.findall(file.read_text())}
 
 
@@ -56,7 +56,7 @@ def test_an_assignment_has_no_lines_that_are_too_long_for_a_terminal(assignment:
 def test_an_assignment_is_handed_out_with_its_pictures(lab: str, tmp_path: Path) -> None:
     text = (starter.new(lab, tmp_path) / "README.md").read_text()
     shown = {picture for _, picture in PICTURE.findall(text)}
-    there = {str(file.relative_to(file.parents[2])) for file in tmp_path.glob("*/pictures/*")}
+    there = {str(file.relative_to(file.parents[1])) for file in tmp_path.glob("*/pictures/*")}
     assert shown
     assert shown == there
 

@@ -401,7 +401,7 @@ def test_help_is_printed(lab: Lab, words: list[str]) -> None:
 
 
 def test_help_lists_each_command_once_with_its_full_summary(lab: Lab) -> None:
-    listed = re.findall(r"^  ([a-z]+) +([A-Z].+)$", lab("--help").stdout.partition("For students:")[2], re.MULTILINE)
+    listed = re.findall(r"^  ([a-z-]+) +([A-Z].+)$", lab("--help").stdout.partition("For students:")[2], re.MULTILINE)
     assert sorted(name for name, _ in listed) == sorted(cli.lab.commands)
     for name, summary in listed:
         assert summary.endswith((".", "?")), f"the summary of {name} does not fit on one line: {summary}"
