@@ -53,7 +53,7 @@ def pytest_configure(config: pytest.Config) -> None:
     settings.register_profile("any machine", deadline=None, suppress_health_check=[HealthCheck.too_slow])
     settings.load_profile("any machine")
     config.addinivalue_line("markers", "sampled: only the first case runs without `lab check --full`")
-    config.addinivalue_line("markers", "slow: a long study, for `lab check --full`")
+    config.addinivalue_line("markers", "slow: only runs with `lab check --full`")
     config.addinivalue_line(
         "markers", "simulated(package): run a coroutine test in the simulation, with servers of this package"
     )

@@ -53,6 +53,7 @@ def test_a_submission_can_be_measured(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("service", ["kvpaxos", "pbservice"])
+@pytest.mark.sampled
 def test_a_small_measurement(service: str, tmp_path: Path) -> None:
     """The command starts the service and the load, and writes a table, the numbers as JSON, and a page."""
     command = [sys.executable, "-m", f"labs.benchmark.{service}", "--rounds", "1", "--seconds", "0.1"]
@@ -84,6 +85,7 @@ def test_a_small_measurement(service: str, tmp_path: Path) -> None:
     assert "://" not in text
 
 
+@pytest.mark.slow
 def test_if_the_peer_is_not_installed_the_others_are_measured(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "labs.benchmark.kvpaxos", "--peers", "--rounds", "1", "--seconds", "0.1"]
     environment = {**os.environ, "PATH": str(tmp_path)}

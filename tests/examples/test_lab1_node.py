@@ -183,18 +183,19 @@ async def test_an_unknown_role_is_reported(cluster: ProcessCluster) -> None:
     ("suite", "tests"),
     [
         (
-            "viewservice",
-            "test_first_backup or test_backup_takes_over or test_restarted_primary_is_dead"
-            " or test_dead_servers_are_forgotten",
-        ),
-        (
             "pbservice",
             "test_single_primary or test_primary_failure or test_duplicates_move_with_data or test_any_text"
             " or test_restart_before_acknowledgement",
         ),
+        (
+            "viewservice",
+            "test_first_backup or test_backup_takes_over or test_restarted_primary_is_dead"
+            " or test_dead_servers_are_forgotten",
+        ),
     ],
 )
-@pytest.mark.parametrize("options", [[], ["--sandbox"]], ids=["trusted", "sandbox"])
+@pytest.mark.parametrize("options", [["--sandbox"], []], ids=["sandbox", "trusted"])
+@pytest.mark.sampled
 def test_some_graded_tests(suite: str, tests: str, options: list[str], tmp_path: Path) -> None:
     if options and sys.platform != "linux":
         pytest.skip("the sandbox needs Linux")

@@ -138,6 +138,7 @@ def test_grades_are_the_same_as_on_one_machine_even_if_a_worker_dies(tmp_path: P
     assert sorted(events(tmp_path / "there", "graded")) == ["alice", "bob", "carol", "dave"]
 
 
+@pytest.mark.slow
 def test_workers_stop_when_the_grader_is_killed(tmp_path: Path, cluster: Cluster) -> None:
     right(tmp_path / "alice")
     out = tmp_path / "out"

@@ -96,6 +96,7 @@ def test_all_output_files_can_be_read(odd: Path) -> None:
     assert not runs_of(out)
 
 
+@pytest.mark.slow
 def test_grading_such_a_class_can_be_continued(odd: Path) -> None:
     out = odd / "out"
     began = events(out, "began")

@@ -98,6 +98,7 @@ def test_a_test_that_no_longer_exists_keeps_its_result(graded, tmp_path):
         ("lab.toml", "[renamed]", (), "this is not a lab package"),
     ],
 )
+@pytest.mark.sampled
 def test_no_grade_changes_if_a_submission_no_longer_loads(graded, file, text, options, reason):
     correct_bob(graded)
     (graded / "submissions/alice" / file).write_text(text)
@@ -110,6 +111,7 @@ def test_no_grade_changes_if_a_submission_no_longer_loads(graded, file, text, op
     assert not Journal(graded).begun, "the next regrade would take over the failures"
 
 
+@pytest.mark.slow
 def test_a_submission_that_never_loaded_does_not_stop_a_regrade(tmp_path):
     broken(tmp_path / "class" / "carol")
     lab("grade", tmp_path / "class", "--out", tmp_path / "out", *QUICK)
@@ -157,7 +159,7 @@ def test_a_dry_run_lists_the_grades_that_would_change(graded: Path) -> None:
 
 
 @pytest.mark.parametrize("dry_run", [(), ("--dry-run",)])
-@pytest.mark.sampled
+@pytest.mark.slow
 def test_an_interrupted_regrade_continues_where_it_stopped(graded: Path, dry_run: tuple[str, ...]) -> None:
     correct_bob(graded)
     before, ran = results(graded), len(finished_tests(graded))

@@ -49,6 +49,7 @@ def reports_the_data_before_it_has_arrived(patch: pytest.MonkeyPatch) -> None:
         reports_the_data_before_it_has_arrived,
     ],
 )
+@pytest.mark.sampled
 def test_a_planted_mistake_is_found(
     mistake: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -36,6 +36,7 @@ def test_the_smallest_scenario_is_explored_completely() -> None:
 
 
 @pytest.mark.parametrize("later", [(), (Restart(1),)], ids=["two tries", "a restart"])
+@pytest.mark.sampled
 def test_removing_spent_messages_does_not_change_the_outcomes(
     later: tuple[Restart, ...], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -49,6 +50,7 @@ def test_removing_spent_messages_does_not_change_the_outcomes(
 
 
 @pytest.mark.parametrize("mistake", MISTAKES, ids=lambda mistake: mistake.__name__)
+@pytest.mark.sampled
 def test_a_planted_mistake_is_found(mistake: type[Peer]) -> None:
     result = Exploration(named(MISTAKES[mistake]), mistake).run(200_000, 120.0)
     print(*result.trace, sep="\n")

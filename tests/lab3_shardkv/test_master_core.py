@@ -210,6 +210,7 @@ def test_each_change_creates_one_correct_configuration(history: list[Op], shards
         assert [encode(config) for config in machine.configs] == encoded, "an older configuration changed"
 
 
+@pytest.mark.slow
 def test_thousands_of_histories() -> None:
     """Check each change in 4,000 random histories.
 

@@ -181,6 +181,7 @@ async def test_a_group_moves_its_shards_although_some_of_its_servers_are_cut_off
 
 @pytest.mark.parametrize("seed", range(5))
 @patch.object(core, "MAX_PART", 500)
+@pytest.mark.sampled
 async def test_servers_that_lose_their_memory_while_shards_move(cluster: Cluster, seed: int) -> None:
     service = Service(cluster)
     await service.start(100, 101)

@@ -155,6 +155,7 @@ def _small_parts(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("seeds", [range(first, first + 20) for first in range(0, WALKS, 20)], ids=str)
+@pytest.mark.sampled
 def test_at_most_one_group_serves_a_shard_and_its_owner_gets_it(seeds: range) -> None:
     moves = sum(walk(seed).world.moves for seed in seeds)
     assert moves > 20 * len(seeds) / 10, "hardly any shards have moved, so these walks test nothing"

@@ -174,6 +174,7 @@ def test_a_broken_table_is_reported_before_anything_is_measured(tmp_path: Path, 
         planting.run(planting.MistakesOptions(folder=there))
 
 
+@pytest.mark.slow
 def test_real_processes_and_all_tests(tmp_path: Path) -> None:
     words = ["--tables", tables(tmp_path, "GOOD"), "--world", "both", "--seeds", "3", "--all-tests"]
     status, said, found = measure(tmp_path, *words)
@@ -213,6 +214,7 @@ def test_add_combines_the_results_with_earlier_ones(tmp_path: Path) -> None:
     assert "In real processes 1 of 2 mistakes were noticed. The reference failed in 0 of 2 runs" in page
 
 
+@pytest.mark.slow
 def test_a_later_measurement_replaces_the_earlier_one(tmp_path: Path) -> None:
     there, earlier = tables(tmp_path, "GOOD"), tmp_path / "earlier.json"
     measure(tmp_path, "--tables", there, "--seeds", "3")
@@ -223,6 +225,7 @@ def test_a_later_measurement_replaces_the_earlier_one(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.sampled
 def test_an_interrupted_run_saves_its_results_and_leaves_no_processes(tmp_path: Path, number: signal.Signals) -> None:
     file = tmp_path / "mistakes.json"
     words = ["--tables", tables(tmp_path, "GOOD", "HARMLESS"), "--seeds", "100000", "--json", file]

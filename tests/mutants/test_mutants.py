@@ -5,6 +5,8 @@ import sys
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from labs.support.paths import root
 from tests.mutants.__main__ import ACCEPTED, accepted
 from tests.mutants.mutations import mutants
@@ -47,6 +49,7 @@ def test_each_rule_changes_its_part_of_a_line() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_only_a_harmful_change_is_noticed(tmp_path: Path) -> None:
     table = tmp_path / "table.py"
     table.write_text(TABLE)

@@ -262,6 +262,7 @@ def test_events_can_be_added_in_small_groups(opened: Open) -> None:
     assert one == other
 
 
+@pytest.mark.slow
 def test_a_hundred_thousand_events_open_quickly(opened: Open, page: Page) -> None:
     session = page.context.new_cdp_session(page)
     session.send(

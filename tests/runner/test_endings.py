@@ -97,6 +97,7 @@ def test_a_killed_run_leaves_nothing(tmp_path: Path, workers: int) -> None:
         (signal.SIGUSR1, "inconclusive", INCONCLUSIVE),
     ],
 )
+@pytest.mark.sampled
 def test_the_death_of_a_worker_affects_only_the_test_that_it_ran(
     tmp_path: Path, number: int, status: str, code: int
 ) -> None:

@@ -271,7 +271,6 @@ def failure(submission: Path, world: World, code: str, folder: Path) -> str:
 
 @pytest.mark.parametrize("world", ["process", "sim"])
 @pytest.mark.parametrize("error", ERRORS, ids=[error.name for error in ERRORS])
-@pytest.mark.sampled
 def test_the_error_is_named_with_its_line(tmp_path: Path, world: World, error: Error) -> None:
     text = failure(tmp_path / "mine", world, error.code, tmp_path / "run")
     lines = (tmp_path / "mine" / "lab1_pbservice" / "server.py").read_text().splitlines()
