@@ -3,7 +3,6 @@
 import errno
 import io
 import os
-import shlex
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -167,7 +166,9 @@ def new_lab_(folder: Path) -> int:
     from labs.course.handout.new_lab import new_lab
     from labs.support.paths import command, short
 
-    click.echo(f"Created the lab {new_lab(folder)}. Try it: {command()} test --course {shlex.quote(str(folder))}")
+    name = new_lab(folder)
+    choose(folder)
+    click.echo(f"Created the lab {name}. Try it: {command()} test")
     click.echo(f"To make it your own, read {short(project_folder() / 'docs/own-lab.md')}")
     return PASSED
 

@@ -6,9 +6,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from labs import starter
+from labs.course.grade import dask_cluster
+from labs.course.grade.job import GradingJob, GradingResult, told
 from labs.course.handout import handout
 from labs.course.handout.new_lab import new_lab
 from labs.course.version import version
@@ -73,6 +76,20 @@ def test_a_handout_has_only_the_labs_of_the_course_and_the_files_that_they_give(
 def test_a_new_lab_needs_a_free_folder_and_name(folder, complaint):
     with pytest.raises(BadUsage, match=complaint):
         new_lab(Path(folder))
+
+
+def test_a_dask_worker_grades_with_its_own_copy_of_the_course(tmp_path, monkeypatch):
+    identity = dask_cluster.identity()
+    lab(ROOT, "test --course . -k numbered -n 0 --out run")
+    job = GradingJob("ann", told(Path("run")), 1, None, LIMIT, None, False, "all", 1.0)
+    archive = Path(shutil.make_archive("ann", "gztar", "solution")).read_bytes()
+    (tmp_path / "lock").rename(tmp_path / "on-the-worker")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv(VARIABLE, "on-the-worker")
+    monkeypatch.setattr(dask_cluster, "_is_wanted", lambda: lambda: True)
+    assert dask_cluster.identity() == identity
+    result = dask_cluster.work_on(msgspec.json.encode(job), archive)
+    assert msgspec.json.decode(result, type=GradingResult).points == 40
 
 
 def lab(project, line):

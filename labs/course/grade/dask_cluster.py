@@ -24,7 +24,7 @@ from labs.course.version import version
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
 from labs.starter import unpacking
-from labs.support.course import VARIABLE, course
+from labs.support.course import VARIABLE, choose, course
 from labs.support.usage import BadUsage
 
 CONNECT_SECONDS: Final = 30.0
@@ -151,6 +151,8 @@ def _sandbox() -> Sandbox:
 
 def work_on(job: bytes, archive: bytes) -> bytes:
     """Grade one submission. This is the Dask task. Return a `GradingResult` as JSON."""
+    if file := course().file:
+        choose(file)  # the worker's path may be relative, and the job runs in another folder
     with TemporaryDirectory(prefix="lab-grade-") as scratch:
         packed, folder = Path(scratch, "submission.tgz"), Path(scratch, "submission")
         packed.write_bytes(archive)
