@@ -1,6 +1,7 @@
 """Run a graded test in the simulation, seed after seed, until one fails."""
 
 import math
+import shutil
 from collections.abc import Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
@@ -119,6 +120,8 @@ class SimRunner:
         keep(first, folder / str(first.seed), failure)
         if not first.is_wrong:
             return WorldReport(first.status, len(seeds), [], failure, undecided=len(failed))
+        for later in (outcome.seed for outcome in failed if outcome.seed > first.seed):
+            shutil.rmtree(folder / str(later), ignore_errors=True)  # the report would show its trace without a verdict
         undecided = sum(outcome.seed < first.seed for outcome in failed)
         return WorldReport(first.status, seeds.index(first.seed) + 1, [first.seed], failure, undecided)
 
