@@ -199,7 +199,12 @@ class LiveSession:
 
     def picture(self) -> ClusterPicture:
         """Describe the current state of the cluster."""
-        pairs = {(src, dst): self.cluster.link(src, dst) for src in self.starts for dst in self.starts}
+        pairs = {
+            (src, dst): self.cluster.link(src, dst)
+            for src in self.starts
+            for dst in self.starts
+            if self.cluster.may_call(src, dst)
+        }
         return picture(
             ServerView(
                 self.shape.observer,

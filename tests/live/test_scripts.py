@@ -109,8 +109,9 @@ def test_a_disk_can_fail_and_be_lost_and_a_saved_test_does_the_same(tmp_path: Pa
 
 def test_any_request_can_be_sent_and_a_saved_test_expects_the_same_reply(tmp_path: Path) -> None:
     late = ("cut ck-1 counter", "send ck-1 Increment", "heal", "until answered")
-    done = up(tmp_path, "counter", "send ck-2 Increment", *late, "send counter GetCount", "save saved.py")
+    done = up(tmp_path, "counter", "status", "send ck-2 Increment", *late, "send counter GetCount", "save saved.py")
     assert done.returncode == 0, done.stdout
+    assert "cut" not in answers(done)["status"], "there is no link to a clerk, so it is not cut"
     assert "ck-1: Increment(): Count(value=2)" in done.stdout
     assert 'GetCount())), "Count(value=2)")' in (tmp_path / "saved.py").read_text()
     test = [sys.executable, "-m", "labs", "test", str(tmp_path / "saved.py"), "-n0", f"--out={tmp_path / 'out'}"]

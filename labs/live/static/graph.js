@@ -139,8 +139,7 @@ export class Graph {
   _link(link) {
     const key = keyOf(link), asked = link.requests - (this.before.get(key) ?? link.requests);
     this.before.set(key, link.requests);
-    const toClerk = this.picture.servers.find((each) => each.name === link.dst)?.is_clerk;
-    const unusual = link.holds || link.odds || (!link.up && !toClerk);
+    const unusual = link.holds || link.odds || !link.up;
     if (asked > 0) this.used.set(key, this.picture.now);
     const isUsed = link.requests > 0 && (this.picture.servers.length <= FEW || this.picture.now - (this.used.get(key) ?? -Infinity) < LATELY);
     let known = this.links.get(key);

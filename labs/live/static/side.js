@@ -102,6 +102,7 @@ export class About {
 
   _linkCell(picture, src, dst) {
     const link = this._find(picture, `${src} ${dst}`);
+    if (!link) return el("td", {}, "no link");
     const state = link.up ? (link.holds ? "holds" : link.odds ? "tapped" : "up") : "cut";
     return el("td", {}, el("button", {type: "button", class: `state ${state}`, "data-act": `select ${src} ${dst}`,
       "aria-label": `link from ${src} to ${dst}: ${state}`, onclick: () => this.select({link: `${src} ${dst}`})}, state),
@@ -122,7 +123,8 @@ export class About {
         link.up ? act(this.does, "Cut", "cut", src, dst) : act(this.does, "Join", "join", src, dst),
         link.holds ? act(this.does, "Release all", "release", src, dst) : act(this.does, "Hold", "hold", src, dst),
         act(this.does, "Cut both ways", "partition", src, "|", dst),
-        el("button", {type: "button", "data-act": `select ${dst} ${src}`, onclick: () => this.select({link: `${dst} ${src}`})}, "Other direction")),
+        el("button", {type: "button", "data-act": `select ${dst} ${src}`, disabled: !this._find(picture, `${dst} ${src}`),
+          onclick: () => this.select({link: `${dst} ${src}`})}, "Other direction")),
       link.held.length ? this._held(link) : null,
       this.tap,
       link.odds ? act(this.does, "No faults", "untap", dst, "from", src) : null,
@@ -181,7 +183,7 @@ export class Doing {
   }
 
   _experiments(experiments, show) {
-    return el("details", {class: "experiments"}, el("summary", {}, "Experiments"), ...experiments.map((each) => el("details", {},
+    return el("details", {class: "experiments", hidden: !experiments.length}, el("summary", {}, "Experiments"), ...experiments.map((each) => el("details", {},
       el("summary", {}, `${each.name}: ${each.question}`),
       el("ol", {}, ...each.steps.map((step) => el("li", {}, el("button", {type: "button", class: "step", title: "carry out",
         onclick: (event) => {
