@@ -200,7 +200,7 @@ def handout_(
     lab handout course --github --lab lab1          with .github/workflows/classroom.yml
     lab handout staff --gradescope --lab lab1       staff/autograder.zip, to upload to Gradescope
     """
-    from labs.course.handout import autograders, handout
+    from labs.course.handout import autograders, given_code, handout
     from labs.starter.update import version_of
     from labs.support.course import course
 
@@ -216,6 +216,8 @@ def handout_(
     changes = handout(folder, reference, compiled, autograders.github(lab, seconds, reference) if github else "")
     changes.show()
     solved = [*(f"{each.name} (a tutorial)" for each in course().labs if each.tutorial), *reference]
+    for line in given_code():
+        click.echo(line)
     click.echo(f"Solutions in this handout: {', '.join(solved)}")
     click.echo(f"{folder} is ready for students, with version {version_of(folder)}. Start with {folder / 'README.md'}")
     return PASSED

@@ -36,18 +36,23 @@ def starting_files(lab: Lab) -> dict[Path, Path]:
     """Return the source of each file of a student's new package. Raises `BadUsage` rather than reveal a solution."""
     start, manifest = lab.skeleton / lab.package, lab.folder / MANIFEST
     skeleton = matching(start)
-    if start.resolve() == (lab.solution / lab.package).resolve() or not any(map(_has_code, skeleton.values())):
+    if start.resolve() == (lab.solution / lab.package).resolve() or not any(map(has_code, skeleton.values())):
         raise BadUsage(
             f"{lab.name} has no skeleton, so nothing was written. Put the code from which students start into "
             f"{start}, or correct `skeleton` in {manifest}. It must not be the folder of the solution"
         )
-    files = matching(lab.solution / lab.package, lab.given) | assignment(lab) | skeleton
+    files = given(lab) | assignment(lab) | skeleton
     for name in ("__init__.py", "roles.py"):
         if Path(name) not in files:
             raise BadUsage(f"students would get no {name}. Add one to {start}, or name it under `given` in {manifest}")
     if not lab.tutorial:
         _check_no_solution(lab, files.values())
     return files
+
+
+def given(lab: Lab) -> dict[Path, Path]:
+    """Return the files of the solution that students get, too."""
+    return matching(lab.solution / lab.package, lab.given)
 
 
 def assignment(lab: Lab) -> dict[Path, Path]:
@@ -64,8 +69,8 @@ def assignment(lab: Lab) -> dict[Path, Path]:
 def _check_no_solution(lab: Lab, files: Iterable[Path]) -> None:
     """Raise `BadUsage` if one of the files is a part of the solution that is not given, or a copy of such code."""
     solution = lab.solution / lab.package
-    secret = {file.resolve() for file in {*matching(solution).values()} - {*matching(solution, lab.given).values()}}
-    code = {file.read_bytes() for file in secret if _has_code(file)}
+    secret = {file.resolve() for file in {*matching(solution).values()} - {*given(lab).values()}}
+    code = {file.read_bytes() for file in secret if has_code(file)}
     for file in files:
         if file.resolve() in secret or file.read_bytes() in code:
             raise BadUsage(
@@ -74,7 +79,7 @@ def _check_no_solution(lab: Lab, files: Iterable[Path]) -> None:
             )
 
 
-def _has_code(file: Path) -> bool:
+def has_code(file: Path) -> bool:
     """Whether this is a Python file with more than docstrings and comments."""
     try:
         return file.suffix == ".py" and any(type(node) is not ast.Expr for node in ast.parse(file.read_bytes()).body)

@@ -1,5 +1,6 @@
 """A lab, as its `manifest.toml` describes it. docs/own-lab.md explains how to write one."""
 
+import os
 import tomllib
 import traceback
 from collections.abc import Iterable
@@ -132,7 +133,14 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
             raise ValueError(f"there is no setting {key!r}. {suggestion(key, keys)}")
         return msgspec.convert(defaults | content, kind, dec_hook=path)
     except (OSError, ValueError, msgspec.ValidationError) as error:
-        raise BadUsage(f"cannot read {file}: {error}") from None
+        misplaced = "unknown field" in str(error) and "$.suites" in str(error)
+        hint = ". The settings of the lab must stand above the first [[suites]]." if misplaced else ""
+        raise BadUsage(f"cannot read {file}: {error}{hint}") from None
+
+
+def course_hint(folder: Path) -> str:
+    """Return a sentence about `--course` if the folder has a manifest, or else ""."""
+    return f" For the lab that is described in {folder}, add --course {folder}." * os.path.isfile(folder / MANIFEST)
 
 
 def suggestion(wrong: str, names: Iterable[str]) -> str:

@@ -23,6 +23,7 @@ import msgspec
 
 from labs.support import paths
 from labs.support.course import built_in, course
+from labs.support.manifest import course_hint
 from labs.support.usage import BadUsage
 
 FILE: Final = "lab.toml"
@@ -65,7 +66,7 @@ def packages(folder: Path) -> list[str]:
     if not found:
         raise BadUsage(
             f"there is no lab in {folder}. It needs a package ({', '.join(course().packages)}) with a roles.py, "
-            f"or a {FILE} that names a command for one."
+            f"or a {FILE} that names a command for one.{course_hint(folder)}"
         )
     return found
 

@@ -5,6 +5,7 @@ from typing import Final
 
 from labs.support.course import built_in, course
 from labs.support.manifest import Suite as Suite
+from labs.support.manifest import course_hint
 from labs.support.paths import root
 
 SUITES: Final = tuple(suite for lab in built_in() if not lab.optional and not lab.tutorial for suite in lab.suites)
@@ -26,7 +27,8 @@ def find_suites(name: str) -> tuple[Suite, ...]:
         return lab.suites
     if not found:
         names = dict.fromkeys([*(suite.lab for suite in every), *(suite.name for suite in every), *checkpoints])
-        raise ValueError(f"there is no lab or suite named {name!r}. Choose one of {', '.join(names)}.")
+        hint = course_hint(Path(name))
+        raise ValueError(f"there is no lab or suite named {name!r}. Choose one of {', '.join(names)}.{hint}")
     return found
 
 

@@ -12,11 +12,12 @@ import pytest
 from labs import starter
 from labs.course.grade import dask_cluster
 from labs.course.grade.job import GradingJob, GradingResult, told
-from labs.course.handout import handout
+from labs.course.handout import given_code, handout
 from labs.course.handout.new_lab import new_lab
 from labs.course.version import version
 from labs.support.course import VARIABLE, CourseSettings
 from labs.support.manifest import read_toml
+from labs.support.suites import find_suites
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, ROOT
 
@@ -47,6 +48,8 @@ def edit(old, new, file=Path("manifest.toml")):
         (lambda: edit('"README.md"', '"../*"'), "no pattern for files inside"),
         (lambda: edit(', "roles.py"', ""), "would get no roles.py"),
         (lambda: Path("test_lock.py").unlink(), "test_lock.py"),
+        (lambda: Path("test_lock_more.py").write_text("import helpers"), "No module named 'helpers'"),
+        (lambda: edit("[[suites]]", '[[suites]]\nhistory = ""'), "must stand above"),
         (lambda: Path("course.toml").write_text('labs = ["."]\npoints.lok = 5'), "Did you mean 'lock'"),
     ],
 )
@@ -55,6 +58,18 @@ def test_a_slip_stops_the_handout_before_anything_is_written(slip, complaint):
     with pytest.raises(BadUsage, match=complaint):
         handout(Path("out"))
     assert not Path("out").exists()
+
+
+def test_the_given_code_of_the_solution_is_named():
+    edit('"roles.py"', '"*.py"')
+    assert given_code() == ["Given from the solution of lock: roles.py, server.py"]
+
+
+def test_a_forgotten_course_is_pointed_out(tmp_path, monkeypatch):
+    monkeypatch.delenv(VARIABLE)
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(ValueError, match="add --course lock"):
+        find_suites("lock")
 
 
 def test_a_handout_has_only_the_labs_of_the_course_and_the_files_that_they_give():

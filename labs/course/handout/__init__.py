@@ -18,7 +18,9 @@ from labs.course.version import version
 from labs.starter.update import LIST, Changes, apply, write_list
 from labs.support import paths
 from labs.support.course import course
+from labs.support.loading import load_tests
 from labs.support.manifest import MANIFEST, Lab
+from labs.support.suites import suite_files
 from labs.support.usage import BadUsage
 
 HERE: Final = Path(__file__).parent
@@ -76,6 +78,7 @@ def handout(folder: Path, references: Sequence[str] = (), compiled: bool = False
 
 def build(folder: Path, references: Sequence[str] = (), compiled: bool = False, grading: bool = False) -> None:
     """Write all files for students into `folder`. If `grading` is true, add `lab grade`, for an autograder."""
+    _check_tests()
     add_course(folder, references, compiled)
     starter.copy_all(_harness(STAFF if grading else (*STAFF, "labs/course")), folder)
     (folder / "lab").chmod(0o755)
@@ -89,6 +92,26 @@ def build(folder: Path, references: Sequence[str] = (), compiled: bool = False, 
     rows = "\n".join(_row(lab, folder) for lab in sorted(course().labs, key=lambda lab: not lab.tutorial))
     blanks = {"@LABS@": rows, "@LAB@": first.name, "@SUITE@": first.suites[0].name, "@MESSAGES@": _messages(first)}
     (folder / "README.md").write_text(filled(HERE / "student.md", blanks))
+
+
+def given_code() -> list[str]:
+    """Return a line for each lab that names the code that students get from its solution."""
+    lines = []
+    for lab in course().labs:
+        names = [str(name) for name, file in starter.given(lab).items() if starter.has_code(file)]
+        if names and not lab.tutorial:
+            lines.append(f"Given from the solution of {lab.name}: {', '.join(names)}")
+    return lines
+
+
+def _check_tests() -> None:
+    """Raise `BadUsage` if students could not import a file of graded tests."""
+    course().load_messages()
+    for file in (file for suite in course().suites for file in suite_files(suite)):
+        try:
+            load_tests(file)
+        except Exception as error:
+            raise BadUsage(f"cannot import {file}, so nothing was written: {type(error).__name__}: {error}") from None
 
 
 def project_folder() -> Path:
