@@ -13,6 +13,8 @@ RECOVERY: Final = 2.0
 """Seconds that a server which lost its disk has to recover, if the other servers still have their disks."""
 SLOW_SYNC: Final = 0.5
 """Seconds that a slow disk needs for a sync."""
+A_MOMENT: Final = 0.2
+"""Seconds that are enough for a few messages and syncs."""
 SPACE_WITHIN: Final = 5.0
 """Servers must free the disk space that they no longer need within this many seconds after the last request."""
 
@@ -72,6 +74,40 @@ async def restart_without_clerks(service: Asking, servers: Sequence[str], reader
     await cluster.gather(*map(cluster.restart, [*servers, reader.name]))
     for key in sorted({operation.key for operation in cluster.history if operation.op != "get"}):
         await service.answer(reader.get(key), f'Get("{key}"), after all servers had restarted,')
+
+
+async def restart_twice(cluster: Cluster, *names: str) -> None:
+    """Kill and restart these servers, twice. Many servers replace their log by a snapshot when they start."""
+    for _ in range(2):
+        await cluster.gather(*map(cluster.kill, names))
+        await cluster.gather(*map(cluster.restart, names))
+        await cluster.sleep(A_MOMENT)
+
+
+async def replace_disk(cluster: Cluster, name: str) -> None:
+    """Kill a server, restart it with an empty disk, and give it time to recover."""
+    await cluster.kill(name)
+    cluster.lose_disk(name)
+    await cluster.restart(name)
+    await cluster.sleep(RECOVERY * cluster.patience)
+
+
+async def next_step(cluster: Cluster, *links: tuple[str, str]) -> None:
+    """Deliver the requests that these links hold back, and wait for the next ones.
+
+    A server need not send any, so each wait ends after a moment.
+    """
+
+    async def wait_for_requests() -> None:
+        end = cluster.now() + A_MOMENT
+        while cluster.now() < end and not all(cluster.held(*link) for link in links):
+            await cluster.sleep(0.01)
+
+    await wait_for_requests()
+    for link in links:
+        for held in cluster.held(*link):
+            cluster.deliver(*link, held.number)
+    await wait_for_requests()
 
 
 async def expect_sync(cluster: Cluster, slow: Sequence[str], operation: Coroutine[Any, Any, None], what: str) -> None:

@@ -306,4 +306,11 @@ MISTAKES = [
         ),
         ("test_hung_sync",),
     ),
+    Mistake(
+        "DK3",
+        "an acceptor syncs its votes, but not its promises",
+        "After a restart, it votes for an older ballot, and two values are decided.",
+        (Edit(PAXOS, "if isinstance(reply, Promise | Accepted):", "if isinstance(reply, Accepted):"),),
+        ("test_promise_without_a_vote",),
+    ),
 ]

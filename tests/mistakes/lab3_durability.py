@@ -101,4 +101,29 @@ MISTAKES = [
         ),
         ("test_masters_restart",),
     ),
+    Mistake(
+        "",
+        "a handover starts only when an entry of the log is applied",
+        "After a second restart, the entry is in a snapshot, and the move never ends.",
+        (
+            Edit(
+                SERVER,
+                """
+                for handover in self.group.handovers():
+                    self._start(self._hand_over, handover.num, handover.shard)
+                """,
+                "",
+            ),
+            Edit(
+                SERVER,
+                "self.group.apply(entry)",
+                """
+                self.group.apply(entry)
+                for handover in self.group.handovers():
+                    self._start(self._hand_over, handover.num, handover.shard)
+                """,
+            ),
+        ),
+        ("test_move_survives_two_restarts",),
+    ),
 ]

@@ -9,7 +9,7 @@ from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.cluster.grading import check_appends, expect_equal, graded, token
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, use_shared_keys
-from labs.services.durability import RECOVERY, DurableService, Notebook
+from labs.services.durability import RECOVERY, DurableService, Notebook, restart_twice
 from labs.services.paxos import Peers, part
 
 SUITE = "durability"
@@ -18,7 +18,7 @@ SUITE = "durability"
 # --- Paxos -----------------------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=3, within=90.0, rules="D1")
+@graded(part="A+", points=1.5, within=90.0, rules="D1")
 async def test_votes_survive(cluster: Cluster) -> None:
     """A vote survives a restart.
 
@@ -42,7 +42,7 @@ async def test_votes_survive(cluster: Cluster) -> None:
         part(cluster, "012")
 
 
-@graded(part="A+", points=2, within=120.0, rules="D1")
+@graded(part="A+", points=1, within=120.0, rules="D1")
 async def test_promises_survive(cluster: Cluster) -> None:
     """A promise survives a restart.
 
@@ -147,9 +147,10 @@ async def test_decisions_are_learned_again(cluster: Cluster) -> None:
 async def test_vote_on_a_lost_disk(cluster: Cluster) -> None:
     """A vote does not count if its disk was lost before the last vote came.
 
-    px-1 votes for the value of px-0, loses its disk, and recovers with px-2, px-3 and px-4. Only then does px-2 get the
-    proposal of px-0, and votes, too. But px-1 has forgotten its vote, so px-1, px-3 and px-4 can decide another value.
-    Catches: a proposer that still counts a vote after the voter has lost its disk.
+    px-1 votes for the value of px-0, loses its disk, and recovers with px-2, px-3 and px-4. Then px-2 restarts twice,
+    gets the proposal of px-0, and votes, too. But px-1 has forgotten its vote, so px-1, px-3 and px-4 can decide
+    another value. Catches: a proposer that still counts a vote after the voter has lost its disk; a peer that forgets
+    in a restart that it has helped another one to recover.
     """
     peers = await Peers.start(cluster, 5, disks=True)
     part(cluster, "012", "34")
@@ -165,6 +166,7 @@ async def test_vote_on_a_lost_disk(cluster: Cluster) -> None:
     await peers.restart_dead(1)
     await cluster.sleep(RECOVERY * cluster.patience)
     part(cluster, "02", "134")
+    await restart_twice(cluster, "px-2")
     cluster.release("px-0", "px-2")
     await cluster.sleep(A_WHILE)
     await peers.knowing(0, ["px-0", "px-2"])
@@ -218,7 +220,7 @@ class Writers:
         check_appends(f'Get("k") by {self.clerks[0].name}', value, self.counts)
 
 
-@graded(part="B+", points=2, within=120.0, rules="D1 D3")
+@graded(part="B+", points=1.5, within=120.0, rules="D1 D3")
 async def test_server_alone(cluster: Cluster) -> None:
     """A single server dies again and again.
 
@@ -258,7 +260,7 @@ async def test_server_alone(cluster: Cluster) -> None:
     await writers.stop()
 
 
-@graded(part="B+", points=2, within=120.0, rules="D1 D3 D4")
+@graded(part="B+", points=1.5, within=120.0, rules="D1 D3 D4")
 async def test_all_die_at_once(cluster: Cluster) -> None:
     """All servers die at once, under load.
 

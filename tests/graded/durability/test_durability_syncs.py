@@ -66,7 +66,7 @@ async def test_hung_sync(cluster: Cluster) -> None:
     cluster.cancel(put)
 
 
-@graded(part="B+", points=1.5, within=90.0, rules="D1")
+@graded(part="B+", points=1, within=90.0, rules="D1")
 async def test_one_sync_is_not_enough(cluster: Cluster) -> None:
     """No answer before a majority has synced.
 

@@ -16,7 +16,7 @@ from labs.services.shardkv import KEYS, SETTLE_WITHIN, A, B, change_at_random, s
 SUITE = "sharddurability"
 
 
-@graded(part="A+", points=2, within=90.0, rules="D1")
+@graded(part="A+", points=1.5, within=90.0, rules="D1")
 async def test_masters_restart(cluster: Cluster) -> None:
     """Masters remember every configuration.
 
@@ -71,7 +71,7 @@ async def die_during_moves(cluster: Cluster, *, old: bool = False, new: bool = F
     check_appends(f'Get("{KEYS[shard]}") by ck-1', await service.get(ck, KEYS[shard]), [rounds])
 
 
-@graded(part="A+", points=1.5, within=180.0, rules="D2 D3")
+@graded(part="A+", points=1, within=180.0, rules="D2 D3")
 async def test_old_group_dies_during_a_move(cluster: Cluster) -> None:
     """The old group of a shard dies during the move.
 
@@ -81,7 +81,7 @@ async def test_old_group_dies_during_a_move(cluster: Cluster) -> None:
     await die_during_moves(cluster, old=True)
 
 
-@graded(part="A+", points=1.5, within=180.0, rules="D2 D3 D4")
+@graded(part="A+", points=1, within=180.0, rules="D2 D3 D4")
 async def test_new_group_dies_during_a_move(cluster: Cluster) -> None:
     """The new group of a shard dies during the move.
 
@@ -130,7 +130,7 @@ async def test_kept_until_durable(cluster: Cluster) -> None:
 # --- lost disks, and everything at once ------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=1.5, within=120.0, rules="D7")
+@graded(part="A+", points=1, within=120.0, rules="D7")
 async def test_lost_disks(cluster: Cluster) -> None:
     """A server that loses its disk gets everything from its group.
 

@@ -56,7 +56,7 @@ async def test_answers_wait_for_syncs(cluster: Cluster) -> None:
     await expect_sync(cluster, service.masters, service.leave(A), f"Leave({A}) by mck")
 
 
-@graded(part="A+", points=2, within=150.0, rules="D3 D6")
+@graded(part="A+", points=1.5, within=150.0, rules="D3 D6")
 async def test_restart_after_each_change(cluster: Cluster) -> None:
     """All servers restart after each Join and Leave.
 
