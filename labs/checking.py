@@ -19,6 +19,11 @@ def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
         "lint": ["ruff", "check", "."],
         "format": ["ruff", "format", "--check", "."],
         "types": ["mypy"],
+        # An example with the same package name as a reference solution needs a run of its own.
+        **{
+            f"types of {file.parent.name}": ["mypy", "--config-file", str(file.relative_to(root()))]
+            for file in sorted(root().glob("examples/*/mypy.ini"))
+        },
         **({} if quick else {"mutants": mutants}),
         "tests": tests.split() + (["--quick"] if quick else []),
     }

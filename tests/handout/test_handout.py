@@ -17,6 +17,7 @@ import pytest
 
 from labs import cli, starter
 from labs.course.handout import GUIDES, handout
+from labs.course.handout.autograders import gradescope
 from labs.course.version import version
 from labs.starter import SKELETON
 from labs.support.course import course
@@ -36,6 +37,7 @@ Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 SKELETONS: Final = sorted(SKELETON.rglob("*.py"))
 TUTORIAL: Final = ROOT / "examples/counter"
+TEXTBOOK: Final = ROOT / "examples/lab2-textbook"
 PAIRS: Final = {
     **{skeleton: ROOT / skeleton.relative_to(SKELETON) for skeleton in SKELETONS},
     **{file: TUTORIAL / "solution" / file.relative_to(TUTORIAL / "start") for file in TUTORIAL.glob("start/*/*.py")},
@@ -170,12 +172,28 @@ def test_lab_3_can_use_a_lab_2_without_source_code(tmp_path: Path) -> None:
 
 
 def check_no_solution(folder: Path) -> None:
-    """Check that no file in the folder belongs to a reference solution."""
+    """Check that no file in the folder belongs to a reference solution or to the textbook solution."""
+    check_no_textbook(folder)
     names = ("core.py", "machine.py", "server.py", "clerk.py", "rsm.py", "paxos.py", "messages.py")
     files = (file for package in PACKAGES.values() for file in (ROOT / package).rglob("*.py") if file.name in names)
     secret = {file.read_bytes() for file in files if file.parts[-2:] not in GIVEN}
     assert len(secret) > 20
     assert not [file for file in folder.rglob("*.py") if file.read_bytes() in secret]
+
+
+def check_no_textbook(folder: Path) -> None:
+    """Check that the folder has no file of the textbook solution, except those that students get anyway."""
+    files = (file for file in TEXTBOOK.glob("*/*/[!_]*.py") if file.parts[-2:] not in GIVEN)
+    secret = {file.read_bytes() for file in files}
+    assert len(secret) > 5
+    assert not [file for file in folder.rglob("*.py") if file.read_bytes() in secret]
+    assert not list(folder.rglob("*textbook*"))
+
+
+def test_the_textbook_solution_is_not_handed_out_with_the_reference(tmp_path: Path) -> None:
+    handout(tmp_path / "course", ["lab2"])
+    shutil.unpack_archive(gradescope(tmp_path, ["lab2", "lab3"], None, ["lab2"]), tmp_path / "autograder")
+    check_no_textbook(tmp_path)
 
 
 def test_a_repository_contains_no_commands_for_staff(repository: Path) -> None:

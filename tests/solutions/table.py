@@ -143,7 +143,10 @@ INDEPENDENT = [
     for folder in sorted(HERE.glob("lab*"))
     for suite in find_suites("durability" if folder.name == "lab2_registers" else folder.name.partition("_")[0])
 ]
+TEXTBOOK = [
+    Variant("textbook", suite.name, source=HERE.parents[1] / "examples/lab2-textbook") for suite in find_suites("lab2")
+]
 PLANTED = list(planted())
-VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *TUTORIAL, *INDEPENDENT, *PLANTED]
-QUICK = [*NOT_REPLICATED, *(group[0] for group in (WRONG, UNUSUAL, TUTORIAL, INDEPENDENT, PLANTED))]
+VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *TUTORIAL, *INDEPENDENT, *TEXTBOOK, *PLANTED]
+QUICK = [*NOT_REPLICATED, *(group[0] for group in (WRONG, UNUSUAL, TUTORIAL, INDEPENDENT, TEXTBOOK, PLANTED))]
 """The variants that run without `--full`."""
