@@ -74,11 +74,11 @@ class Paxos:
         self._unannounced = {peer: asyncio.Queue[int]() for peer in self._others}
         # Rule B6: after a restart, this peer could break a promise or use a ballot twice. So it only learns.
         self._restarted = host.lives > 0
+        for peer in self._others:
+            host.spawn(self._keep_announcing(peer))
 
     async def open(self) -> None:
-        """Prepare for the first request."""
-        for peer in self._others:
-            self.host.spawn(self._keep_announcing(peer))
+        """Prepare for the first request. Without a disk, there is nothing to restore."""
 
     def start(self, seq: int, value: bytes) -> None:
         """Propose `value` for the instance `seq`, unless the instance is decided or forgotten. Return at once."""
