@@ -313,4 +313,41 @@ MISTAKES = [
         (Edit(PAXOS, "if isinstance(reply, Promise | Accepted):", "if isinstance(reply, Accepted):"),),
         ("test_promise_without_a_vote",),
     ),
+    Mistake(
+        "",
+        "a proposer does not sync its own promise",
+        "After a restart, it votes for an older ballot.",
+        (
+            Edit(
+                PAXOS,
+                "await self._sync()  # This peer has already counted its own promise,"
+                " so the promise must be durable first.",
+                "pass",
+            ),
+        ),
+        ("test_own_promise",),
+    ),
+    Mistake(
+        "",
+        "a recovery does not take over the highest promise",
+        "A late Accept replaces a newer vote.",
+        (Edit(PEER, "self.promised = max(self.promised, memory.promised)", "pass"),),
+        ("test_late_accept_after_recovery",),
+    ),
+    Mistake(
+        "",
+        "the list of lost disks is not restored",
+        "A proposer counts a vote that was lost.",
+        (
+            Edit(
+                PEER,
+                "self.lost_up_to = image.lost_up_to",
+                """
+                self.disks = [0] * self.size
+                self.lost_up_to = image.lost_up_to
+                """,
+            ),
+        ),
+        ("test_vote_on_a_lost_disk",),
+    ),
 ]

@@ -67,6 +67,29 @@ async def test_move_back_after_two_restarts(cluster: Cluster) -> None:
     await interrupt_moves(cluster, back=True)
 
 
+@graded(part="A+", points=0.5, within=90.0, rules="D4 D8")
+async def test_leaving_shard_keeps_its_requests(cluster: Cluster) -> None:
+    """A leaving shard keeps its duplicate table through two restarts.
+
+    The replies to an Append are lost. Its shard must move, but the old group cannot reach the new one, and restarts
+    twice. After the move, the new group gets the Append. Catches: a snapshot with only the values of a leaving shard.
+    """
+    service = await DurableShards.start(cluster, 2, A, B)
+    ck = await service.clerk("ck-1")
+    shard = await service.shard_at(A)
+    append = await service.write_unheard(ck, A, KEYS[shard], Clerk.append)
+    service.corner(ck, *service.masters)
+    service.part_groups(A, B)
+    await service.move(shard, B)
+    await service.until_leaving(shard, A)
+    await restart_twice(cluster, *service.groups[A])
+    service.part()
+    await service.settle()
+    service.corner(ck, *service.masters, *service.groups[B])
+    await service.finish(append, f'Append("{KEYS[shard]}", "D") by ck-1, after the move,')
+    await service.check(ck, KEYS[shard], "D", f"group {A} had executed that Append before it died")
+
+
 @graded(part="A+", points=0.5, within=120.0, rules="D4 D7 D8")
 async def test_late_messages_on_new_disks(cluster: Cluster) -> None:
     """A group with new disks ignores a late shard and a late Append.

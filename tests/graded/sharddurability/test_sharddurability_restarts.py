@@ -115,7 +115,7 @@ async def test_groups_die_under_load(cluster: Cluster) -> None:
     await service.settle(within=6 * ANSWER_WITHIN)
 
 
-@graded(part="A+", points=1, within=90.0, rules="D4")
+@graded(part="A+", points=0.5, within=90.0, rules="D4")
 async def test_duplicates_after_restart(cluster: Cluster) -> None:
     """A restarted group does not execute an Append again.
 
