@@ -9,8 +9,8 @@ from common.wire import Request
 from lab1_pbservice.pbservice.core import MAX_ENTRY
 from lab1_pbservice.pbservice.messages import NotPrimary, Read, TooLong, Write
 
-OPERATION_TIMEOUT: Final = 1.0
-"""Seconds to wait for the primary before asking the view service for the current one."""
+OPERATION_TIMEOUT: Final = 0.8
+"""Seconds to wait for a reply. Together with the longest pause, this is less than the second of rule B6."""
 FIRST_PAUSE: Final = 0.005
 """Seconds between the first two tries. Each further pause is twice as long, up to a ping interval."""
 
@@ -51,7 +51,7 @@ class Clerk:
         while True:
             try:
                 if not self.primary:
-                    self.primary = (await self.host.call(self.viewserver, GetView())).primary
+                    self.primary = (await self.host.call(self.viewserver, GetView(), timeout=OPERATION_TIMEOUT)).primary
                 if self.primary:
                     reply = await self.host.call(self.primary, request, timeout=OPERATION_TIMEOUT)
                     if not isinstance(reply, NotPrimary):

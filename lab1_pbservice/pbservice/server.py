@@ -20,6 +20,7 @@ Left out on purpose:
 * If the primary and the backup are both lost, the service stops, because no other server has the data.
 * The view service is a single process. While it is down, no server can take the place of a dead one.
 * A new backup gets the whole database at once, and operations wait until it has arrived.
+* Timeouts are fixed, like that of the view service. A server whose replies always come later counts as unreachable.
 """
 
 import asyncio
@@ -61,6 +62,11 @@ class PBServer:
         self.viewserver = viewserver
         self.replica = Replica(host.name, incarnation=host.random.getrandbits(62))
         self._queue: deque[tuple[Read | Write, asyncio.Future[Outcome]]] = deque()
+        self._unsent: dict[str | tuple[int, int], asyncio.Future[Outcome]] = {}
+        """The outcomes of the requests that were queued after the last batch began. A retry shares such an outcome.
+
+        A Get must not join a batch that has begun: the backup may have confirmed the batch before the Get arrived.
+        """
         self._work = asyncio.Event()
 
     async def run(self) -> None:
@@ -98,7 +104,11 @@ class PBServer:
         """Put a clerk's request into the queue. The clerk gets the reply when the request's batch has been executed."""
         if not self.replica.is_primary:
             return NotPrimary()
+        key = request.key if isinstance(request, Read) else (request.client, request.seq)
+        if key in self._unsent and not self._unsent[key].done():
+            return self._unsent[key]
         outcome: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
+        self._unsent[key] = outcome
         self._queue.append((request, outcome))
         self._work.set()
         return outcome
@@ -120,6 +130,7 @@ class PBServer:
         while True:
             await self._work.wait()
             self._work.clear()
+            self._unsent.clear()
             if not self.replica.is_primary:
                 self.refuse_all()
             elif self.replica.acknowledged:

@@ -32,6 +32,7 @@ OPERATIONS_MAY_WAIT = (
         "async def operation(self, request: Read | Write) -> Outcome:",
     ),
     Edit(SERVER, "return outcome", "return await outcome"),
+    Edit(SERVER, "return self._unsent[key]", "return await self._unsent[key]"),
 )
 FORWARDS_WRITES_ONLY = (
     Edit(
@@ -471,6 +472,7 @@ FORWARDING = [
                 SERVER,
                 """
                 outcome: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
+                self._unsent[key] = outcome
                 self._queue.append((request, outcome))
                 self._work.set()
                 return outcome
