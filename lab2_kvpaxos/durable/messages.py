@@ -45,6 +45,10 @@ class Recall(Request[Memory | Abstained]):
     known: list[int]
     """The decided instances whose values the sender has."""
     disks: Disks
+    accepted: list[tuple[int, int]]
+    """The undecided instances in which the sender has taken over a value, each with the ballot of this value."""
+    first: int
+    """The sender knows that all instances before this one are forgotten."""
 
 
 class Entry(Record):

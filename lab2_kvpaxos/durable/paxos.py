@@ -7,6 +7,7 @@ from typing import Final, Protocol, cast
 import msgspec
 
 from common.host import CallFailed, Host, every
+from common.protocol import Done, DoneUpTo
 from common.wire import Request, encode
 from lab2_kvpaxos.durable.journal import Damaged, Journal
 from lab2_kvpaxos.durable.messages import (
@@ -89,6 +90,8 @@ class DurablePaxos(Paxos):
             Decide: self._note,
             Recall: self._recall,
         }
+        if application is None:
+            self.handlers = {**self.handlers, DoneUpTo: self._done_up_to}
         self._application = application or NoState()
         self._journal = Journal(host.disk)
         self._waiting: list[asyncio.Future[None]] = []
@@ -140,9 +143,9 @@ class DurablePaxos(Paxos):
     async def _remember(self, peer: int) -> None:
         """Keep asking another peer for its memory until this peer may vote. The other disk may get lost, too."""
         while self.core.lost_memory:
-            request = Recall([*self.core.decided], self.core.disks)
+            request = self.core.what_to_recall()
             try:
-                memory = await self.host.call(self.peers[peer], request, timeout=PEER_TIMEOUT)
+                memory = await self._caller.call(self.peers[peer], request, timeout=PEER_TIMEOUT)
             except CallFailed:
                 memory = None
             if isinstance(memory, Memory) and self.core.lost_memory:
@@ -155,11 +158,16 @@ class DurablePaxos(Paxos):
             await self.host.sleep(LAST_PAUSE * (0.5 + self.host.random.random()))
 
     async def _recall(self, request: Recall) -> Memory | Abstained:
-        reply = self.core.recall(request.known, request.disks)
+        reply = self.core.recall(request)
         await self._sync()  # If this peer dies now, it must still know which disk was lost.
         return reply
 
     # --- messages ----------------------------------------------------------------------------------------------------
+
+    async def _done_up_to(self, request: DoneUpTo) -> Done:
+        self.done(request.seq)
+        await self._sync()  # An application in another process does not say it again after this peer has restarted.
+        return Done()
 
     async def _note(self, request: Decide) -> Noted:
         reply: Noted = self._answer(request)
@@ -180,10 +188,13 @@ class DurablePaxos(Paxos):
             durable = DurableAccept(request)
         else:
             return await super()._call(peer, request)
-        vouched = await self.host.call(self.peers[peer], durable, timeout=PEER_TIMEOUT + self._disk_time)
+        vouched = await self._caller.call(self.peers[peer], durable, timeout=PEER_TIMEOUT + self.disk_time)
         self.core.hear_of_disks(vouched.disks)  # If a disk was lost, the ballot changes, and the answer does not count.
         self._after()  # Then phase 1 may have to begin again.
         return cast("R", vouched.reply)
+
+    def _is_typical(self, reply: object) -> bool:
+        return super()._is_typical(reply.reply if isinstance(reply, Vouched) else reply)
 
     def _propose(self, accept: Accept) -> None:
         super()._propose(accept)
@@ -220,7 +231,7 @@ class DurablePaxos(Paxos):
             entry = self.core.take_changes()
             await self._journal.add(encode(entry))
         self._last_write = self.host.now()
-        self._disk_time = 3 * (self._last_write - began)  # A peer may have to finish another write first.
+        self.disk_time = 3 * (self._last_write - began)  # A peer may have to finish another write first.
         self._needs_image = self._journal.size > self._journal.first + max(LONG, self._journal.first)
         self.core.written(entry)
         self._after()

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Final
 
-from lab2_kvpaxos.durable.messages import Disks, Entry, Image, Memory, Votes
+from lab2_kvpaxos.durable.messages import Disks, Entry, Image, Memory, Recall, Votes
 from lab2_kvpaxos.paxos.core import DECIDED, NO_BALLOT, UNTOLD, Peer, owner
 from lab2_kvpaxos.paxos.messages import Abstained, Accepted, Rejected
 
@@ -119,15 +119,22 @@ class DurablePeer(Peer):
             self.disks = newest
             self.change_ballot(NO_BALLOT)
 
-    def recall(self, known: list[int], disks: Disks) -> Memory | Abstained:
-        """Answer a peer that has lost its disk, and has the values of the instances in `known`.
+    def what_to_recall(self) -> Recall:
+        """Return the request for everything that this peer has not taken over yet."""
+        accepted = [(seq, ballot) for seq, (ballot, _) in self.accepted.items()]
+        return Recall([*self.decided], self.disks, accepted, self.minimum)
+
+    def recall(self, request: Recall) -> Memory | Abstained:
+        """Answer a peer that has lost its disk. Leave out the values that it has, so that the others fit.
 
         Before sending the answer, write the next entry to the disk.
         """
         if self.lost_memory:
             return Abstained(self.done)
-        self.hear_of_disks(disks)
-        return Memory(self.promised, self._report(0, {*self.decided} - {*known}), self.highest, self.disks, self.done)
+        self.hear_of_disks(request.disks)
+        known = {seq for seq, ballot in request.accepted if seq in self.accepted and self.accepted[seq][0] <= ballot}
+        report = self._report(request.first, {*self.decided}, skip={*known, *request.known})
+        return Memory(self.promised, report, self.highest, self.disks, self.done)
 
     def remember(self, peer: int, memory: Memory) -> bool:
         """Take over what another peer remembers. Return whether this peer now knows enough to vote again.

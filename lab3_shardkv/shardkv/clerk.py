@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from common.host import BadRequest, CallFailed, Host
 from common.protocol import NOBODY, Config, Value, shard_of
+from lab2_kvpaxos.paxos.calls import Retries
 from lab2_kvpaxos.paxosrsm.messages import ELSEWHERE, PASS_ON, Leader
 from lab3_shardkv.shardkv.core import MAX_VALUE
 from lab3_shardkv.shardkv.messages import Execute, Kind, Op, TooLong, WrongGroup
@@ -30,6 +31,8 @@ class Clerk:
         """The newest configuration that this clerk knows. If it is out of date, the groups answer `WrongGroup`."""
         self._asked: Counter[int] = Counter()
         """For each group, the index of the server to ask next."""
+        self._retries: Retries
+        """The tries of the current operation."""
 
     async def get(self, key: str) -> str:
         """Return the value of `key`, or the empty string if it was never written."""
@@ -49,6 +52,7 @@ class Clerk:
             raise BadRequest(f"The value of {key[:100]!r} would be too long: at most {MAX_VALUE} characters.")
 
     async def _ask(self, kind: Kind, key: str, value: str = "") -> Any:
+        self._retries = Retries(self.host)
         # Every try sends the same `op`, so that it is executed once.
         op = Op(kind, self.client, next(self._numbers), key, value)
         route = ELSEWHERE
@@ -77,7 +81,7 @@ class Clerk:
         asked = self._asked[gid] % len(servers)
         reply: Any
         try:
-            reply = await self.host.call(servers[asked], request, timeout=OPERATION_TIMEOUT)
+            reply = await self._retries.call(servers[asked], request, timeout=OPERATION_TIMEOUT)
         except CallFailed:
             reply = None
         if isinstance(reply, Leader) and reply.server in servers:

@@ -23,6 +23,7 @@ from common.host import CallFailed, Host, every
 from common.protocol import GetShards, Shards
 from common.wire import Request
 from lab2_kvpaxos.durable.replica import new_replica
+from lab2_kvpaxos.paxos.calls import Caller
 from lab2_kvpaxos.paxosrsm.clients import ClientOps
 from lab2_kvpaxos.paxosrsm.messages import ELSEWHERE, PASS_ON, Leader
 from lab2_kvpaxos.paxosrsm.rsm import PaxosRSM
@@ -80,6 +81,8 @@ class ShardKV:
         self.rsm: PaxosRSM[Entry] = new_replica(host, servers, self, Entry)  # type: ignore[arg-type]  # a union is no class
         self._masters = News(host, masters)
         self.ops: ClientOps[Op | Part] = ClientOps(host, self.rsm)
+        self._seeker = Caller(host)
+        self._giver = Caller(host, lambda reply: not isinstance(reply, Leader | NotYet))
         self._at_work: set[str] = set()
         """The names of the tasks that are running."""
         self._steps: Counter[int] = Counter()
@@ -209,7 +212,7 @@ class ShardKV:
             if not self.group.arriving():
                 return
             with suppress(CallFailed):
-                said = await self.host.call(self.host.random.choice(servers), GetShards(), timeout=SEEK_TIMEOUT)
+                said = await self._seeker.call(self.host.random.choice(servers), GetShards(), timeout=SEEK_TIMEOUT)
                 for shard in said.shards:
                     if self.group.waits_in_vain(shard):
                         await self.rsm.submit(Withdrawn(self.group.config.num, shard.shard, shard.since))
@@ -267,7 +270,7 @@ class ShardKV:
             server = servers[0]
         reply: R | None
         try:
-            reply = await self.host.call(server, request, timeout=PART_TIMEOUT)
+            reply = await self._giver.call(server, request, timeout=PART_TIMEOUT)
         except CallFailed:
             reply = None
         if isinstance(reply, Leader):

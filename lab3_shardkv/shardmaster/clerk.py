@@ -7,6 +7,7 @@ from typing import Any, Final, TypeVar
 from common.host import BadRequest, CallFailed, Host
 from common.protocol import NOBODY, Config
 from common.wire import Request
+from lab2_kvpaxos.paxos.calls import Caller, Retries
 from lab3_shardkv.shardmaster.messages import Execute, Found, GetConfig, GetGroups, Op
 
 OPERATION_TIMEOUT: Final = 1.0
@@ -58,10 +59,11 @@ class Clerk:
         return found.config
 
     async def _ask(self, op: Op) -> Any:
+        retries = Retries(self.host)
         pause = FIRST_PAUSE
         while True:
             try:
-                return await self.host.call(self.servers[self._asked], Execute(op), timeout=OPERATION_TIMEOUT)
+                return await retries.call(self.servers[self._asked], Execute(op), timeout=OPERATION_TIMEOUT)
             except CallFailed:
                 self._asked = (self._asked + 1) % len(self.servers)
                 await self.host.sleep(pause)
@@ -73,6 +75,7 @@ class News:
 
     def __init__(self, host: Host, servers: list[str]) -> None:
         self.host = host
+        self._caller = Caller(host)
         self._servers = cycle(host.random.sample(servers, len(servers)))
 
     async def get(self, num: int) -> Config | None:
@@ -87,5 +90,5 @@ class News:
 
     async def _ask(self, request: Request[R]) -> R | None:
         with suppress(CallFailed):
-            return await self.host.call(next(self._servers), request, timeout=NEWS_TIMEOUT)
+            return await self._caller.call(next(self._servers), request, timeout=NEWS_TIMEOUT)
         return None

@@ -100,7 +100,7 @@ class World:
     def recall(self, me: int) -> None:
         """Let a peer that has lost its disk ask the others for their promises and votes."""
         server = self.servers[me]
-        self._ask_all(server, Recall([*server.peer.decided], server.peer.disks), self.under_way)
+        self._ask_all(server, server.peer.what_to_recall(), self.under_way)
 
     def _begin(self, server: Server) -> None:
         server.disk = [server.peer.take_all()]
@@ -126,7 +126,7 @@ class World:
             case Accept():
                 reply = peer.accept(asked.ballot, asked.seq, asked.value)
             case Recall():
-                reply = peer.recall(asked.known, asked.disks)
+                reply = peer.recall(asked)
         must_wait = isinstance(reply, Promise | Accepted | Memory)
         answer = Message(message.dst, message.src, message.life, reply, peer.disks, asked)
         (server.waiting if must_wait else self.under_way).append(answer)

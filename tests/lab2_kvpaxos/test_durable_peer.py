@@ -141,7 +141,24 @@ def test_a_long_memory_arrives_in_several_messages(monkeypatch: pytest.MonkeyPat
         known.learn(seq, b"value")
     lost.remember(2, Memory(0, [], 0, [0, 1, 0], [-1] * 3))
     for first in (True, True, False):
-        memory = known.recall([*lost.decided], lost.disks)
+        memory = known.recall(lost.what_to_recall())
         assert isinstance(memory, Memory)
         assert lost.remember(0, memory) != first
     assert lost.decided == known.decided
+
+
+def test_forgotten_values_do_not_fill_the_answer_to_a_recall(monkeypatch):
+    monkeypatch.setattr(core, "MAX_REPORT", 1)
+    known, lost = DurablePeer(0, 3), DurablePeer(1, 3, lives=1)
+    known.learn_values([(0, b"forgotten"), (1, b"needed")])
+    lost.remember(2, Memory(0, [], 0, [0, 1, 0], [0] * 3))
+    assert lost.remember(0, known.recall(lost.what_to_recall()))
+    assert lost.decided == {1: b"needed"}
+
+
+def test_a_recall_replaces_a_value_by_one_with_a_higher_ballot():
+    known, lost = DurablePeer(0, 3), DurablePeer(1, 3, lives=1)
+    known.accept(2, 0, b"new")
+    lost.remember(2, Memory(1, [(0, 1, b"old")], 0, [0, 1, 0], [-1] * 3))
+    assert lost.remember(0, known.recall(lost.what_to_recall()))
+    assert lost.accepted == {0: (2, b"new")}

@@ -1500,7 +1500,7 @@ SITUATIONS = [
         (
             Edit(
                 PAXOS,
-                "return await self.host.call(self.peers[peer], request, timeout=PEER_TIMEOUT)",
+                "return await caller.call(self.peers[peer], request, timeout=PEER_TIMEOUT)",
                 """
                 began = self.host.now()
                 try:

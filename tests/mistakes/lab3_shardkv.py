@@ -369,8 +369,8 @@ HANDOVERS = [
         (
             Edit(
                 SERVER,
-                "reply = await self.host.call(server, request, timeout=PART_TIMEOUT)",
-                "reply = await self.host.call(servers[0], request, timeout=PART_TIMEOUT)",
+                "reply = await self._giver.call(server, request, timeout=PART_TIMEOUT)",
+                "reply = await self._giver.call(servers[0], request, timeout=PART_TIMEOUT)",
             ),
         ),
         ("test_dead_replicas", "test_kept_until_received", "test_receiver_without_one"),
