@@ -65,6 +65,9 @@ def check(operations: Iterable[Operation], step_limit: float = STEP_LIMIT) -> Ve
     An operation without a return may have taken effect at any time after its call, or never. Events with the same
     time count as concurrent.
     """
+    operations = list(operations)
+    if has_transactions(operations):
+        return _check_transactions(operations, step_limit)
     hard: list[tuple[str, list[Operation], str]] = []
     for key, history in by_key(operations).items():
         if not is_plain(history):
@@ -82,6 +85,22 @@ def check(operations: Iterable[Operation], step_limit: float = STEP_LIMIT) -> Ve
         except LimitExceeded:
             given_up = given_up or Verdict(None, _gave_up(key, step_limit, reason), key=key)
     return given_up or Verdict(True)
+
+
+def has_transactions(operations: Iterable[Operation]) -> bool:
+    """Return whether any operation is a txn or a swap."""
+    return not {each.op for each in operations}.isdisjoint(("txn", "swap"))
+
+
+def _check_transactions(operations: list[Operation], step_limit: float) -> Verdict:
+    from labs.linearizability.serial_search import is_serializable
+
+    try:
+        if is_serializable(operations, Budget(step_limit)):
+            return Verdict(True)
+    except LimitExceeded:
+        return Verdict(None, f"gave up: {step_limit:,} steps of the search were not enough to decide")
+    return Verdict(False, "not strictly serializable: no order of the operations explains all answers")
 
 
 def _bad(key: str, history: list[Operation]) -> Verdict:

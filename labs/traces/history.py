@@ -1,13 +1,13 @@
 """The history of a run: the operations of the clients, their results, and when each operation began and ended."""
 
 import math
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final, Literal
 
 import msgspec
 
-OperationKind = Literal["get", "put", "append", "cas"]
+OperationKind = Literal["get", "put", "append", "cas", "txn", "swap"]
 
 LONGEST: Final = 16 * 1024**2
 """The greatest length of a saved history, in bytes. A wrong server could otherwise fill the disk with long values."""
@@ -23,14 +23,26 @@ class Operation(msgspec.Struct, omit_defaults=True, gc=False, rename={"return_":
     client: str
     op: OperationKind
     key: str
+    """For a txn, this is the first of its keys. The checker uses only `reads` and `writes`."""
     value: str | None = None
-    """The value that was put or appended."""
+    """The value that was put or appended. For a swap, the second key."""
     result: str | None = None
     """The value that a get returned."""
     call: float = msgspec.field(default_factory=float)  # with `= 0.0`, msgspec would leave out calls at 0.0
     return_: float | None = None
     expected: str | None = None
     """A cas writes `value` only if the key has this value. The result is "yes" or "no"."""
+    reads: dict[str, str | None] | None = None
+    """The keys that a txn reads, with the values that it got, or None without a reply. It reads before it writes."""
+    writes: dict[str, str] | None = None
+    """The keys that a txn writes, with their new values."""
+
+    @property
+    def all_keys(self) -> tuple[str, ...]:
+        """The keys that the operation reads or writes."""
+        if self.op == "txn":
+            return tuple({**(self.reads or {}), **(self.writes or {})})
+        return (self.key, self.value or "") if self.op == "swap" else (self.key,)
 
 
 class HarnessCall(msgspec.Struct):
@@ -67,7 +79,31 @@ class History:
 
     def begin(self, client: str, op: OperationKind, key: str, value: str | None, now: float) -> Operation:
         """Add an operation that a client begins now. Pass the returned value to `end`."""
-        operation = Operation(client, op, key, value, None, self.stamp(now))
+        return self._add(Operation(client, op, key, value, None, self.stamp(now)))
+
+    def begin_transaction(
+        self, client: str, now: float, reads: Iterable[str] = (), writes: Mapping[str, str] | None = None
+    ) -> Operation:
+        """Add an operation that atomically reads some keys and then writes some. Finish it with `end_transaction`."""
+        asked, written = dict.fromkeys(reads), dict(writes or {})
+        key = next(iter(asked or written), "")
+        return self._add(
+            Operation(client, "txn", key, call=self.stamp(now), reads=asked or None, writes=written or None)
+        )
+
+    def begin_swap(self, client: str, now: float, first: str, second: str) -> Operation:
+        """Add an operation that atomically exchanges the values of two keys. Finish it with `end_transaction`."""
+        return self.begin(client, "swap", first, second, now)
+
+    def end_transaction(self, operation: Operation, now: float, values: Mapping[str, str] | None = None) -> None:
+        """Add the answer. Raises `AssertionError` unless `values` has exactly the keys that the transaction reads."""
+        asked, got = operation.reads or {}, values or {}
+        if asked.keys() != got.keys():
+            raise AssertionError(f"{operation.client} asked for the keys {list(asked)}, but got values for {list(got)}")
+        asked.update(got)
+        self.end(operation, None, now)
+
+    def _add(self, operation: Operation) -> Operation:
         self.operations.append(operation)
         self._open[id(operation)] = len(self.operations), operation
         self.on_event(len(self.operations), operation)
