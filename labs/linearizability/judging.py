@@ -14,7 +14,7 @@ import msgspec
 
 from labs.linearizability import Verdict, check, legal_prefix
 from labs.linearizability.phrases import describe
-from labs.linearizability.reading import BadLine, line_numbers, read
+from labs.linearizability.reading import BadLine, Recording, load
 from labs.support.paths import short
 from labs.support.text import visible
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
@@ -38,15 +38,14 @@ def judge_file(file: Path, json: bool, html: Path | None, steps: int | None) -> 
         raise BadUsage(f"--html {html} would overwrite the history itself. Choose another file")
     began = time.perf_counter()
     gc.disable()  # a long history has many objects but no garbage, so each collection would only cost time
-    data, operations = _load(file)
+    recording = _load(file)
+    operations, lines = recording.operations, recording.lines
     with _patience_asked():
         verdict = check(operations, math.inf if steps is None else steps)
     seconds = time.perf_counter() - began
     prefix = legal_prefix(operations, verdict) if verdict.ok is False and (json or html) else []
-    with _bad_lines_of(file):
-        lines = line_numbers(data) if verdict.operations else []
     if json:
-        _print_json(_as_json(file, data, lines, operations, verdict, prefix, seconds))
+        _print_json(_as_json(file, recording, lines, operations, verdict, prefix, seconds))
     else:
         print(_as_text(file, lines, operations, verdict, seconds))
     if html is not None:
@@ -72,7 +71,7 @@ def judge_run(run: str, json: bool, steps: int | None) -> int:
     for file in files:
         name = str(file.parent.relative_to(folder.resolve()))
         try:
-            _, history = _load(file)
+            history = _load(file).operations
         except BadUsage as error:
             unreadable[name] = str(error)
             continue
@@ -118,25 +117,16 @@ def _status(verdicts: Sequence[Verdict]) -> int:
     return PASSED if all(verdict.ok for verdict in verdicts) else INCONCLUSIVE
 
 
-def _load(file: Path) -> tuple[bytes, list[Operation]]:
+def _load(file: Path) -> Recording:
     try:
-        data = file.read_bytes()
+        recording = load(file.read_bytes())
     except OSError as error:
         raise BadUsage(f"cannot read {file}: {error.strerror}") from None
-    with _bad_lines_of(file):
-        operations = read(data)
-    if not operations:
-        raise BadUsage(f"{file} has no operations. A history has one operation on each line")
-    return data, operations
-
-
-@contextlib.contextmanager
-def _bad_lines_of(file: Path) -> Iterator[None]:
-    """Turn a `BadLine` into a `BadUsage` that names the file."""
-    try:
-        yield
     except BadLine as error:
         raise BadUsage(f"{file}, {error}") from None
+    if not recording.operations:
+        raise BadUsage(f"{file} has no operations. A history has one operation on each line")
+    return recording
 
 
 def _write(file: Path, text: str) -> None:
@@ -164,7 +154,7 @@ def _as_text(file: Path, lines: list[int], operations: list[Operation], verdict:
 
 def _as_json(
     file: Path,
-    data: bytes,
+    recording: Recording,
     lines: list[int],
     operations: list[Operation],
     verdict: Verdict,
@@ -175,9 +165,9 @@ def _as_json(
     found["operations"] = len(operations)
     found["keys"] = len({each.key for each in operations})
     found["clients"] = len({each.client for each in operations})
-    texts = data.split(b"\n")
+    sources = dict(zip(lines, recording.sources or operations, strict=True))
     found["witness"] = [
-        {**msgspec.json.decode(texts[number - 1]), "line": number}
+        {**msgspec.to_builtins(sources[number]), "line": number}
         for number, _ in _found(lines, operations, verdict.operations)
     ]
     found["legal_prefix"] = None if prefix is None else [number for number, _ in _found(lines, operations, prefix)]

@@ -10,15 +10,17 @@ cas is true if it has written, and false if not.
 """
 
 import codecs
-from collections.abc import Mapping
-from typing import Any, Final, get_args
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
 
 import msgspec
 
+from labs.linearizability import extras
 from labs.linearizability.epochs import end
 from labs.traces.history import Operation, OperationKind
 
-KINDS: Final = get_args(OperationKind)
+KINDS: Final = ("get", "put", "append", "cas")
 TO_SHOW: Final = 60
 """Longer values are cut after this many characters in an error message."""
 
@@ -27,7 +29,7 @@ class BadLine(ValueError):
     """A line is not a valid operation. The message contains the line number and the reason."""
 
 
-class _Line(Operation, kw_only=True, gc=False, rename={"return_": "return"}):
+class _Line(Operation, kw_only=True, gc=False, forbid_unknown_fields=True, rename={"return_": "return"}):
     """An operation in the usual form. `_read_each` handles compare-and-set operations ("cas") and invalid lines."""
 
     client: str | int  # type: ignore[assignment]  # `read` makes a string of a number
@@ -35,56 +37,80 @@ class _Line(Operation, kw_only=True, gc=False, rename={"return_": "return"}):
     return_: int | float | None = None
 
 
+@dataclass(slots=True)
+class Recording:
+    """The operations of a file. Those that certainly had no effect are left out."""
+
+    operations: list[Operation] = field(default_factory=list)
+    lines: list[int] = field(default_factory=list)
+    """The line on which each operation begins."""
+    sources: Sequence[Any] = ()
+    """The fields of each operation, as the file has them. Empty if they are those of the operation itself."""
+    failed: int = 0
+    ignored: set[str] = field(default_factory=set)
+    """The names of unknown fields."""
+
+
 def read(data: bytes) -> list[Operation]:
     """Return the operations of a file, in the order of its lines. Raises `BadLine`."""
+    return load(data).operations
+
+
+def load(data: bytes) -> Recording:
+    """Read a history. Raises `BadLine`."""
+    return _read_usual(data) or _read_each(data)
+
+
+def _read_usual(data: bytes) -> Recording | None:
+    """Quickly read a history as the harness writes it. Return None if any line needs a closer look."""
     try:
         operations: list[_Line] = msgspec.json.Decoder(_Line).decode_lines(data)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        return _read_each(data)
-    if data.count(b"\n") - data.endswith(b"\n") != len(operations) - 1 or not data.startswith(b"{"):
-        return _read_each(data)  # some lines are blank, or do not contain exactly one operation
+        return None
+    if not data.count(b"\n") - data.endswith(b"\n") == data.count(b"}\n{") == len(operations) - 1:
+        return None  # some lines are blank, or do not contain exactly one operation
     for each in operations:
-        if each.return_ is None:
-            each.result = None
-        elif each.return_ < each.call or (each.op == "get" and each.result is None):
-            return _read_each(data)
-        if each.op == "cas" or (each.op != "get" and each.value is None):
-            return _read_each(data)
+        if each.op == "get":
+            is_usual = (each.result is None) == (each.return_ is None)
+        else:
+            is_usual = each.op in ("put", "append") and each.value is not None and each.result is None
+        if not is_usual or each.expected is not None or (each.return_ is not None and each.return_ < each.call):
+            return None
         if each.client.__class__ is int:
             each.client = str(each.client)
-    return list(operations)
+    return Recording(list(operations), list(range(1, len(operations) + 1)))
 
 
-def line_numbers(data: bytes) -> list[int]:
-    """Return the line number of each operation. Raises `BadLine` unless each operation is on its own line."""
-    lines = data.split(b"\n")
-    if any(line.strip()[:1] + line.strip()[-1:] not in (b"", b"{}") for line in lines):
-        _read_each(data)  # this raises an error that names the line
-    return _filled(lines)
-
-
-def _filled(lines: list[bytes]) -> list[int]:
-    return [number for number, line in enumerate(lines, 1) if line.strip()]
-
-
-def _read_each(data: bytes) -> list[Operation]:
-    operations: list[Operation] = []
-    bad: list[str] = []
-    lines = data.split(b"\n")
-    for number in _filled(lines):
+def _read_each(data: bytes) -> Recording:
+    records: list[tuple[int, Any]] = []
+    bad: list[tuple[int, str]] = []
+    for number, line in enumerate(data.split(b"\n"), 1):
         try:
-            operations.append(_operation(msgspec.json.decode(lines[number - 1])))
+            if line.strip():
+                records.append((number, msgspec.json.decode(line)))
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
-            bad.append(f"line {number} {_not_json(lines[number - 1], error)}")
+            bad.append((number, f"line {number} {_not_json(line, error)}"))
         except RecursionError:
-            bad.append(f"line {number} has too many brackets within brackets")
+            bad.append((number, f"line {number} has too many brackets within brackets"))
+    sources: list[Any] = []
+    found = Recording(sources=sources)
+    not_times = extras.beside_return(fields for _, fields in records)
+    for number, fields in records:
+        try:
+            operation = _operation(fields)
+            found.ignored.update(extras.ignored(fields, not_times))
         except ValueError as error:
-            bad.append(f"line {number}: {error}")
-    if len(bad) > 1:
-        raise BadLine(f"{bad[0]} ({len(bad):,} lines are bad)")
+            bad.append((number, f"line {number}: {error}"))
+            continue
+        if operation is None:
+            found.failed += 1
+        else:
+            found.operations.append(operation)
+            found.lines.append(number)
+            sources.append(fields)
     if bad:
-        raise BadLine(bad[0])
-    return operations
+        raise BadLine(min(bad)[1] + f" ({len(bad):,} lines are bad)" * (len(bad) > 1))
+    return found
 
 
 def _not_json(line: bytes, error: Exception) -> str:
@@ -93,8 +119,8 @@ def _not_json(line: bytes, error: Exception) -> str:
     return f"cannot be read as JSON: {error}"
 
 
-def _operation(fields: object) -> Operation:
-    """Convert decoded JSON to an operation. Raises `ValueError` with a message about the first error."""
+def _operation(fields: object) -> Operation | None:
+    """Convert decoded JSON to an operation, or to None if it failed. Raises `ValueError`."""
     if not isinstance(fields, dict):
         raise ValueError(f"expected an object with client, op, key, value, result, call, return; got {_json(fields)}")
     op = _field(fields, "op")
@@ -117,6 +143,10 @@ def _operation(fields: object) -> Operation:
             operation.result = _result_of_get(fields)
         elif op == "cas":
             operation.result = "yes" if _result_of_cas(fields) else "no"
+        elif fields.get("result") is False:
+            return None
+        elif not extras.is_success(fields.get("result")):
+            raise ValueError(f'unknown "result" {_json(fields["result"])} of a write. {extras.HOW_TO_FAIL}')
     return operation
 
 

@@ -1,0 +1,50 @@
+"""Decide what to do with fields of a JSON history that are not part of the format.
+
+Many programs add fields such as "node" or "id". These are ignored, and the verdict says so. But a field that may be the
+time or the outcome of the answer is refused, because ignoring it can reverse the verdict.
+"""
+
+import re
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any, Final
+
+from labs.support.text import shown
+
+FIELDS: Final = frozenset(("client", "op", "key", "value", "result", "call", "return"))
+SUCCESS: Final = re.compile(r"ok(ay)?|succe\w*|true|yes|done|(committ|complet|appli|ack)ed", re.IGNORECASE)
+FAILURE: Final = re.compile(r"err|fail|abort|reject|refus|exception|timed?.?out|unknown|^info$", re.IGNORECASE)
+OUTCOME: Final = re.compile(r"status|outcome|(^|_)(code|ok|res|result)$", re.IGNORECASE)
+HOW_TO_FAIL: Final = 'Write "result": false if the operation had no effect, or "return": null if that is unknown'
+
+
+def beside_return(records: Iterable[object]) -> set[str]:
+    """Return the fields that occur together with a time of return, and so are not another name for it."""
+    return {name for each in records if isinstance(each, dict) and each.get("return") is not None for name in each}
+
+
+def ignored(fields: Mapping[str, Any], not_times: Collection[str]) -> list[str]:
+    """Return the unknown fields of an operation. Raises `ValueError` if one of them may change its meaning."""
+    names = [name for name in fields if name not in FIELDS]
+    counts_as_done = fields.get("return") is not None and (fields.get("result") is not False or fields["op"] == "cas")
+    for name in names:
+        if "return" not in fields and name not in not_times and not FAILURE.search(name):
+            raise ValueError(
+                f'unknown field {shown(name)}, and no "return". Name the time of the answer "return", or write'
+                ' "return": null if there was no answer'
+            )
+        if counts_as_done and _may_be_failure(name, fields[name]):
+            raise ValueError(f"unknown field {shown(name)} may mean that the operation failed. {HOW_TO_FAIL}")
+    return names
+
+
+def is_success(value: object) -> bool:
+    """Whether a result or status is empty, or plainly reports success."""
+    return value in (None, "", 200) or bool(SUCCESS.fullmatch(str(value)))
+
+
+def _may_be_failure(name: str, value: object) -> bool:
+    if FAILURE.search(name):
+        return bool(value) and not (isinstance(value, str) and value.lower() == "ok")
+    if OUTCOME.search(name) or SUCCESS.fullmatch(name):
+        return not is_success(value)
+    return isinstance(value, str) and bool(FAILURE.match(value))
