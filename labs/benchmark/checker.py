@@ -43,8 +43,8 @@ LINE: Final = re.compile(
 )
 
 
-def executed(random: Random, clients: int, count: int, keys: int, gets: float, puts: float) -> Iterator[Operation]:
-    """Make a linearizable history of clients that each do one operation at a time. No value is written twice."""
+def _schedule(random: Random, clients: int, count: int) -> list[tuple[float, float, float, int, int]]:
+    """Return the time of effect, call, return, client and number of each operation, in the order of their effects."""
     effects = []
     for client in range(clients):
         now = random.random()
@@ -52,8 +52,31 @@ def executed(random: Random, clients: int, count: int, keys: int, gets: float, p
             end = now + random.random()
             effects.append((random.uniform(now, end), now, end, client, number))
             now = end + random.random() / 10
+    return sorted(effects)
+
+
+def transactions(random: Random, clients: int, count: int, keys: int, swaps: float = 0.0) -> Iterator[Operation]:
+    """Make a strictly serializable history with unique values. An operation reads, writes, or swaps two keys."""
+    names = [f"key {number}" for number in range(keys)]
+    values = dict.fromkeys(names, "")
+    for _, call, end, client, number in _schedule(random, clients, count):
+        a, b = random.sample(names, 2)
+        operation = Operation(str(client), "txn", a, call=call, return_=end)
+        if random.random() < swaps:
+            operation.op, operation.value = "swap", b
+            values[a], values[b] = values[b], values[a]
+        elif random.random() < 0.5:
+            operation.reads = {a: values[a], b: values[b]}
+        else:
+            operation.writes = {a: f"a {client} {number};", b: f"b {client} {number};"}
+            values.update(operation.writes)
+        yield operation
+
+
+def executed(random: Random, clients: int, count: int, keys: int, gets: float, puts: float) -> Iterator[Operation]:
+    """Make a linearizable history of clients that each do one operation at a time. No value is written twice."""
     values: dict[str, str] = {}
-    for _, call, end, client, number in sorted(effects):
+    for _, call, end, client, number in _schedule(random, clients, count):
         key, kind, value = f"key {random.randrange(keys)}", random.random(), f"x {client} {number} y"
         if kind < gets:
             yield Operation(str(client), "get", key, None, values.get(key, ""), call, end)
@@ -109,6 +132,10 @@ def measure(options: Options) -> list[Figure]:
         size = f"{len(operations):,} operations, {clients} clients, one key"
         note(f"{size}, checked", partial(check, operations))
         note(f"{size}, by search", partial(_search, operations))
+    for clients, swaps in ((10, 0.0), (5, 0.2)):
+        for length in (count // 10, count):
+            operations = list(transactions(Random(1), clients, length, 10, swaps))
+            note(f"{length:,} transactions, {clients} clients, 10 keys, {swaps:.0%} swaps", partial(check, operations))
     for path in sorted(PORCUPINE.glob("c*.txt")) if PORCUPINE else ():
         operations = porcupine(path)
         note(f"{path.name}, checked", partial(check, operations), PORCUPINE_MS.get(path.name))

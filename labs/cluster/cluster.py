@@ -7,7 +7,17 @@ processes or coroutines. This module keeps the state of the links. The two world
 import asyncio
 import inspect
 from abc import ABC, abstractmethod
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Coroutine, Iterable, Iterator, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Collection,
+    Coroutine,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass, field
 from itertools import permutations
@@ -105,6 +115,11 @@ class MessageCounts:
     """Requests that reached a server again because the network duplicated them."""
     last: dict[str, LastMessage] = field(default_factory=dict)
     """The last message of each server and clerk. Replies to the test do not count."""
+
+
+def _cut_values(values: Mapping[str, str | None]) -> dict[str, Any]:
+    """Shorten long texts for a trace, and leave out None."""
+    return {name: cut_text(value, MOST) for name, value in values.items() if value is not None}
 
 
 class Clerk:
@@ -232,8 +247,14 @@ class Cluster(ABC):
             return
         if operation.return_ is None:
             asked = {"key": operation.key, "expected": operation.expected, "value": operation.value}
-            body = {name: cut_text(value, MOST) for name, value in asked.items() if value is not None}
+            body = _cut_values(asked)
+            if operation.reads:
+                body["reads"] = [cut_text(key, MOST) for key in operation.reads]
+            if operation.writes:
+                body["writes"] = _cut_values(operation.writes)
             self.record("call", operation.client, "", number, operation.op, body)
+        elif operation.reads:
+            self.record("answer", operation.client, "", number, operation.op, _cut_values(operation.reads))
         else:
             result = None if operation.result is None else cut_text(operation.result, MOST)
             self.record("answer", operation.client, "", number, operation.op, result)

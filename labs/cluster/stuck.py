@@ -129,7 +129,8 @@ def report(
     open_operations = [operation for operation in cluster.history if operation.return_ is None]
     if open_operations:
         lines = [
-            f"  {operation.client}: {operation.op} {shown(operation.key)}, for {now - operation.call:.1f} s"
+            f"  {operation.client}: {operation.op} {', '.join(map(shown, operation.all_keys))},"
+            f" for {now - operation.call:.1f} s"
             for operation in open_operations
         ]
         paragraphs.append("\n".join(["operations without an answer:", *lines]))

@@ -11,6 +11,13 @@ There are three checks. A key goes through the next check only if the previous o
 * `epochs`: Finds every mistake in almost linear time, if each value shows which write it comes from.
 * `search`: Tries all orders. This always works, but it can take exponential time: the problem is NP-complete.
 
+Transactions and swaps tie keys together. Such keys are checked as one object, which is strict serializability:
+
+* `serial_steps`: Finds out which writes each value can come from.
+* `serial_graph`: Derives which operations must come before which others.
+* `serial_search`: Searches among the orders that are left.
+* `serial_explain`: Names the anomaly, and a few operations that prove it.
+
 The other modules explain the result and read histories from files:
 
 * `explain`: Names the first wrong answer, and a few other operations that prove the mistake.
@@ -51,13 +58,15 @@ class Verdict:
     operations: tuple[Operation, ...] = ()
     """The operations in the explanation: first the one with the wrong answer, then those that prove the mistake."""
     anomaly: str = ""
-    """The kind of mistake: one of `epochs.Anomaly`. Empty if none was found."""
+    """The kind of mistake: one of `epochs.Anomaly`, or of those in `serial_explain`. Empty if none was found."""
     key: str | None = None
     """The key whose history is not linearizable, or could not be checked. None if the history is linearizable."""
 
 
 def check(operations: Iterable[Operation], step_limit: float = STEP_LIMIT) -> Verdict:
     """Check a history of gets, puts, appends and cas (compare-and-swap). At first each key holds the empty string.
+
+    A history with transactions or swaps must be strictly serializable. This may always need a search.
 
     If each value shows from which writes it comes, the result is always yes or no. Otherwise a search may be needed.
     The search can take exponential time, so it gives up after `step_limit` steps. With `math.inf`, it never gives up.
@@ -93,14 +102,25 @@ def has_transactions(operations: Iterable[Operation]) -> bool:
 
 
 def _check_transactions(operations: list[Operation], step_limit: float) -> Verdict:
-    from labs.linearizability.serial_search import is_serializable
+    from labs.linearizability import serial_explain, serial_search, serial_steps
 
+    joined = {key for each in operations if each.op in ("txn", "swap") for key in each.all_keys}
+    rest = check([each for each in operations if each.op != "txn" and each.key not in joined], step_limit)
+    if rest.ok is False:
+        return rest
+    history = [each for each in operations if each.op == "txn" or each.key in joined]
     try:
-        if is_serializable(operations, Budget(step_limit)):
-            return Verdict(True)
+        serial_search.require_order(history, Budget(step_limit))
+    except serial_steps.NoOrder as flaw:
+        found = serial_explain.explain(history, flaw.near)
+        return Verdict(False, found.text, found.operations, found.anomaly, found.key)
     except LimitExceeded:
-        return Verdict(None, f"gave up: {step_limit:,} steps of the search were not enough to decide")
-    return Verdict(False, "not strictly serializable: no order of the operations explains all answers")
+        return Verdict(
+            None,
+            f"gave up on the transactions: {step_limit:,} steps of the search were not enough to decide. Give each"
+            " write a value of its own, use fewer swaps or fewer clients at once, or allow more steps",
+        )
+    return rest
 
 
 def _bad(key: str, history: list[Operation]) -> Verdict:
@@ -120,9 +140,12 @@ def legal_prefix(operations: Iterable[Operation], verdict: Verdict) -> list[Oper
     """Return an order of the operations that explains all answers before the wrong one.
 
     The order contains only operations on the key with the mistake. Operations that had not returned before the wrong
-    answer may be left out. Return None if finding an order takes too many steps.
+    answer may be left out. Return None if finding an order takes too many steps, or if there are transactions.
     """
     assert verdict.operations, "expected a history that is not linearizable"
+    operations = list(operations)
+    if has_transactions(operations):
+        return None
     return order_before(verdict.operations[0], [each for each in operations if each.key == verdict.key])
 
 

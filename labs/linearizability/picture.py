@@ -1,19 +1,21 @@
 """Draw the explanation of a mistake as a page, with a lane for each client and a bar for each operation.
 
-The page shows only the key with the mistake. If the history is long, it shows only the operations in the explanation,
+The page shows only the keys with the mistake. If the history is long, it shows only the operations in the explanation,
 and those near them. Each call and each return has a column of its own. So the picture shows exactly which operations
 overlap, but not how long they took. No information is shown by colour alone.
 """
 
 import math
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import count
 from typing import Final
 
-from labs.linearizability import Verdict, by_key
+from labs.linearizability import Verdict, has_transactions
 from labs.linearizability.epochs import end
-from labs.linearizability.phrases import answer_of, describe, time_text
+from labs.linearizability.phrases import answer_of, time_text
+from labs.linearizability.serial_phrases import describe, values_text
 from labs.support.html import render
 from labs.support.text import contrast, shown
 from labs.traces.history import Operation
@@ -47,10 +49,14 @@ def page(name: str, operations: Iterable[Operation], verdict: Verdict, prefix: S
 
     It is None if no such order is known.
     """
-    keys = by_key(operations)
-    key = max(keys, key=lambda each: len(keys[each])) if verdict.key is None else verdict.key
-    history = sorted(keys[key], key=lambda each: each.call)
-    title = {True: "linearizable", None: "inconclusive", False: f"not linearizable: {verdict.anomaly}"}[verdict.ok]
+    operations = sorted(operations, key=lambda each: each.call)
+    keys = Counter(key for each in operations for key in each.all_keys)
+    chosen = {key for each in verdict.operations for key in each.all_keys}
+    chosen = chosen or ({key for key, _ in keys.most_common(1)} if verdict.key is None else {verdict.key})
+    history = [each for each in operations if not chosen.isdisjoint(each.all_keys)]
+    transactions = has_transactions(operations)
+    good = "strictly serializable" if transactions else "linearizable"
+    title = {True: good, None: "inconclusive", False: f"not {good}: {verdict.anomaly}"}[verdict.ok]
     drawn, skipped = _window(history, verdict.operations)
     results = [each.result for each in verdict.operations if each.op == "get"]
     bars, times = _bars(drawn, verdict.operations)
@@ -62,23 +68,26 @@ def page(name: str, operations: Iterable[Operation], verdict: Verdict, prefix: S
         witness=[
             _told(each, next((other for other in results if other != each.result), None)) for each in verdict.operations
         ],
-        key=shown(key),
+        chosen=[shown(key) for key in sorted(chosen)],
+        transactions=transactions,
         operations=len(history),
         keys=len(keys),
-        total=sum(map(len, keys.values())),
+        total=len(operations),
         prefix=prefix,
         bars=bars,
         lanes=_lanes(bars),
         times=times,
         gaps=[bars[number].begin for number in sorted(skipped)],
         told=_told,
-        label=_label,
+        label=_label_with_keys if transactions else _label,
         time_text=time_text,
     )
 
 
 def _told(operation: Operation, other: str | None = None) -> str:
     """Describe an operation and its result. A long value is cut to the part where it begins to differ from `other`."""
+    if operation.reads and operation.return_ is not None:
+        return f"{describe(operation)} gave {values_text(operation.reads)}"
     if operation.result is None:
         return describe(operation)
     if operation.op == "cas":
@@ -162,6 +171,21 @@ def _label(operation: Operation, room: int) -> str:
     if left < 2:
         return name[:room] if room < len(name) else name
     return f"{name} {value if len(value) <= left else '…' + value[len(value) - left + 1 :]}"
+
+
+def _label_with_keys(operation: Operation, room: int) -> str:
+    """Return a label for a picture of several keys."""
+    if operation.op == "txn":
+        text = "; ".join(
+            " ".join([verb, *(f"{key}={'?' if value is None else shown(value)}" for key, value in values.items())])
+            for verb, values in (("get", operation.reads), ("put", operation.writes))
+            if values
+        )
+    elif operation.op == "swap":
+        text = f"swap {operation.key}↔{operation.value}"
+    else:
+        text = f"{operation.key}: {_label(operation, max(room - len(operation.key) - 2, 0))}"
+    return text if len(text) <= room else text[: max(room - 1, 0)] + "…"
 
 
 def _natural(name: tuple[str, int]) -> tuple[str, int, str, int]:

@@ -209,7 +209,7 @@ export class Trace {
       const operation = {
         number: this.operations.length, id, lane: lane.number, method: this.method[number], key: body.key ?? "",
         value: body.value, expected: body.expected, result: undefined, call: number, answer: -1,
-        row: row < 0 ? lane.busy.length : row,
+        reads: body.reads, writes: body.writes, row: row < 0 ? lane.busy.length : row,
       };
       lane.isClient = true;
       lane.busy[operation.row] = operation;
@@ -224,7 +224,7 @@ export class Trace {
     if (operation) {
       operation.answer = number;
       this.operation[number] = operation.number;
-      operation.result = resultOf(this.body[number]);
+      operation.result = operation.reads ? this.body[number] : resultOf(this.body[number]);
       this.lanes[operation.lane].busy[operation.row] = null;
     }
     return -1;
@@ -559,10 +559,17 @@ function resultOf(body) {
   return body;
 }
 
+function transactionText({reads, writes, result}, answered) {
+  const pairs = (values) => Object.entries(values).map(([key, value]) => `${key}=${quoted(value)}`).join(" ");
+  const read = reads && `get ${answered && result ? pairs(result) : reads.join(" ")}`;
+  return [read, writes && `put ${pairs(writes)}`].filter(Boolean).join("; ");
+}
+
 /** Describes an operation. */
 export function operationText(operation, answered) {
   if (!operation) return "";
   const {method, key, value, expected, result} = operation;
+  if (method === "txn") return transactionText(operation, answered);
   const asked = method === "get" ? `get ${quoted(key)}`
     : method === "cas" ? `cas ${quoted(key)} ${quoted(expected)} → ${quoted(value)}` : `${method} ${quoted(key)} ${quoted(value)}`;
   if (!answered) return asked;

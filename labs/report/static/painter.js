@@ -462,7 +462,7 @@ export class Painter {
       if (x1 - x0 < SLIM && x1 - last[slot] < 3 && !isMarked) return;
       last[slot] = Math.max(last[slot], x1);
       const y = row.line - view.top - BAR / 2 + ROW * operation.row, left = Math.max(this.labels - 4, x0);
-      const width = Math.max(2, Math.min(this.width + 4, x1) - left), reads = operation.method === "get";
+      const width = Math.max(2, Math.min(this.width + 4, x1) - left), reads = operation.method === "get" || (operation.reads && !operation.writes);
       const isDim = (state.cone && !state.cone[operation.call] && !(operation.answer >= 0 && state.cone[operation.answer]))
         || (state.matches && !state.matches[operation.call] && !(operation.answer >= 0 && state.matches[operation.answer]));
       c.globalAlpha = isDim ? 0.25 : 1;
@@ -775,7 +775,9 @@ export function arrowText(trace, arrow) {
   return `${forward ? call.method : `reply to ${call.method}`}: ${from} → ${to}${how}`;
 }
 
-function barText({method, value, expected, result, answer}) {
+function barText(operation) {
+  const {method, value, expected, result, answer} = operation;
+  if (method === "txn" || method === "swap") return operationText(operation, answer >= 0);
   if (method === "get") return answer < 0 ? "get ?" : `get → ${result ?? "?"}`;
   if (method === "cas") return `cas ${expected}→${value} ${result ?? "?"}`;
   return `${method} ${value ?? ""}`;
