@@ -534,11 +534,11 @@ def bench(words: tuple[str, ...]) -> int:
 
 
 @lab.command()
-@click.argument("file", type=EXISTING_FILE, metavar="FILE")
+@click.argument("files", type=EXISTING_FILE, metavar="FILE...", nargs=-1, required=True)
 @click.option("--json", "json", is_flag=True, help="Print the result as JSON.")
 @click.option("--html", type=NEW_FILE, metavar="FILE", help="Save a picture of the history as an HTML page.")
 @click.option("--steps", type=click.IntRange(min=1), help=STEPS)
-def linearizable(file: Path, json: bool, html: Path | None, steps: int | None) -> int:
+def linearizable(files: tuple[Path, ...], json: bool, html: Path | None, steps: int | None) -> int:
     """Check whether a history is linearizable.
 
     A history is linearizable if a single server that does one operation at a time could have given the same answers.
@@ -550,12 +550,17 @@ def linearizable(file: Path, json: bool, html: Path | None, steps: int | None) -
     {"client": "2", "op": "append", "key": "k", "value": "b", "call": 0.1, "return": null}
     {"client": "1", "op": "get", "key": "k", "result": "ab", "call": 0.3, "return": 0.4}
     {"client": "2", "op": "cas", "key": "k", "value": ["ab", "c"], "result": true, "call": 0.5, "return": 0.6}
+    {"client": "1", "op": "delete", "key": "k", "call": 0.7, "return": 0.8}
+    {"client": "2", "op": "txn", "reads": {"k": null}, "writes": {"x": 1, "y": 2}, "call": 0.9, "return": 1.0}
 
-    Exit status: 0 it is linearizable, 1 it is not, 2 bad usage or a bad line, 3 stopped by --steps.
+    A write that certainly had no effect has "result": false. FILE may also be a JSON array, a log of Jepsen, or an EDN
+    history of Jepsen, Knossos, Maelstrom or Porcupine.
+
+    Exit status: 0 all are linearizable, 1 one is not, 2 bad usage or a bad line, 3 stopped by --steps.
     """
-    from labs.linearizability.judging import judge_file
+    from labs.linearizability.judging import judge_files
 
-    return judge_file(file, json, html, steps)
+    return judge_files(files, json, html, steps)
 
 
 @lab.command()

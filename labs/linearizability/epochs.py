@@ -56,7 +56,7 @@ from operator import itemgetter
 from typing import Final, Literal, NamedTuple
 
 from labs.linearizability.phrases import describe
-from labs.support.text import contrast, shown
+from labs.linearizability.values import contrast, shown
 from labs.traces.history import Operation
 
 Anomaly = Literal["lost write", "stale read", "applied twice", "value from nowhere", "order broken"]

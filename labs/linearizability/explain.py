@@ -23,14 +23,16 @@ from labs.linearizability.epochs import Ambiguous, Anomaly, Flaw, end, find_flaw
 from labs.linearizability.glance import is_plain
 from labs.linearizability.phrases import answer_of, describe
 from labs.linearizability.ranks import original, ranked
-from labs.linearizability.search import Budget, LimitExceeded, search
-from labs.support.text import contrast, shown
+from labs.linearizability.search import Budget, LimitExceeded, Progress, search
+from labs.linearizability.values import contrast, shown
 from labs.traces.history import Operation
 
 STEPS: Final = 100_000
 """The maximum number of steps that all searches for one explanation may take together."""
 STEPS_AT_ONCE: Final = 10_000
 """The maximum number of steps for each of these searches."""
+SPARE_STEPS: Final = 200
+"""Even after the shortest search, each part of the explanation gets this many steps."""
 LOOKS_A_STEP: Final = 4
 """Reading this many operations counts as one step, because long histories take time to read."""
 NEAR: Final = 10
@@ -62,13 +64,24 @@ class Expected(NamedTuple):
     """Whether this was the only possible value. False if that is not known."""
 
 
-def explain(history: Iterable[Operation]) -> Explanation:
-    """Explain why this history of one key is not linearizable."""
+def explain(history: Iterable[Operation], progress: Progress | None = None, is_quick: bool = False) -> Explanation:
+    """Explain why this history of one key is not linearizable.
+
+    The `progress` of the search that refuted it leads to the first wrong answer. With `is_quick`, the rest of the work
+    stays in proportion to that search, too.
+    """
     operations: list[Operation] = [*ranked(history)]
-    judge = Judge()
-    answer = _first_unexplained(operations, judge)
+    judge = prover = Judge()
+    if progress is None:
+        answer = _first_unexplained(operations, judge)
+    else:
+        steps = progress.steps + len(operations) + SPARE_STEPS
+        answer = _first_unexplained(operations, Judge(STEPS + 2 * steps, STEPS_AT_ONCE + 2 * steps), progress.time)
+        if is_quick:
+            steps = progress.steps // 4 + len(operations) + SPARE_STEPS
+            judge, prover = Judge(2 * steps, steps), Judge(steps, steps // 2)
     known = until(operations, end(answer))
-    flaw = _proof(known) or _smallest(answer, known, judge)
+    flaw = _proof(known) or _smallest(answer, known, judge, prover)
     sentence = f"{flaw.anomaly}: {_said(flaw.answer, expected_value(flaw.answer, known, judge))}"
     return Explanation(flaw.anomaly, f"{sentence}, {flaw.because}", tuple(map(original, (flaw.answer, *flaw.others))))
 
@@ -95,8 +108,14 @@ def _order_of(history: list[Operation], budget: Budget) -> list[Operation] | Non
 class Judge:
     """Decides whether histories are linearizable, until its steps are used up."""
 
-    def __init__(self) -> None:
-        self._left = STEPS
+    def __init__(self, steps: int = STEPS, at_once: int = STEPS_AT_ONCE) -> None:
+        self._left = steps
+        self._at_once = at_once
+
+    @property
+    def has_steps(self) -> bool:
+        """Whether any steps are left."""
+        return self._left > 0
 
     def refutes(self, history: list[Operation]) -> bool:
         """Whether the history is certainly not linearizable. False if the decision takes too many steps."""
@@ -111,16 +130,16 @@ class Judge:
         return self._spend(history, lambda budget: _order_of(history, budget), None)
 
     def _spend(self, history: list[Operation], action: Callable[[Budget], T], otherwise: T) -> T:
-        if self._left <= 0:
+        if not self.has_steps:
             return otherwise
         self._left -= len(history) // LOOKS_A_STEP
-        budget = Budget(STEPS_AT_ONCE)
+        budget = Budget(self._at_once)
         try:
             return action(budget)
         except LimitExceeded:
             return otherwise
         finally:
-            self._left -= int(STEPS_AT_ONCE - budget.left)
+            self._left -= int(self._at_once - budget.left)
 
 
 # --- the answer in question ------------------------------------------------------------------------------------------
@@ -140,12 +159,14 @@ def _unanswered(operation: Operation) -> Operation:
     return replace(operation, result=None, return_=None)
 
 
-def _first_unexplained(operations: list[Operation], judge: Judge) -> Operation:
+def _first_unexplained(operations: list[Operation], judge: Judge, right_until: float | None = None) -> Operation:
     """Return the first answer at which the history stops being linearizable.
 
     This is a binary search. If `find_flaw` finds a wrong answer, this often ends the search at once. The number of
     steps is limited. A part of the history that cannot be checked within this limit counts as linearizable. In that
     case, the result may be a later wrong answer instead of the first one.
+
+    All answers before the real time `right_until` are known to be right. The wrong one usually follows soon after.
     """
     answers = sorted((each for each in operations if each.op in ("get", "cas") and each.return_ is not None), key=end)
     returns = [end(each) for each in answers]
@@ -163,6 +184,11 @@ def _first_unexplained(operations: list[Operation], judge: Judge) -> Operation:
         return None if flaw is None else bisect_left(returns, end(flaw.answer))
 
     low, high = 0, len(answers) - 1  # the answer is in this range
+    if right_until is not None:
+        low = bisect_left(answers, right_until, hi=high, key=lambda each: end(original(each)))
+        for number in range(low, min(low + NEAR, high)):
+            if (earlier := proven(number)) is not None:
+                return answers[earlier]
     while low < high:
         for number in (high - 1, (low + high) // 2):
             if low <= number < high:
@@ -222,13 +248,16 @@ def _said(answer: Operation, expected: Expected | None) -> str:
 # --- the smallest proof ----------------------------------------------------------------------------------------------
 
 
-def _smallest(answer: Operation, known: list[Operation], judge: Judge) -> Flaw:
-    """Find a few operations that the answer contradicts. This is needed if `epochs` could not decide."""
+def _smallest(answer: Operation, known: list[Operation], judge: Judge, prover: Judge) -> Flaw:
+    """Find a few operations that the answer contradicts. This is needed if `epochs` could not decide.
+
+    `prover` has the steps for finding these operations, and `judge` those for naming the mistake.
+    """
     others = [each for each in known if each is not answer and (each.op != "get" or each.return_ is not None)]
 
     def contradicts(kept: Collection[int]) -> bool:
         named = {id(others[number]) for number in kept}
-        return judge.refutes([answer, *_without_surplus(relaxed(others, kept), named, answer)])
+        return prover.has_steps and prover.refutes([answer, *_without_surplus(relaxed(others, kept), named, answer)])
 
     kept = _needed(answer, others, contradicts)
     if kept is None:

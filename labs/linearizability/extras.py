@@ -11,6 +11,7 @@ from typing import Any, Final
 from labs.support.text import shown
 
 FIELDS: Final = frozenset(("client", "op", "key", "value", "result", "call", "return"))
+OF_TXN: Final = ("reads", "writes")
 SUCCESS: Final = re.compile(r"ok(ay)?|succe\w*|true|yes|done|(committ|complet|appli|ack)ed", re.IGNORECASE)
 FAILURE: Final = re.compile(r"err|fail|abort|reject|refus|exception|timed?.?out|unknown|^info$", re.IGNORECASE)
 OUTCOME: Final = re.compile(r"status|outcome|(^|_)(code|ok|res|result)$", re.IGNORECASE)
@@ -24,9 +25,11 @@ def beside_return(records: Iterable[object]) -> set[str]:
 
 def ignored(fields: Mapping[str, Any], not_times: Collection[str]) -> list[str]:
     """Return the unknown fields of an operation. Raises `ValueError` if one of them may change its meaning."""
-    names = [name for name in fields if name not in FIELDS]
+    names = [name for name in fields if name not in FIELDS and (fields["op"] != "txn" or name not in OF_TXN)]
     counts_as_done = fields.get("return") is not None and (fields.get("result") is not False or fields["op"] == "cas")
     for name in names:
+        if name in (*OF_TXN, "expected") and fields[name] is not None:
+            raise ValueError(f'"{name}" does not go with "op": "{fields["op"]}". See `lab linearizable --help`')
         if "return" not in fields and name not in not_times and not FAILURE.search(name):
             raise ValueError(
                 f'unknown field {shown(name)}, and no "return". Name the time of the answer "return", or write'
@@ -34,6 +37,8 @@ def ignored(fields: Mapping[str, Any], not_times: Collection[str]) -> list[str]:
             )
         if counts_as_done and _may_be_failure(name, fields[name]):
             raise ValueError(f"unknown field {shown(name)} may mean that the operation failed. {HOW_TO_FAIL}")
+    if "return" not in fields and fields.get("result") is not None:
+        names.append('result (where "return" is missing)')
     return names
 
 

@@ -6,17 +6,21 @@ import math
 import sys
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 import msgspec
 
-from labs.linearizability import Verdict, check, legal_prefix
-from labs.linearizability.phrases import describe
-from labs.linearizability.reading import BadLine, Recording, load
+from labs.linearizability import Verdict, _gave_up, by_key, check, has_transactions, legal_prefix
+from labs.linearizability.deciding import Undecided, decide
+from labs.linearizability.explain import explain
+from labs.linearizability.reading import load
+from labs.linearizability.recording import LARGEST, BadLine, Recording
+from labs.linearizability.serial_phrases import describe
+from labs.linearizability.values import Name, bare
 from labs.support.paths import short
-from labs.support.text import visible
+from labs.support.text import shown_part, visible
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
 from labs.traces.history import Operation
 
@@ -32,27 +36,78 @@ HISTORY: Final = "history.jsonl"
 """The name of a saved history, in the folder of its test or seed."""
 
 
-def judge_file(file: Path, json: bool, html: Path | None, steps: int | None) -> int:
-    """Check one history and print the result. Return the exit status. Raises `BadUsage`."""
-    if html is not None and html.resolve() == file.resolve():
+def judge_files(files: Sequence[Path], json: bool, html: Path | None, steps: int | None) -> int:
+    """Check histories and print the results. Return the exit status. Raises `BadUsage`."""
+    if html is not None and len(files) > 1:
+        raise BadUsage("--html draws one history. Name only one file")
+    if html is not None and html.resolve() == files[0].resolve():
         raise BadUsage(f"--html {html} would overwrite the history itself. Choose another file")
-    began = time.perf_counter()
     gc.disable()  # a long history has many objects but no garbage, so each collection would only cost time
-    recording = _load(file)
-    operations, lines = recording.operations, recording.lines
-    with _patience_asked():
-        verdict = check(operations, math.inf if steps is None else steps)
-    seconds = time.perf_counter() - began
-    prefix = legal_prefix(operations, verdict) if verdict.ok is False and (json or html) else []
+    verdicts: list[Verdict] = []
+    reports: list[dict[str, Any]] = []
+    unreadable: dict[str, str] = {}
+    for file in files:
+        try:
+            verdict, report = _judge_file(file, json, html, math.inf if steps is None else steps)
+        except BadUsage as error:
+            if len(files) == 1:
+                raise
+            unreadable[visible(str(file))] = visible(str(error))
+            say(visible(str(error)))
+        else:
+            verdicts.append(verdict)
+            reports.append(report)
     if json:
-        _print_json(_as_json(file, recording, lines, operations, verdict, prefix, seconds))
-    else:
-        print(_as_text(file, lines, operations, verdict, seconds))
+        several = {"version": VERSION, "histories": reports, "unreadable": unreadable}
+        _print_json(reports[0] if len(files) == 1 else several)
+    elif len(files) > 1:
+        print(_summary(verdicts), flush=True)
+    if unreadable:
+        raise BadUsage(f"{len(unreadable):,} of {len(files):,} files could not be read")
+    return _status(verdicts)
+
+
+def _judge_file(file: Path, json: bool, html: Path | None, steps: float) -> tuple[Verdict, dict[str, Any]]:
+    """Check one history. Print the result, or with `json`, return it."""
+    began = time.perf_counter()
+    recording = _load(file)
+    operations = recording.operations
+    with _patience_asked():
+        ok, explained = _decide(operations, steps, is_thorough=bool(json or html))
+    seconds = time.perf_counter() - began
+    if not json:
+        print(visible(_headline(file, recording, ok, seconds)), flush=True)
+    verdict = explained()
+    prefix = legal_prefix(operations, verdict) if verdict.operations and (json or html) else []
+    if not json:
+        for line in _details(recording, verdict):
+            print(visible(bare(line)), flush=True)
     if html is not None:
         from labs.linearizability.picture import page
 
-        _write(html, page(file.name, operations, verdict, prefix))
-    return _status([verdict])
+        if not operations:
+            raise BadUsage(f"there is nothing to draw: all operations of {file} failed")
+        _write(html, bare(page(file.name, operations, verdict, prefix)))
+    return verdict, _as_json(file, recording, verdict, prefix, seconds) if json else {}
+
+
+def _decide(operations: list[Operation], steps: float, is_thorough: bool) -> tuple[bool | None, Callable[[], Verdict]]:
+    """Return `Verdict.ok` as soon as it is known, and a function that works out the explanation."""
+    if has_transactions(operations):
+        verdict = check(operations, steps)
+        return verdict.ok, lambda: verdict
+    keys = by_key(operations)
+    found = decide(keys, steps)
+    if found is None:
+        return True, lambda: Verdict(True)
+    if isinstance(found, Undecided):
+        return None, lambda: Verdict(None, _gave_up(found.key, steps, found.reason), key=found.key)
+
+    def explained() -> Verdict:
+        anomaly, text, witness = explain(keys[found.key], found.progress, is_quick=not is_thorough)
+        return Verdict(False, text, witness, anomaly, found.key)
+
+    return False, explained
 
 
 def judge_run(run: str, json: bool, steps: int | None) -> int:
@@ -86,8 +141,7 @@ def judge_run(run: str, json: bool, steps: int | None) -> int:
         found = {"version": VERSION, "run": str(folder), "operations": operations, "histories": histories}
         _print_json({**found, "unreadable": unreadable})
     else:
-        good = sum(verdict.ok is True for verdict in verdicts.values())
-        print(f"{good:,} of {_count(len(verdicts), 'history')} linearizable, {_count(operations, 'operation')}")
+        print(f"{_summary(list(verdicts.values()))}, {_count(operations, 'operation')}")
     if unreadable:
         others = f" (and {_count(len(unreadable) - 1, 'history')} more)" if len(unreadable) > 1 else ""
         raise BadUsage(f"{next(iter(unreadable.values()))}{others}")
@@ -119,12 +173,14 @@ def _status(verdicts: Sequence[Verdict]) -> int:
 
 def _load(file: Path) -> Recording:
     try:
+        if file.stat().st_size > LARGEST:
+            raise BadUsage(f"{file} is too large: the limit is {LARGEST >> 30} GiB. Split the history by key")
         recording = load(file.read_bytes())
     except OSError as error:
         raise BadUsage(f"cannot read {file}: {error.strerror}") from None
     except BadLine as error:
         raise BadUsage(f"{file}, {error}") from None
-    if not recording.operations:
+    if not recording.operations and not recording.failed:
         raise BadUsage(f"{file} has no operations. A history has one operation on each line")
     return recording
 
@@ -139,38 +195,45 @@ def _write(file: Path, text: str) -> None:
 # --- words and JSON --------------------------------------------------------------------------------------------------
 
 
-def _as_text(file: Path, lines: list[int], operations: list[Operation], verdict: Verdict, seconds: float) -> str:
-    keys, clients = len({each.key for each in operations}), len({each.client for each in operations})
-    size = ", ".join((_count(len(operations), "operation"), _count(keys, "key"), _count(clients, "client")))
-    answer = {True: "linearizable", False: "not linearizable", None: "inconclusive"}[verdict.ok]
-    said = [f"{file}: {answer} ({size}, {seconds:.2f} s)"]
-    said += [verdict.explanation] * bool(verdict.explanation)
-    said += [
-        f"  line {number}: {describe(original)}"
-        for number, original in sorted(_found(lines, operations, verdict.operations), key=lambda each: each[0])
-    ]
-    return "\n".join(map(visible, said))
+def _summary(verdicts: Sequence[Verdict]) -> str:
+    return f"{sum(each.ok is True for each in verdicts):,} of {_count(len(verdicts), 'history')} linearizable"
+
+
+def _sizes(operations: list[Operation]) -> dict[str, int]:
+    keys = {key for each in operations for key in each.all_keys}
+    return {"operations": len(operations), "keys": len(keys), "clients": len({each.client for each in operations})}
+
+
+def _headline(file: Path, recording: Recording, ok: bool | None, seconds: float) -> str:
+    sizes = [_count(number, things[:-1]) for things, number in _sizes(recording.operations).items()]
+    if recording.failed:
+        sizes[0] += f" and {recording.failed:,} that failed"
+    good = "strictly serializable" if has_transactions(recording.operations) else "linearizable"
+    answer = {True: good, False: f"not {good}", None: "inconclusive"}[ok]
+    return f"{file}: {answer} ({', '.join(sizes)}, {seconds:.2f} s)"
+
+
+def _details(recording: Recording, verdict: Verdict) -> Iterator[str]:
+    if verdict.explanation:
+        yield verdict.explanation
+    for place in sorted(_places(recording, verdict.operations)):
+        yield f"  line {recording.lines[place]}: {describe(recording.operations[place])}"
+    if recording.ignored:
+        names = shown_part(", ".join(sorted(recording.ignored)))
+        yield f"This verdict holds only if these ignored fields do not matter: {names}"
 
 
 def _as_json(
-    file: Path,
-    recording: Recording,
-    lines: list[int],
-    operations: list[Operation],
-    verdict: Verdict,
-    prefix: list[Operation] | None,
-    seconds: float,
+    file: Path, recording: Recording, verdict: Verdict, prefix: list[Operation] | None, seconds: float
 ) -> dict[str, Any]:
     found: dict[str, Any] = {"version": VERSION, "file": visible(str(file)), **_facts(verdict)}
-    found["operations"] = len(operations)
-    found["keys"] = len({each.key for each in operations})
-    found["clients"] = len({each.client for each in operations})
-    sources = dict(zip(lines, recording.sources or operations, strict=True))
+    found |= _sizes(recording.operations)
+    found |= {"failed": recording.failed, "ignored_fields": sorted(recording.ignored)}
+    sources, lines = recording.sources or recording.text.split(b"\n"), recording.lines
     found["witness"] = [
-        {**msgspec.to_builtins(sources[number]), "line": number}
-        for number, _ in _found(lines, operations, verdict.operations)
+        {**_plain(sources[place]), "line": lines[place]} for place in _places(recording, verdict.operations)
     ]
-    found["legal_prefix"] = None if prefix is None else [number for number, _ in _found(lines, operations, prefix)]
+    found["legal_prefix"] = None if prefix is None else [lines[place] for place in _places(recording, prefix)]
     found["seconds"] = round(seconds, 3)
     return found
 
@@ -179,17 +242,27 @@ def _facts(verdict: Verdict) -> dict[str, Any]:
     return {
         "linearizable": verdict.ok,
         "anomaly": verdict.anomaly or None,
-        "key": verdict.key,
-        "explanation": verdict.explanation,
+        "key": verdict.key and bare(verdict.key),
+        "explanation": bare(verdict.explanation),
     }
 
 
-def _found(lines: list[int], operations: list[Operation], wanted: Sequence[Operation]) -> list[tuple[int, Operation]]:
-    """Return the wanted operations, each with its line number."""
-    if not wanted:
-        return []
-    places = {id(each): place for place, each in enumerate(operations)}
-    return [(lines[places[id(each)]], each) for each in wanted]
+def _places(recording: Recording, wanted: Sequence[Operation]) -> list[int]:
+    """Return the position of each wanted operation."""
+    places = {id(each): place for place, each in enumerate(recording.operations)} if wanted else {}
+    return [places[id(each)] for each in wanted]
+
+
+def _plain(value: object) -> Any:
+    """Convert the fields of an operation to types that JSON has."""
+    match value:
+        case bytes():
+            return msgspec.json.decode(value)
+        case dict():
+            return {str(key): _plain(each) for key, each in value.items()}
+        case tuple() | frozenset():
+            return [*map(_plain, value)]
+    return str(value) if isinstance(value, Name) else value
 
 
 def _count(number: int, thing: str) -> str:

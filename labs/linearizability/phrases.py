@@ -3,7 +3,7 @@
 from typing import Final
 
 from labs.linearizability.ranks import original
-from labs.support.text import shown
+from labs.linearizability.values import shown
 from labs.traces.history import Operation
 
 CLIENT_SHOWN: Final = 60

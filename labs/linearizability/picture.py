@@ -16,8 +16,8 @@ from labs.linearizability import Verdict, has_transactions
 from labs.linearizability.epochs import end
 from labs.linearizability.phrases import answer_of, time_text
 from labs.linearizability.serial_phrases import describe, values_text
+from labs.linearizability.values import bare, contrast, shown
 from labs.support.html import render
-from labs.support.text import contrast, shown
 from labs.traces.history import Operation
 
 AROUND_ANSWER: Final = (140, 30)
@@ -167,6 +167,7 @@ def _label(operation: Operation, room: int) -> str:
         )
     else:
         name, value = operation.op, operation.value or ""
+    value = bare(value)
     left = room - len(name) - 1
     if left < 2:
         return name[:room] if room < len(name) else name

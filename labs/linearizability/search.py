@@ -48,6 +48,14 @@ class Budget:
         self.left = steps
 
 
+class Progress(NamedTuple):
+    """How far a search came."""
+
+    steps: int
+    time: float
+    """The search found an order for all answers before this time."""
+
+
 class Value(NamedTuple):
     """The value of the key, and its hash."""
 
@@ -121,6 +129,11 @@ class Search:
         self.is_left = [True] * len(self.operations)
         self.end = 0
         """All operations that were taken from `left` so far have lower numbers than this."""
+        self._furthest = self._steps = 0
+
+    def progress(self) -> Progress:
+        """Return how far `run` came."""
+        return Progress(self._steps, self.calls[self._furthest - 1] if self._furthest else -math.inf)
 
     def run(self, budget: Budget) -> list[Operation] | None:
         """Return an order, or None if there is none."""
@@ -133,8 +146,10 @@ class Search:
                 if budget.left <= 0:
                     raise LimitExceeded
                 budget.left -= 1
+                self._steps += 1
                 number = candidates.pop()
                 choice, after = self._place(number, value, candidates)
+                self._furthest = max(self._furthest, self.end)
                 state = (len(after.text), after.hash, self.unseen_placed, self.end, self._holes())
                 if state not in seen and not self._is_hopeless(after):
                     seen.add(state)

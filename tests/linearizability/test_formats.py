@@ -1,11 +1,17 @@
 """Test that histories of other programs get the right verdict, or are refused with a reason."""
 
 import json
+import random
 
 import pytest
 
-from labs.linearizability import check
-from labs.linearizability.reading import BadLine, read
+from labs.linearizability import check, judging, reading
+from labs.linearizability.deciding import decide
+from labs.linearizability.explain import explain
+from labs.linearizability.reading import read
+from labs.linearizability.recording import BadLine
+from labs.support.usage import BadUsage
+from labs.traces.history import History, Operation
 
 
 def in_turn(*operations, end="return"):
@@ -47,3 +53,168 @@ def test_another_name_for_return_is_refused(name):
 def test_another_way_to_record_a_failure_is_refused(more):
     with pytest.raises(BadLine, match='Write "result": false'):
         verdict(in_turn(put("a", **more)))
+
+
+@pytest.mark.parametrize(
+    ("operations", "ok"),
+    [
+        ([get(None), put(4), get(4.0)], True),
+        ([put(4), get("4")], False),
+        ([put(1), get(True)], False),
+        ([put(0), get(None)], False),
+        ([put({"a": 1, "b": [2]}), get({"b": [2], "a": 1})], True),
+        ([put("a", key=4), get(None, key="4")], True),
+        ([put("a"), {"op": "delete"}, get(None), get("")], True),
+        ([put("a"), {"op": "delete"}, get("a")], False),
+        ([put([None, 1], op="cas", result=True), get(1)], True),
+        ([{"op": "txn", "writes": {"k": 1, "l": 2}}, put("l", op="swap"), get(2)], True),
+        ([{"op": "txn", "writes": {"k": 1, "l": 2}}, {"op": "txn", "reads": {"k": 1, "l": None}}], False),
+        ([{"op": "txn", "writes": {"k": 1}, "result": False}, get(None)], True),
+    ],
+)
+def test_values_of_any_type_in_lines_and_in_an_array(operations, ok):
+    lines = in_turn(*operations)
+    assert verdict(lines).ok is ok
+    assert verdict(json.dumps([*map(json.loads, lines.splitlines())], indent=1)).ok is ok
+
+
+def test_only_strings_are_shown_in_quotes():
+    assert 'gave "4", expected 4' in verdict(in_turn(put(4), get("4"))).explanation
+
+
+def as_edn(events, tag=""):
+    fields = (each.split(maxsplit=3) for each in events.split("; "))
+    return "\n".join(f"{tag}{{:process {p}, :type :{t}, :f :{f}, :value {v}}}" for p, t, f, v in fields)
+
+
+def as_log(events, prefix):
+    return "\n".join(prefix + "{}\t:{}\t:{}\t{}".format(*each.split(maxsplit=3)) for each in events.split("; "))
+
+
+WROTE = "0 invoke write 5; 0 ok write 5; "
+READS = "; 1 invoke read nil; 1 ok read "
+
+
+@pytest.mark.parametrize(
+    ("events", "ok"),
+    [
+        (f"{WROTE}0 invoke write 6; 0 fail write 6{READS}6", False),
+        (f"{WROTE}0 invoke write 6; 0 info write :timed-out{READS}5{READS}6", True),
+        (f"{WROTE}0 invoke write 6{READS}6{READS}5", False),
+        (f"{WROTE}0 invoke cas [5 6]; 0 fail cas [5 6]{READS}5", True),
+        (f"{WROTE}0 invoke cas [4 6]; 0 ok cas [4 6]", False),
+        (f"{WROTE}0 invoke delete nil; 0 ok delete nil{READS}nil", True),
+        (f'{WROTE}:nemesis info start {{#{{"a]"}} #object[a.B 0x1f "c"] #_x {{1 2}} \\}}}}{READS}5', True),
+        (f'0 invoke write :a; 0 ok write :a{READS}":a"', False),
+        (f"0 invoke write [1 2]; 0 ok write [1 2]; 0 invoke write [3 4]; 0 ok write [3 4]{READS}[1 2]", False),
+        ("0 invoke write [1 2]; 0 ok write [1 2]; 1 invoke read [3 nil]; 1 ok read [3 nil]", True),
+        ("0 invoke write [1 2]; 0 ok write [1 2]; 1 invoke read [1 nil]; 1 ok read [1 nil]", False),
+        ("0 invoke write [1 2]; 0 ok write [1 2]; 1 invoke cas [1 [2 3]]; 1 ok cas [1 [2 3]]", True),
+    ],
+)
+def test_events_mean_the_same_in_each_of_jepsens_formats(events, ok):
+    for text in (
+        as_edn(events),
+        as_edn(events, "#jepsen.history.Op"),
+        f"; a comment\n({as_edn(events)})",
+        f"[{as_edn(events)}]".replace("\n", " "),
+        as_log(events, ""),
+        as_log(events, "INFO  jepsen.core - starting\nINFO  jepsen.util - "),
+        as_log(events, "INFO [2020-02-02 10:00:00,000] jepsen worker 7 - jepsen.util "),
+        as_log(events, "2020-02-02 10:00:00,000{GMT}\tINFO\t[jepsen worker 7] jepsen.util: "),
+    ):
+        assert verdict(text).ok is ok, text
+
+
+@pytest.mark.parametrize(("key", "ok"), [("a", False), ("b", True)])
+def test_porcupines_events_name_their_key(key, ok):
+    events = f'0 invoke append "x" :key "a"; 0 ok append "x" :key "a"; 1 invoke get nil :key "{key}"; 1 ok get ""'
+    assert verdict(as_edn(events)).ok is ok
+
+
+REFUSED = {
+    "line 3: cannot check the queue workload": as_edn(f"{WROTE}0 invoke enqueue 1"),
+    "cannot check the broadcast workload": as_log("0 invoke broadcast 1", ""),
+    "has not invoked": as_edn("0 ok write 1"),
+    "has not completed": as_edn("0 invoke write 1; 0 invoke write 2"),
+    "expected :type": as_edn("0 invoke write 1; 0 done write 1"),
+    "differs from that of the invocation": as_edn("0 invoke write 1; 0 ok write 2"),
+    "cannot tell": as_edn("0 invoke read [1 2]; 0 ok read [1 2]"),
+    "must hold strings": as_edn("0 invoke append 1"),
+    "ends too early": "[" + as_edn("0 invoke write 1"),
+    "looks like an event": as_log("0 invoke write 1", "INFO other - "),
+    "line 1 has too many brackets": "{:value " + "[" * 5000,
+    "the array has too many brackets": "[" * 200 + "]" * 200,
+    "which nobody wrote": in_turn(get(False)),
+    "needs its value": in_turn(get(None, value="a")),
+    "does not go with": in_turn(put("a", writes={"l": "b"})),
+}
+
+
+@pytest.mark.parametrize("reason", REFUSED)
+def test_a_history_that_is_not_understood_gets_no_verdict(reason):
+    with pytest.raises(BadLine, match=reason):
+        verdict(REFUSED[reason])
+
+
+def judge(folder, *texts, json=False):
+    files = [folder / str(number) for number in range(len(texts))]
+    for file, text in zip(files, texts, strict=True):
+        file.write_text(text)
+    return judging.judge_files(files, json, None, None)
+
+
+@pytest.mark.parametrize(("module", "limit"), [(judging, "LARGEST"), (reading, "LARGEST_PARSED")])
+def test_a_large_file_is_refused(tmp_path, monkeypatch, module, limit):
+    monkeypatch.setattr(module, limit, 10)
+    with pytest.raises(BadUsage, match="too large"):
+        judge(tmp_path, as_edn("0 invoke write 1"))
+
+
+def test_ignored_fields_are_named(tmp_path, capsys):
+    assert judge(tmp_path, in_turn(put("a", node="n1", ok=True))) == 0
+    assert "ignored fields do not matter: node, ok" in capsys.readouterr().out
+
+
+def test_each_of_several_files_gets_its_verdict(tmp_path, capsys):
+    good, bad = in_turn(put(1)), as_edn(f"{WROTE}0 invoke write 6{READS}:b")
+    assert judge(tmp_path, bad, good) == 1
+    assert capsys.readouterr().out.endswith("1 of 2 histories linearizable\n")
+    with pytest.raises(BadUsage, match="1 of 3 files could not be read"):
+        judge(tmp_path, "{", good, bad, json=True)
+    first, second = json.loads(capsys.readouterr().out)["histories"]
+    assert (first["linearizable"], second["witness"][0]["line"], second["witness"][0]["result"]) == (True, 4, ":b")
+
+
+def test_the_verdict_is_printed_before_the_explanation_is_sought(tmp_path, capsys, monkeypatch):
+    printed = []
+    monkeypatch.setattr(
+        judging, "explain", lambda *given, **_: printed.append(capsys.readouterr().out) or explain(*given)
+    )
+    judge(tmp_path, in_turn(put(1), get(2)))
+    assert "not linearizable" in printed[0]
+
+
+def test_the_quick_explanation_blames_the_same_answer_as_the_thorough_one():
+    chance, compared = random.Random(1), 0
+    for _ in range(400):
+        kinds = chance.choice([("put", "get"), ("put", "get", "cas"), ("put", "put", "get", "append")])
+        history = [Operation("0", "put", "k", value, call=0, return_=0) for value in "abab"]
+        for call in range(1, 10):
+            op, one, other = chance.choice(kinds), chance.choice("abc"), chance.choice("ab")
+            result = {"get": other, "cas": chance.choice(("yes", "no"))}.get(op)
+            history.append(Operation(str(call), op, "k", one, result, call, call + chance.randrange(4), other))
+        if (found := decide({"k": history}, 10**6)) and found.progress:
+            compared += 1
+            assert explain(history, found.progress, is_quick=True).operations[0] is explain(history).operations[0]
+    assert compared > 100
+
+
+def test_saved_transactions_are_read_back(tmp_path):
+    history = History()
+    history.end_transaction(history.begin_swap("a", 0.0, "x", "y"), now=1.0)
+    history.begin_transaction("a", 2.0, reads=["x"], writes={"y": "1"})
+    history.begin_transaction("b", 3.0)
+    history.write(tmp_path / "history.jsonl")
+    assert read((tmp_path / "history.jsonl").read_bytes()) == history.operations
+    assert judging.judge_run(str(tmp_path), False, None) == 0

@@ -14,7 +14,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from labs.cli import lab
-from labs.linearizability import Verdict, judging
+from labs.linearizability import judging
 from labs.runner.in_simulation import KEPT_HISTORIES
 from labs.support.usage import BadUsage
 from tests import commands
@@ -91,14 +91,14 @@ def test_clients_may_be_numbers_and_returns_null_or_absent(tmp_path: Path) -> No
         (PUT.replace('"1"', "1.5"), 'line 2: expected "client" to be a string or a whole number, got 1.5'),
         (PUT.replace("2}", "1e400}"), "line 2 cannot be read as JSON: Number out of range"),
         ("[]", "line 2: expected an object"),
-        (FRESH.replace('"get"', '"read"'), 'line 2: expected "op" to be get, put, append or cas, got "read"'),
-        (FRESH.replace('"key": "k", ', ""), 'line 2: expected "key" to be a string, got nothing'),
+        (FRESH.replace('"get"', '"read"'), 'line 2: expected "op" to be get, put, append, delete, cas, txn or swap'),
+        (FRESH.replace('"key": "k", ', ""), 'line 2: expected "key" to be a string or a whole number, got nothing'),
         (FRESH.replace('"call": 3', '"call": "3"'), 'line 2: expected "call" to be a number, got "3"'),
         (FRESH.replace('"call": 3, ', ""), 'line 2: expected "call" to be a number, got nothing'),
         (FRESH.replace('"return": 4', '"return": 2'), 'line 2: "return" 2 is before "call" 3'),
-        (FRESH.replace('"result": "a", ', ""), 'line 2: expected the "result" of a get that returned to be a string'),
-        (PUT.replace('"value": "a"', '"value": 5'), 'line 2: expected "value" to be a string, got 5'),
-        (PUT.replace('"put"', '"cas"'), 'line 2: expected the "value" of a cas to be two strings'),
+        (FRESH.replace('"result": "a", ', ""), 'line 2: a get that returned needs its value in "result"'),
+        (PUT.replace('"a"', "5").replace("put", "append"), 'line 2: expected "value" to be a string, got 5'),
+        (PUT.replace('"put"', '"cas"'), 'line 2: expected the "value" of a cas to be two values'),
         (
             PUT.replace('"put"', '"cas"').replace('"a"', '["a", "b"]'),
             'line 2: expected the "result" of a cas to be true if it found what it expected, else false; got null',
@@ -193,13 +193,12 @@ def test_without_a_limit_of_steps_the_history_is_decided(tmp_path: Path) -> None
 def test_a_long_search_is_announced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     said = threading.Event()
 
-    def check(*_: object) -> Verdict:
+    def decide(*_: object) -> None:
         assert said.wait(60.0), "there was no message about the long search"
-        return Verdict(True)
 
     monkeypatch.setattr(judging, "LONG", 0.0)
     monkeypatch.setattr(judging, "say", lambda _: said.set())
-    monkeypatch.setattr(judging, "check", check)
+    monkeypatch.setattr(judging, "decide", decide)
     assert status(judge(tmp_path, PUT)) == 0
 
 

@@ -1,0 +1,44 @@
+"""The result of reading a history, and the limits that all formats share."""
+
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from labs.traces.history import Operation
+
+LARGEST: Final = 1024**3
+"""The maximum size of a file, in bytes."""
+LARGEST_PARSED: Final = 64 * 1024**2
+"""The maximum size for all formats but JSON lines, which is much faster to read."""
+DEEPEST: Final = 100
+"""The maximum number of brackets within brackets."""
+TOO_DEEP: Final = f"has too many brackets within brackets (the limit is {DEEPEST})"
+
+
+class BadLine(ValueError):
+    """A history cannot be understood. The message contains the line number and the reason."""
+
+
+@dataclass(slots=True)
+class Recording:
+    """The operations of a file. Those that certainly had no effect are left out."""
+
+    operations: list[Operation] = field(default_factory=list)
+    lines: list[int] = field(default_factory=list)
+    """The line on which each operation begins."""
+    sources: list[dict[str, Any]] = field(default_factory=list)
+    """Each operation as an object of our JSON format. Empty if there is a `text` instead."""
+    text: bytes = b""
+    """The file, if each of its lines is one of the operations, as JSON."""
+    failed: int = 0
+    """The number of operations that were left out."""
+    ignored: set[str] = field(default_factory=set)
+    """The names of the fields that were not used."""
+
+    def add(self, operation: Operation | None, line: int, source: dict[str, Any]) -> None:
+        """Add an operation. None stands for one that failed."""
+        if operation is None:
+            self.failed += 1
+        else:
+            self.operations.append(operation)
+            self.lines.append(line)
+            self.sources.append(source)
