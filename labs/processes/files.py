@@ -75,3 +75,9 @@ def remove_tree(folder: Path) -> None:
     if folder.exists():
         for command in (["chmod", "-R", "u+rwX"], ["rm", "-rf"]):
             subprocess.run([*command, "--", str(folder)], stderr=subprocess.DEVNULL, check=False)
+
+
+def find(folder: Path, pattern: str) -> list[Path]:
+    """Like `Path.rglob`, but skip folders that are deleted meanwhile, and do not fail at strange links."""
+    paths = (Path(parent, name) for parent, folders, names in os.walk(folder) for name in (*folders, *names))
+    return [path for path in paths if path.match(pattern)]

@@ -11,7 +11,7 @@ from typing import Final
 import psutil
 
 from labs.processes import system
-from labs.processes.files import remove_tree
+from labs.processes.files import find, remove_tree
 
 KEEPERS: Final = frozenset({"labs.processes.forkserver", "labs.sandbox.confined_forkserver"})
 """The modules that a keeper can run."""
@@ -68,7 +68,7 @@ def sweep(run: str, *folders: Path) -> Leftovers:
     Close the run's keepers first, because they are processes of the run, too.
     """
     processes = list(belonging(run))
-    nets = [net for folder in folders for net in folder.rglob("net")]
+    nets = [net for folder in folders for net in find(folder, "net")]
     nets += Path(tempfile.gettempdir()).glob(f"{_prefix(run)}*")
     sockets = [file for net in nets for file in net.rglob("*") if not file.is_dir()]
     for process in processes:

@@ -18,7 +18,7 @@ import msgspec
 from msgspec.structs import replace
 
 from labs.course.grade.grades import Outcome, TestGrade, points, test_grades
-from labs.processes import leftovers, logs, system
+from labs.processes import files, leftovers, logs, system
 from labs.runner.options import TestOptions
 from labs.sandbox.layers import FOUND, Findings, Layer, Name
 from labs.sandbox.limits import Limits
@@ -165,7 +165,7 @@ class Running:
 
     def _poll(self) -> GradingResult | None:
         if self._process is None or self._process.poll() is not None:
-            for log in self._part.glob("**/logs/*.log"):
+            for log in files.find(self._part, "logs/*.log"):
                 logs.shorten(log, 2 * logs.MOST_KEPT)  # after a crash, nobody has shortened it
             return None if self._continue_after_crash() else self._came()
         if self._told is None and self.seconds > self.job.seconds:
