@@ -400,7 +400,26 @@ def move() -> Picture:
     return picture
 
 
+def commit() -> Picture:
+    """Transactions: two-phase commit of a Swap."""
+    lanes = {"clerk": 80, "coordinator": 320, "participant": 620}
+    picture = Sequence("Two-phase commit of a Swap", lanes, 860, 400)
+    picture.say(80, "clerk", "coordinator", "swap(a, b)")
+    picture.note(102, "coordinator", "log: lock a, which is 1")
+    picture.say(142, "coordinator", "participant", "Prepare", "blue")
+    picture.note(164, "participant", "log: lock b")
+    picture.say(186, "participant", "coordinator", "yes, b is 2")
+    picture.note(222, "coordinator", "log: commit, a = 2, unlock a", "green")
+    picture.say(250, "coordinator", "clerk", "Done", "green")
+    picture.say(270, "coordinator", "participant", "Commit, b = 1", "blue")
+    picture.note(294, "participant", "log: b = 1, unlock b", "green")
+    picture.say(318, "participant", "coordinator", "Done")
+    picture.note(354, "coordinator", "log: forget the attempt")
+    return picture
+
+
 PICTURES: Final = {
+    "examples/transactions/pictures/commit.svg": commit,
     "examples/counter/pictures/counter.svg": counter,
     "examples/counter/pictures/lost_reply.svg": lost_reply,
     "lab1_pbservice/pictures/overview.svg": overview1,

@@ -7,6 +7,7 @@ import time
 from rich.console import Console
 from rich.text import Text
 
+from labs.support.course import built_in
 from labs.support.paths import is_checkout, root
 from labs.support.usage import FAILED, PASSED, BadUsage
 
@@ -14,6 +15,7 @@ from labs.support.usage import FAILED, PASSED, BadUsage
 def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
     """Return the commands in order. The tests come last, because their last line is the most interesting one."""
     tests = f"pytest -q -n {workers} --dist worksteal --world both --seeds {seeds} tests"
+    examples = [lab.tests for lab in built_in() if lab.optional and lab.tests.is_relative_to(root() / "examples")]
     mutants = ["tests.mutants", "--exit-zero", "--results", time.strftime("runs/mutants-%Y%m%d-%H%M%S.jsonl")]
     return {
         "lint": ["ruff", "check", "."],
@@ -23,6 +25,10 @@ def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
         **{
             f"types of {file.parent.name}": ["mypy", "--config-file", str(file.relative_to(root()))]
             for file in sorted(root().glob("examples/*/mypy.ini"))
+        },
+        **{
+            f"tests of {folder.name}": [*f"pytest -q -n {workers} --world sim --seeds {seeds}".split(), str(folder)]
+            for folder in examples
         },
         **({} if quick else {"mutants": mutants}),
         "tests": tests.split() + (["--quick"] if quick else []),

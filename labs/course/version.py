@@ -4,7 +4,7 @@ import hashlib
 from functools import cache
 
 from labs import starter
-from labs.support.course import Course, course
+from labs.support.course import Course, built_in, course
 from labs.support.paths import LABS, packages_folder
 
 
@@ -15,11 +15,12 @@ def version() -> str:
 
 @cache
 def _version(chosen: Course) -> str:
-    others = ("course", "benchmark", "checking.py", "graded", "tutorial", "starter/skeleton", "runner/pytest_entry")
+    parts = ("course", "benchmark", "checking.py", "graded", "starter/skeleton", "runner/pytest_entry")
+    others = [*(LABS / name for name in parts), *(lab.folder for lab in built_in())]
     files = {
         str(file.relative_to(packages_folder())): file
         for file in (*starter.all_files(packages_folder() / "common"), *starter.all_files(LABS))
-        if file.suffix == ".py" and not any(file.is_relative_to(LABS / name) for name in others)
+        if file.suffix == ".py" and not any(map(file.is_relative_to, others))
     }
     for lab in chosen.labs:
         tests = (file for suite in lab.suites for file in lab.test_files(suite))

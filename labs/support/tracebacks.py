@@ -14,7 +14,12 @@ from labs.support.course import built_in
 
 _ROOT: Final = str(Path(__file__).parents[2]) + os.sep
 _OWN: Final = tuple(
-    os.path.join(_ROOT, folder, "") for folder in ("labs/graded", "labs/tutorial", *(lab.package for lab in built_in()))
+    os.path.join(_ROOT, folder, "")
+    for folder in (
+        "labs/graded",
+        "labs/tutorial",
+        *(each for lab in built_in() for each in (lab.package, f"labs/{lab.name}")),
+    )
 )
 """If tests and servers are installed in the same folder as the harness, their paths begin like this."""
 _FOREIGN: Final = (

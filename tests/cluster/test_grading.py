@@ -10,6 +10,7 @@ import pytest
 
 from labs.cluster.grading import GradingInfo, check_appends, expect_equal, grade_of, graded, token
 from labs.runner.discovery import graded_items
+from labs.support.course import course
 from labs.support.suites import OPTIONAL, SUITES, Suite, find_suites, suite_files
 
 LABS = sorted({suite.lab for suite in SUITES})
@@ -17,6 +18,7 @@ ALL_SUITES = (*SUITES, *OPTIONAL)
 
 
 def module_in(file: Path) -> ModuleType:
+    course().load_messages()
     spec = importlib.util.spec_from_file_location(f"graded_{file.stem}", file)
     assert spec is not None
     assert spec.loader is not None
@@ -43,9 +45,9 @@ def test_a_lab_is_worth_100_points(lab: str) -> None:
 
 
 def test_optional_parts_have_points_of_their_own_and_only_run_if_they_are_named() -> None:
-    assert [sum(grade.points for grade in grades_of(suite)) for suite in OPTIONAL] == [50, 24]
+    assert [sum(grade.points for grade in grades_of(suite)) for suite in OPTIONAL] == [50, 24, 100]
     for suite in OPTIONAL:
-        assert suite not in find_suites(suite.package)
+        assert suite.name == suite.package or suite not in find_suites(suite.package)
         assert find_suites(suite.name) == (suite,)
 
 

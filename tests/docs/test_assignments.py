@@ -10,6 +10,7 @@ import pytest
 from docs.pictures import PICTURES, draw
 from labs import starter
 from labs.runner.discovery import graded_items
+from labs.support.course import course
 from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, suite_files
 
 ROOT: Final = Path(__file__).parents[2]
@@ -36,7 +37,8 @@ def test_an_assignment_names_tests_that_exist(assignment: Path) -> None:
 
 @pytest.mark.parametrize("suite", [*SUITES, *OPTIONAL], ids=lambda suite: suite.name)
 def test_an_assignment_has_the_rules_of_its_tests_and_names_the_essential_ones(suite):
-    text = (ROOT / suite.package / ("DURABILITY.md" if suite in OPTIONAL else "README.md")).read_text()
+    files = starter.starting_files(course().lab_of(suite.package))
+    text = files[Path("DURABILITY.md" if "durability" in suite.name else "README.md")].read_text()
     rules = set(re.findall(r"\*\*([A-Z]\d+)\.", text))
     grades = [item.grade for item in graded_items(suite).values()]
     assert not [grade.title for grade in grades if not (grade.catches and grade.rules and rules >= {*grade.rules})]
@@ -52,7 +54,7 @@ def test_an_assignment_has_no_lines_that_are_too_long_for_a_terminal(assignment:
     assert max(map(len, assignment.read_text().splitlines())) <= 130
 
 
-@pytest.mark.parametrize("lab", ["lab1", "lab2", "lab3", "counter"])
+@pytest.mark.parametrize("lab", ["lab1", "lab2", "lab3", "counter", "transactions"])
 def test_an_assignment_is_handed_out_with_its_pictures(lab: str, tmp_path: Path) -> None:
     text = (starter.new(lab, tmp_path) / "README.md").read_text()
     shown = {picture for _, picture in PICTURE.findall(text)}

@@ -25,12 +25,13 @@ def test_setup_cfg_lists_every_package(config: configparser.ConfigParser) -> Non
     listed = set(config["options"]["packages"].split())
     folders = {
         file.parent
-        for top in ("common", "labs", "lab?_*", "tests/graded", "examples/counter")
+        for top in ("common", "labs", "lab?_*", "tests/graded", "examples/counter", "examples/transactions")
         for file in ROOT.glob(f"{top}/**/*.py")
         if "skeleton" not in file.parts  # the skeleton is copied, never imported
     }
     there = {".".join(folder.relative_to(ROOT).parts) for folder in folders}
     moved = {name.replace("tests.graded", "labs.graded").replace("examples.counter", "labs.tutorial") for name in there}
+    moved = {name.replace("examples.", "labs.") for name in moved}
     assert listed == moved - {"labs.runner.pytest_entry"} | {"labs.graded", "distributed_systems_labs_pytest"}
 
 

@@ -1,0 +1,1 @@
+"""Transactions over shards, with two-phase commit between Paxos groups."""
