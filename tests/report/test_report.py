@@ -92,6 +92,20 @@ def old_primary() -> tuple[Header, list[Event]]:
 # --- the diagram -----------------------------------------------------------------------------------------------------
 
 
+def test_a_transaction_is_shown_with_all_its_keys(opened: Open) -> None:
+    page = opened(
+        Header(world="sim", package="store"),
+        [
+            Event(
+                0.1, "call", "ck-1", id=1, method="txn", body={"key": "a", "reads": ["a", "b"], "writes": {"c": "3"}}
+            ),
+            Event(0.2, "answer", "ck-1", id=1, method="txn", body={"a": "1", "b": "2"}),
+            Event(0.3, "verdict", text="fractured read", body={"status": "failed", "where": "", "proof": [1]}),
+        ],
+    )
+    assert 'get a="1" b="2"; put c="3"' in page.inner_text("body")
+
+
 def test_a_trace_is_drawn(opened: Open) -> None:
     header, found = made_up(COUNT)
     page = opened(header, found)
