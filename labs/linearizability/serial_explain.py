@@ -19,7 +19,7 @@ from labs.linearizability.search import Budget, LimitExceeded
 from labs.linearizability.serial_phrases import describe, values_text
 from labs.linearizability.serial_search import require_order
 from labs.linearizability.serial_steps import NoOrder, reads_of, writes_of
-from labs.support.text import shown
+from labs.linearizability.values import shown
 from labs.traces.history import Operation
 
 EFFORT: Final = 200_000
@@ -121,11 +121,17 @@ def explain(history: Sequence[Operation], near: float) -> Finding:
     proof = evidence.proof(near)
     readers = [each for each in proof if reads_of(each) or each.op == "cas"]
     readers = sorted(readers, key=end, reverse=True) if len(proof) <= MOST_NAMED else readers[:MOST_NAMED]
+    # Swaps hide where a value comes from. Those before or after the proof must not keep us from naming the anomaly.
+    background = evidence.background(proof)
+    first, last = min(each.call for each in (*proof, *background) if each.op != "swap"), max(map(end, proof))
+    evidence = Evidence(
+        [each for each in history if each.call <= last and (end(each) if each.op == "swap" else each.call) >= first]
+    )
     for rule in (_impossible_values, _fractured_reads, _missed_updates, _stale_reads):
         for reader in readers:
             for finding in rule(evidence, reader, proof[: 4 * MOST_NAMED]):
                 return finding
-    others = [each for each in proof if each is not readers[0]] + evidence.background(proof)[::-1]
+    others = [each for each in proof if each is not readers[0]] + background[::-1]
     named = sorted(others[:MOST_NAMED], key=lambda each: each.call)
     texts = [*map(_told, named), *[f"and {len(others) - len(named):,} more"] * (len(others) > len(named))]
     reason = f"no order of these operations explains that: {'; '.join(texts)}" if named else "no write explains that"

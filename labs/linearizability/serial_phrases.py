@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from labs.linearizability import phrases
-from labs.support.text import shown
+from labs.linearizability.values import shown
 from labs.traces.history import Operation
 
 

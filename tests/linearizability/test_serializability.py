@@ -120,6 +120,11 @@ def test_an_anomaly_is_named_and_drawn_among_innocent_operations(anomaly, proof)
     assert "key 1" not in drawn
 
 
+def test_earlier_and_later_swaps_do_not_hide_the_name():
+    swaps = [Operation("ck", "swap", "a", "b", None, call, call + 1) for call in (-5, 5)]
+    assert check([*swaps, BOTH, txn(0, 2, {"a": "1", "b": ""})]).anomaly == "fractured read"
+
+
 @pytest.mark.parametrize(("clients", "swaps"), [(20, 0.0), (5, 0.2)])
 def test_unique_values_need_few_steps(clients, swaps):
     assert check(transactions(Random(1), clients, 2000, 10, swaps), step_limit=10_000).ok
