@@ -5,7 +5,7 @@ A history is linearizable if a single server that does one operation at a time c
 Each key is checked on its own. This is enough, because a history is linearizable if and only if the history of each key
 is linearizable (Herlihy and Wing, "Linearizability: a correctness condition for concurrent objects", 1990, theorem 1).
 
-There are three checks. A key goes through the next check only if the previous one could not decide:
+`deciding` runs three checks. A key goes through the next check only if the previous one could not decide:
 
 * `glance`: Tries the most likely order of the operations. Most correct histories pass this check.
 * `epochs`: Finds every mistake in almost linear time, if each value shows which write it comes from.
@@ -24,7 +24,7 @@ The other modules explain the result and read histories from files:
 * `ranks`: Replaces times by their order, so that no two events are simultaneous.
 * `phrases`: Describes operations in words.
 * `picture`: Draws the explanation as a page.
-* `reading`: Reads histories from files.
+* `reading`: Reads histories from files, with `json_history` for our format, and `jepsen` and `edn` for others.
 * `judging`: The commands `lab linearizable` and `lab recheck`.
 
 The search gives up after a number of steps, not after a time, so a history has the same verdict on every machine. If
@@ -32,15 +32,14 @@ it gives up, the verdict is "inconclusive", never "passed".
 """
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from labs.linearizability.epochs import Ambiguous, find_flaw
+from labs.linearizability.deciding import Undecided, decide
 from labs.linearizability.explain import explain, order_before
-from labs.linearizability.glance import is_plain
-from labs.linearizability.search import Budget, LimitExceeded, search
-from labs.support.text import shown
+from labs.linearizability.search import Budget, LimitExceeded
+from labs.linearizability.values import shown
 from labs.traces.history import Operation
 
 STEP_LIMIT: Final = 2_000_000
@@ -63,6 +62,10 @@ class Verdict:
     """The key whose history is not linearizable, or could not be checked. None if the history is linearizable."""
 
 
+LazyVerdict = tuple[bool | None, Callable[[], Verdict]]
+"""`Verdict.ok`, and a function that works out the whole verdict."""
+
+
 def check(operations: Iterable[Operation], step_limit: float = STEP_LIMIT) -> Verdict:
     """Check a history of gets, puts, appends and cas (compare-and-swap). At first each key holds the empty string.
 
@@ -74,26 +77,26 @@ def check(operations: Iterable[Operation], step_limit: float = STEP_LIMIT) -> Ve
     An operation without a return may have taken effect at any time after its call, or never. Events with the same
     time count as concurrent.
     """
-    operations = list(operations)
+    _, explained = check_lazily(list(operations), step_limit, is_thorough=True)
+    return explained()
+
+
+def check_lazily(operations: list[Operation], step_limit: float, is_thorough: bool) -> LazyVerdict:
+    """Like `check`, but return before the explanation is worked out. A thorough explanation may take long."""
     if has_transactions(operations):
-        return _check_transactions(operations, step_limit)
-    hard: list[tuple[str, list[Operation], str]] = []
-    for key, history in by_key(operations).items():
-        if not is_plain(history):
-            try:
-                if find_flaw(history):
-                    return _bad(key, history)
-            except Ambiguous as why:
-                hard.append((key, history, str(why)))
-    budget = Budget(step_limit)
-    given_up = None
-    for key, history, reason in sorted(hard, key=lambda each: len(each[1])):
-        try:
-            if search(history, budget) is None:
-                return _bad(key, history)
-        except LimitExceeded:
-            given_up = given_up or Verdict(None, _gave_up(key, step_limit, reason), key=key)
-    return given_up or Verdict(True)
+        return _check_transactions(operations, step_limit, is_thorough)
+    keys = by_key(operations)
+    found = decide(keys, step_limit)
+    if found is None:
+        return True, lambda: Verdict(True)
+    if isinstance(found, Undecided):
+        return None, lambda: Verdict(None, _gave_up(found.key, step_limit, found.reason), key=found.key)
+
+    def explained() -> Verdict:
+        anomaly, text, witness = explain(keys[found.key], found.progress, is_quick=not is_thorough)
+        return Verdict(False, text, witness, anomaly, found.key)
+
+    return False, explained
 
 
 def has_transactions(operations: Iterable[Operation]) -> bool:
@@ -101,31 +104,32 @@ def has_transactions(operations: Iterable[Operation]) -> bool:
     return not {each.op for each in operations}.isdisjoint(("txn", "swap"))
 
 
-def _check_transactions(operations: list[Operation], step_limit: float) -> Verdict:
+def _check_transactions(operations: list[Operation], step_limit: float, is_thorough: bool) -> LazyVerdict:
     from labs.linearizability import serial_explain, serial_search, serial_steps
 
     joined = {key for each in operations if each.op in ("txn", "swap") for key in each.all_keys}
-    rest = check([each for each in operations if each.op != "txn" and each.key not in joined], step_limit)
-    if rest.ok is False:
-        return rest
+    others = [each for each in operations if each.op != "txn" and each.key not in joined]
+    ok, of_others = check_lazily(others, step_limit, is_thorough)
+    if ok is False:
+        return ok, of_others
     history = [each for each in operations if each.op == "txn" or each.key in joined]
     try:
         serial_search.require_order(history, Budget(step_limit))
     except serial_steps.NoOrder as flaw:
-        found = serial_explain.explain(history, flaw.near)
-        return Verdict(False, found.text, found.operations, found.anomaly, found.key)
+        near = flaw.near
+
+        def explained() -> Verdict:
+            found = serial_explain.explain(history, near)
+            return Verdict(False, found.text, found.operations, found.anomaly, found.key)
+
+        return False, explained
     except LimitExceeded:
-        return Verdict(
+        return None, lambda: Verdict(
             None,
             f"gave up on the transactions: {step_limit:,} steps of the search were not enough to decide. Give each"
             " write a value of its own, use fewer swaps or fewer clients at once, or allow more steps",
         )
-    return rest
-
-
-def _bad(key: str, history: list[Operation]) -> Verdict:
-    anomaly, text, witness = explain(history)
-    return Verdict(False, text, witness, anomaly, key)
+    return ok, of_others
 
 
 def by_key(operations: Iterable[Operation]) -> dict[str, list[Operation]]:

@@ -6,18 +6,16 @@ import math
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 import msgspec
 
-from labs.linearizability import Verdict, _gave_up, by_key, check, has_transactions, legal_prefix
-from labs.linearizability.deciding import Undecided, decide
-from labs.linearizability.explain import explain
+from labs.linearizability import Verdict, check, check_lazily, has_transactions, legal_prefix
+from labs.linearizability.phrases import describe
 from labs.linearizability.reading import load
 from labs.linearizability.recording import LARGEST, BadLine, Recording
-from labs.linearizability.serial_phrases import describe
 from labs.linearizability.values import Name, bare
 from labs.support.paths import short
 from labs.support.text import shown_part, visible
@@ -73,7 +71,7 @@ def _judge_file(file: Path, json: bool, html: Path | None, steps: float) -> tupl
     recording = _load(file)
     operations = recording.operations
     with _patience_asked():
-        ok, explained = _decide(operations, steps, is_thorough=bool(json or html))
+        ok, explained = check_lazily(operations, steps, is_thorough=bool(json or html))
     seconds = time.perf_counter() - began
     if not json:
         print(visible(_headline(file, recording, ok, seconds)), flush=True)
@@ -89,25 +87,6 @@ def _judge_file(file: Path, json: bool, html: Path | None, steps: float) -> tupl
             raise BadUsage(f"there is nothing to draw: all operations of {file} failed")
         _write(html, bare(page(file.name, operations, verdict, prefix)))
     return verdict, _as_json(file, recording, verdict, prefix, seconds) if json else {}
-
-
-def _decide(operations: list[Operation], steps: float, is_thorough: bool) -> tuple[bool | None, Callable[[], Verdict]]:
-    """Return `Verdict.ok` as soon as it is known, and a function that works out the explanation."""
-    if has_transactions(operations):
-        verdict = check(operations, steps)
-        return verdict.ok, lambda: verdict
-    keys = by_key(operations)
-    found = decide(keys, steps)
-    if found is None:
-        return True, lambda: Verdict(True)
-    if isinstance(found, Undecided):
-        return None, lambda: Verdict(None, _gave_up(found.key, steps, found.reason), key=found.key)
-
-    def explained() -> Verdict:
-        anomaly, text, witness = explain(keys[found.key], found.progress, is_quick=not is_thorough)
-        return Verdict(False, text, witness, anomaly, found.key)
-
-    return False, explained
 
 
 def judge_run(run: str, json: bool, steps: int | None) -> int:

@@ -1,5 +1,6 @@
 """Describe operations in words."""
 
+from collections.abc import Mapping
 from typing import Final
 
 from labs.linearizability.ranks import original
@@ -12,8 +13,7 @@ CLIENT_SHOWN: Final = 60
 
 def describe(operation: Operation) -> str:
     """Describe an operation in words, with its real times."""
-    arguments = {"get": (), "cas": (operation.expected, operation.value)}.get(operation.op, (operation.value,))
-    call = f"{operation.op.capitalize()}({', '.join(shown(each or '') for each in (operation.key, *arguments))})"
+    call = f"{operation.op.capitalize()}({_arguments(operation)})"
     client = operation.client
     if len(client) > CLIENT_SHOWN:
         client = client[:CLIENT_SHOWN] + "…"
@@ -22,6 +22,20 @@ def describe(operation: Operation) -> str:
         return f"{call} by {client} ({time_text(begin)} to no answer yet)"
     begun, ended = times_text(begin, finish)
     return f"{call} by {client} ({begun} to {ended})"
+
+
+def _arguments(operation: Operation) -> str:
+    if operation.op == "txn":
+        reads = [f"read {', '.join(map(shown, operation.reads))}"] if operation.reads else []
+        writes = [f"write {values_text(operation.writes)}"] if operation.writes else []
+        return "; ".join(reads + writes)
+    values = {"get": (), "cas": (operation.expected, operation.value)}.get(operation.op, (operation.value,))
+    return ", ".join(shown(each or "") for each in (operation.key, *values))
+
+
+def values_text(values: Mapping[str, str | None]) -> str:
+    """Format keys with their values."""
+    return "{" + ", ".join(f"{shown(key)}: {shown(value or '')}" for key, value in values.items()) + "}"
 
 
 def answer_of(operation: Operation) -> str:

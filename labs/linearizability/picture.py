@@ -14,8 +14,7 @@ from typing import Final
 
 from labs.linearizability import Verdict, has_transactions
 from labs.linearizability.epochs import end
-from labs.linearizability.phrases import answer_of, time_text
-from labs.linearizability.serial_phrases import describe, values_text
+from labs.linearizability.phrases import answer_of, describe, time_text, values_text
 from labs.linearizability.values import bare, contrast, shown
 from labs.support.html import render
 from labs.traces.history import Operation

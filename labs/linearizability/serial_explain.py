@@ -14,9 +14,8 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from labs.linearizability.epochs import end
-from labs.linearizability.phrases import answer_of
+from labs.linearizability.phrases import answer_of, describe, values_text
 from labs.linearizability.search import Budget, LimitExceeded
-from labs.linearizability.serial_phrases import describe, values_text
 from labs.linearizability.serial_search import require_order
 from labs.linearizability.serial_steps import NoOrder, reads_of, writes_of
 from labs.linearizability.values import shown

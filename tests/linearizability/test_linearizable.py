@@ -198,7 +198,7 @@ def test_a_long_search_is_announced(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
     monkeypatch.setattr(judging, "LONG", 0.0)
     monkeypatch.setattr(judging, "say", lambda _: said.set())
-    monkeypatch.setattr(judging, "decide", decide)
+    monkeypatch.setattr("labs.linearizability.decide", decide)
     assert status(judge(tmp_path, PUT)) == 0
 
 
