@@ -200,7 +200,7 @@ async def use_every_operation(store: Store, a: str, b: str, c: str) -> None:
     await store.until_unlocked()
 
 
-@graded(part="A", points=6, within=60, rules="T1 T13")
+@graded(part="A", points=4, within=60, rules="T1 T13")
 async def test_one_group(cluster: Cluster) -> None:
     """Transactions within one group.
 
@@ -210,7 +210,7 @@ async def test_one_group(cluster: Cluster) -> None:
     await use_every_operation(store, "a", "b", "c")
 
 
-@graded(part="A", points=8, within=60, rules="T1 T6")
+@graded(part="A", points=6, within=60, rules="T1 T6")
 async def test_three_groups(cluster: Cluster) -> None:
     """Transactions over three groups.
 
@@ -220,7 +220,7 @@ async def test_three_groups(cluster: Cluster) -> None:
     await use_every_operation(store, *keys)
 
 
-@graded(part="A", points=6, within=90, rules="T2 T7 T8")
+@graded(part="A", points=4, within=90, rules="T2 T7 T8")
 async def test_opposite_orders(cluster: Cluster) -> None:
     """Writers take the same keys in opposite orders, and a reader never sees half a write.
 
@@ -569,6 +569,47 @@ async def test_doubled_requests(cluster: Cluster) -> None:
     await store.expect({a: "new", b: "new"})
 
 
+@graded(part="D", points=2, within=60, rules="T10")
+async def test_attempts_end_out_of_order(cluster: Cluster) -> None:
+    """A late Prepare locks nothing, even while an older attempt is undecided.
+
+    A Swap waits for group C. Meanwhile a MultiPut commits in group B, and then a copy of its Prepare arrives.
+
+    Catches: a participant that only remembers the number below which all attempts have ended.
+    """
+    store, (a, b, c) = await start(cluster, 3)
+    store.part_groups(A, C)
+    swapping = await store.begin_swap(a, c)
+    await cluster.sleep(A_MOMENT)
+    gate = Gate(store, "Prepare")
+    writing = cluster.spawn(multi_put(store.ck, {a + "1": "x", b: "y"}))
+    prepare = await gate.catch("Prepare")
+    cluster.tap(prepare.dst, Faults(duplicate=1.0, copy_delay=A_MOMENT), sources=[prepare.src])
+    gate.open()
+    store.tap_between(A, B, NONE)
+    await store.finish(writing, "the MultiPut")
+    await cluster.sleep(A_WHILE)
+    cluster.heal()
+    await store.finish(swapping, "the Swap")
+    await store.until_unlocked()
+
+
+@graded(part="D", points=2, within=60, rules="T3")
+async def test_doubled_swap(cluster: Cluster) -> None:
+    """A doubled Swap within one group is executed once, whichever key comes first.
+
+    Catches: an operation that is recorded in one shard, and looked up in another.
+    """
+    store, _ = await start(cluster, 1)
+    await store.write({"a": "1", "b": "2"})
+    for name in store.groups[A]:
+        cluster.tap(name, Faults(duplicate=1.0, copy_delay=A_MOMENT / 2), sources=["ck"])
+    for first, second in "ba", "ab":
+        await store.swap(first, second)
+        await cluster.sleep(A_MOMENT)
+        await store.expect({first: "1", second: "2"})
+
+
 # --- part E: shards move ---------------------------------------------------------------------------------------------
 
 
@@ -645,6 +686,42 @@ async def test_retry_after_move(cluster: Cluster) -> None:
     await store.expect({a: "2", b: "1"})
 
 
+@graded(part="E", points=2, within=60, rules="T8")
+async def test_shard_on_its_way(cluster: Cluster) -> None:
+    """A participant does not vote yes for a shard that has not arrived.
+
+    Catches: a participant that looks only at the configuration, and reads an empty shard.
+    """
+    store, (a, b, _) = await start(cluster, 3)
+    store.part_groups(B, C)
+    await store.move(shard(b), C)
+    await cluster.sleep(A_WHILE)
+    swapping = await store.begin_swap(a, b)
+    await cluster.sleep(A_WHILE)
+    cluster.heal()
+    await store.finish(swapping, "the Swap")
+    await store.expect({a: "2", b: "1"})
+
+
+@graded(part="E", points=2, within=60, rules="T11 T9")
+async def test_coordinator_leaves_and_dies(cluster: Cluster) -> None:
+    """A coordinator that has left takes over the attempts of its dead server.
+
+    Catches: servers that stop looking for unfinished attempts when their group has left.
+    """
+    store, (a, b) = await start(cluster)
+    gate = Gate(store, "Commit")
+    swapping = await store.begin_swap(a, b)
+    commit = await gate.catch("Commit")
+    await store.abandon(swapping)
+    await store.leave(A)
+    await cluster.sleep(A_MOMENT)
+    await cluster.kill(commit.src)
+    gate.open(lose=True)
+    await store.until_unlocked()
+    await store.expect({a: "2", b: "1"})
+
+
 async def use_at_random(ck: Clerk, keys: list[str], over: asyncio.Event) -> None:
     """Do random operations on these keys until `over` is set. No value is written twice."""
     random, numbers = ck.cluster.random_of(ck.name), count()
@@ -692,7 +769,7 @@ async def disturb(store: Store, kind: str, name: str, key: str) -> None:
             cluster.heal()
 
 
-@graded(part="E", points=7, within=180, rules="T2 T4 T11")
+@graded(part="E", points=5, within=180, rules="T2 T4 T11")
 async def test_attack(cluster: Cluster) -> None:
     """An attack without rules.
 
