@@ -64,7 +64,12 @@ def select(targets: Sequence[str]) -> list[Mutant]:
 
 def lab_items(package: str) -> list[GradedItem]:
     """Return the graded tests of a lab and of the later labs, which may use its code."""
-    return [item for suite in EVERY_SUITE if suite.package >= package for item in graded_items(suite).values()]
+    return [
+        item
+        for suite in EVERY_SUITE
+        if suite.package.startswith("lab") and suite.package >= package
+        for item in graded_items(suite).values()
+    ]
 
 
 def trials(
