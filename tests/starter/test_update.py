@@ -139,7 +139,7 @@ def test_a_whole_repository_is_graded_by_the_students_own_code(repository: Path,
     source = repository if form == "folder" else Path(shutil.make_archive(str(tmp_path / "x"), form, repository))
     (entry,) = intake.find([source], None)
     unpacking.take(entry.source or source, tmp_path / "taken")
-    assert {file.name for file in (tmp_path / "taken").iterdir()} == {"lab1_pbservice", "lab3_shardkv"}
+    assert {file.name for file in (tmp_path / "taken").iterdir()} == {"lab1_pbservice", "lab3_shardkv", "transactions"}
     assert (tmp_path / "taken" / OWN.removeprefix("mine/")).read_text() == "my code"
 
 
