@@ -1,17 +1,16 @@
 """Helpers that run the `lab` command, and create submissions with a mistake from the tables in `tests/mistakes`."""
 
-import io
+import atexit
+import json
 import os
 import subprocess
 import sys
-from contextlib import chdir, redirect_stderr, redirect_stdout
+from functools import cache
 from pathlib import Path
+from subprocess import PIPE
+from tempfile import TemporaryDirectory
 from typing import Final
-from unittest.mock import patch
 
-import pytest
-
-from labs import cli
 from labs.course.mistakes import load, plant
 
 ROOT: Final = Path(__file__).parents[1]
@@ -19,41 +18,60 @@ LAB: Final = (sys.executable, "-m", "labs")
 """The first words of the command line."""
 LIMIT: Final = 300.0
 """The time limit for a command, in seconds. It is long enough for a busy machine."""
+_ENVIRONMENT: Final = os.environ | {"PYTHONPATH": str(ROOT)}
+"""The environment before any test has changed it."""
 
 Done = subprocess.CompletedProcess[str]
 
 
-def lab(*words: object, folder: Path = ROOT, typed: str = "", **environment: str) -> Done:
-    """Run `lab` with these arguments in `folder`, with `typed` as its input, and wait until it has ended."""
-    return subprocess.run(
-        [*LAB, *map(str, words)],
-        cwd=folder,
-        env={**os.environ, "NO_COLOR": "1", "PYTHONPATH": str(ROOT), **environment},
-        input=typed,
-        capture_output=True,
-        text=True,
-        timeout=LIMIT,
-        check=False,
+def python(*words: object, folder: Path = ROOT, typed: str = "", **environment: str) -> Done:
+    """Run a new Python with these arguments in `folder`, with `typed` as its input, and wait until it has ended."""
+    command, env = [sys.executable, *map(str, words)], os.environ | {"NO_COLOR": "1"} | environment
+    return subprocess.run(command, cwd=folder, env=env, input=typed, capture_output=True, text=True, timeout=LIMIT)
+
+
+def lab_of(project: Path, *words: object, folder: Path | None = None) -> Done:
+    """Run the `lab` command of a handout or an unpacked wheel, by default in its own folder."""
+    return python(
+        "-P", "-m", "labs", *words, folder=folder or project, PYTHONPATH=str(project.resolve()), LAB_COURSE=""
     )
 
 
-def refused(*words: object, folder: Path = ROOT) -> str:
-    """Check that `lab` refuses these arguments with one line and status 2, and return the line.
+def lab(*words: object, folder: Path = ROOT, typed: str = "", status: int | None = None, **environment: str) -> Done:
+    """Run `lab` in a process of its own, with the arguments of `python`. Check its exit `status`, if one is given."""
+    needs_new_python = any(name.startswith("PYTHON") for name in environment)
+    environment = {"NO_COLOR": "1", "PYTHONPATH": str(ROOT), **environment}
+    if needs_new_python:
+        done = python("-m", "labs", *words, folder=folder, typed=typed, **environment)
+    else:
+        done = _forked([*map(str, words)], folder.absolute(), typed, os.environ | environment)
+    assert status in (None, done.returncode), f"exit status {done.returncode}\n{done.stdout}{done.stderr}"
+    return done
 
-    To save time, this starts no process. So it only suits errors that the command finds before it loads any tests.
-    """
-    with (
-        chdir(folder),
-        patch.dict(os.environ),
-        patch.object(sys, "argv", ["lab", *map(str, words)]),
-        redirect_stdout(io.StringIO()) as output,
-        redirect_stderr(io.StringIO()) as errors,
-        pytest.raises(SystemExit) as ended,
-    ):
-        cli.main()
-    assert (ended.value.code, output.getvalue()) == (2, ""), errors.getvalue()
-    (line,) = errors.getvalue().splitlines()
+
+def _forked(words: list[str], folder: Path, typed: str, environment: dict[str, str]) -> Done:
+    parent = _preloaded()
+    with TemporaryDirectory() as files:
+        stdin, stdout, stderr = streams = [Path(files, name) for name in ("in", "out", "err")]
+        stdin.write_text(typed)
+        print(json.dumps([LIMIT, words, folder, environment, streams], default=str), file=parent.stdin, flush=True)
+        return Done(words, int(parent.stdout.readline()), stdout.read_text(), stderr.read_text())
+
+
+@cache
+def _preloaded() -> subprocess.Popen[str]:
+    command = [sys.executable, "-P", "-m", "tests.preloaded"]
+    parent = subprocess.Popen(command, env=_ENVIRONMENT, stdin=PIPE, stdout=PIPE, text=True)
+    atexit.register(parent.communicate)
+    return parent
+
+
+def refused(*words: object, folder: Path = ROOT) -> str:
+    """Check that `lab` refuses these arguments with one line and status 2, and return the line."""
+    done = lab(*words, folder=folder, status=2)
+    (line,) = done.stderr.splitlines()
     assert line.startswith("lab: ")
+    assert not done.stdout
     return line
 
 

@@ -50,13 +50,21 @@ def pytest_configure(config: pytest.Config) -> None:
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
         signal.signal(signal.SIGHUP, signal.SIG_DFL)
     # On a busy machine, a single example of Hypothesis can take very long.
-    settings.register_profile("any machine", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+    patient = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
+    examples = 100 if config.getoption("quick") else 500
+    settings.register_profile("any machine", patient, derandomize=True, max_examples=examples)
     settings.load_profile("any machine")
     config.addinivalue_line("markers", "sampled: only the first case runs without `lab check --full`")
     config.addinivalue_line("markers", "slow: only runs with `lab check --full`")
     config.addinivalue_line(
         "markers", "simulated(package): run a coroutine test in the simulation, with servers of this package"
     )
+
+
+@pytest.fixture
+def effort(pytestconfig: pytest.Config) -> int:
+    """The factor for the number of cases in a random or exhaustive search."""
+    return 1 if pytestconfig.getoption("quick") else 5
 
 
 @pytest.fixture

@@ -9,11 +9,10 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:  # Playwright is only installed for development
     from playwright.sync_api import Browser, Page
 
-PROGRAMS: Final = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
-"""Chromium's names on different systems. The variable `LAB_BROWSER` overrides them."""
-MISSING: Final = f"No browser found. Looked for {', '.join(PROGRAMS)}. On Debian: apt-get install chromium"
+PROGRAMS: Final = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
+"""Chromium's names on different systems. The first one needs the least time. The variable `LAB_BROWSER` overrides them."""
+MISSING: Final = f"Found none of {', '.join(PROGRAMS)}. On Debian: apt-get install chromium-headless-shell"
 FLAGS: Final = (
-    "--no-sandbox",  # Chromium's sandbox does not work for root, and we only open our own pages
     "--disable-gpu",
     "--disable-quic",
     "--no-first-run",

@@ -20,13 +20,14 @@ def load_tests(file: Path) -> ModuleType:
     module = ModuleType(f"graded_{next(_numbers)}_{file.stem}")
     module.__file__ = str(file)
     source = file.read_bytes()
-    tree = ast.parse(source, file)
+    tree = None
     if b"assert " in source:
         from _pytest.assertion.rewrite import rewrite_asserts  # importing pytest takes a while
 
+        tree = ast.parse(source, file)
         rewrite_asserts(tree, source)
     sys.modules[module.__name__] = module
-    exec(compile(tree, file, "exec"), vars(module))
+    exec(compile(tree or source, file, "exec"), vars(module))
     return module
 
 

@@ -1,15 +1,14 @@
 """Test the load benchmarks with small measurements: the numbers, the comparisons and the page."""
 
 import json
-import os
-import subprocess
-import sys
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from labs.benchmark.load import Sample, summarise
 from labs.benchmark.loadpage import page
+from tests.commands import lab, python
 
 
 def sample(system: str, number: int, speed: float, operation: str = "put") -> Sample:
@@ -41,10 +40,7 @@ def test_a_submission_can_be_measured(tmp_path: Path) -> None:
     (package / "__init__.py").touch()
     (package / "roles.py").write_text("raise ZeroDivisionError('this is what was measured')\n")
 
-    def measure(folder: Path) -> "subprocess.CompletedProcess[str]":
-        command = [sys.executable, "-m", "labs", "bench", "pbservice", "--rounds", "1", "--submission", str(folder)]
-        return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
-
+    measure = partial(lab, "bench", "pbservice", "--rounds", "1", "--submission")
     assert "ZeroDivisionError: this is what was measured" in measure(tmp_path).stderr
     (package / "roles.py").unlink()
     (tmp_path / "lab.toml").write_text('[lab1_pbservice]\ncommand = ["sh"]\n')
@@ -56,18 +52,8 @@ def test_a_submission_can_be_measured(tmp_path: Path) -> None:
 @pytest.mark.sampled
 def test_a_small_measurement(service: str, tmp_path: Path) -> None:
     """The command starts the service and the load, and writes a table, the numbers as JSON, and a page."""
-    command = [sys.executable, "-m", f"labs.benchmark.{service}", "--rounds", "1", "--seconds", "0.1"]
-    command += [
-        "--clerks",
-        "1",
-        "--clerks",
-        "4",
-        "--json",
-        str(tmp_path / "a.json"),
-        "--html",
-        str(tmp_path / "a.html"),
-    ]
-    ran = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    options = ["--rounds=1", "--seconds=0.1", "--clerks=1", "--clerks=4", "--json=a.json", "--html=a.html"]
+    ran = python("-m", f"labs.benchmark.{service}", *options, folder=tmp_path)
     assert ran.returncode == 0, ran.stderr
     report = json.loads((tmp_path / "a.json").read_text())
     assert [(row["operation"], row["clerks"]) for row in report["rows"]] == [
@@ -87,9 +73,7 @@ def test_a_small_measurement(service: str, tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_if_the_peer_is_not_installed_the_others_are_measured(tmp_path: Path) -> None:
-    command = [sys.executable, "-m", "labs.benchmark.kvpaxos", "--peers", "--rounds", "1", "--seconds", "0.1"]
-    environment = {**os.environ, "PATH": str(tmp_path)}
-    ran = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120, check=False)
+    ran = python("-m", "labs.benchmark.kvpaxos", "--peers", "--rounds=1", "--seconds=0.1", PATH=str(tmp_path))
     assert ran.returncode == 0, ran.stderr
     assert "apt-get install etcd-server golang-go golang-etcd-server-dev" in ran.stderr
     assert "kvpaxos" in ran.stdout

@@ -43,8 +43,7 @@ def test_each_benchmark_writes_figures_and_a_page(name: str, tmp_path: Path) -> 
 
 
 def test_lab_bench_checks_its_options() -> None:
-    done = lab("bench", "--peers", "--rounds", 0)
-    assert done.returncode == 2
+    done = lab("bench", "--peers", "--rounds", 0, status=2)
     assert "Invalid value for '--rounds': 0 is not in the range" in done.stderr
 
 

@@ -9,7 +9,6 @@ import pytest
 from labs.debugger.schedules import Schedule
 from tests.commands import lab, planted, refused
 
-ROOT: Final = Path(__file__).parents[2]
 TEST: Final = "pbservice::test_old_primary_serves_no_gets"
 MISTAKE: Final = "Gets do not ask the backup"
 
@@ -22,8 +21,7 @@ def mine(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def test_the_cause_of_a_failure_can_be_found_by_going_back(mine: Path) -> None:
     typed = "failure\nlast ck-old\nlast Read\nstate pb-1\nlinks\nwhere"
-    done = lab("debug", TEST, "--seed", 1, "--submission", mine, typed=typed)
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("debug", TEST, "--seed", 1, "--submission", mine, typed=typed, status=0)
     _, failure, last, read, state, links, where = done.stdout.split(" s> ")
     assert 'ck-old: Get("a") is answered: "1"' in failure
     assert 'pb-1 > ck-old: Value("1") arrives, the reply to Read("a")' in last
@@ -40,8 +38,7 @@ def test_a_changed_run_can_be_saved_and_replayed_exactly(mine: Path, tmp_path: P
     assert found is not None
     read = found[1]
     typed = f"{first}\nflight\ndelay {read} 400\nchoices\ngoto end\nback 3\nchoices\nsave {file}\nundo\nchoices"
-    done = lab("debug", TEST, "--seed", 1, "--submission", mine, typed=typed)
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("debug", TEST, "--seed", 1, "--submission", mine, typed=typed, status=0)
     said = done.stdout.split(" s> ")
     assert f"Read #{read} (request ck-old > pb-1) arrives 400 ms later. Now the test" in said[3]
     assert said[4].splitlines()[1] == said[7].splitlines()[1]
@@ -52,8 +49,7 @@ def test_a_changed_run_can_be_saved_and_replayed_exactly(mine: Path, tmp_path: P
     assert any(choice.of == "delay of ck-old > pb-1" and choice.value > 0.4 for choice in schedule.choices)
     replayed = lab("replay", file, "--submission", mine)
     assert "This is exactly the run that was saved." in replayed.stdout
-    again = lab("debug", "--schedule", file, "--submission", mine, typed="goto end")
-    assert again.returncode == 0
+    again = lab("debug", "--schedule", file, "--submission", mine, typed="goto end", status=0)
     assert said[5].splitlines()[1:3] == again.stdout.split(" s> ")[1].splitlines()[1:3]
 
 

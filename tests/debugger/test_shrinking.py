@@ -238,8 +238,7 @@ def test_a_shrunk_failure_is_small_and_replayed_exactly(mine: Path, small: Path,
     assert len(schedule.choices) < 40
     assert "decided" in schedule.failure
     for attempt in range(2):
-        done = lab("replay", small, "--submission", mine, "--out", tmp_path / str(attempt))
-        assert done.returncode == 1, done.stdout + done.stderr
+        done = lab("replay", small, "--submission", mine, "--out", tmp_path / str(attempt), status=1)
         assert "This is exactly the run that was saved." in done.stdout
         assert schedule.failure.splitlines()[0] in done.stdout
         for choice in schedule.choices:
@@ -249,8 +248,7 @@ def test_a_shrunk_failure_is_small_and_replayed_exactly(mine: Path, small: Path,
 
 
 def test_a_correct_solution_passes_the_same_schedule(small: Path) -> None:
-    done = lab("replay", small)
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("replay", small, status=0)
     assert "It passes. When it was saved, it failed:" in done.stdout
 
 

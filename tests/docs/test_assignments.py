@@ -12,8 +12,8 @@ from labs import starter
 from labs.runner.discovery import graded_items
 from labs.support.course import course
 from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, suite_files
+from tests.commands import ROOT
 
-ROOT: Final = Path(__file__).parents[2]
 ASSIGNMENTS: Final = sorted(ROOT.glob("lab?_*/*.md"))
 TUTORIAL_TEXT: Final = ROOT / "examples/counter/README.md"
 STUDENT_TEXT: Final = ROOT / "labs/course/handout/student.md"

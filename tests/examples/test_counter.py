@@ -1,8 +1,6 @@
 """Test the tutorial: its solution passes, and its text is up to date."""
 
 import re
-import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Final
@@ -14,9 +12,9 @@ from labs import starter
 from labs.runner.discovery import graded_items
 from labs.scoring.results import RunResult
 from labs.support.suites import find_suites
-from tests.commands import LIMIT
+from tests import commands
+from tests.commands import ROOT
 
-ROOT: Final = Path(__file__).parents[2]
 TEXT: Final = (ROOT / "examples/counter/README.md").read_text()
 
 Lab = Callable[..., RunResult]
@@ -28,13 +26,7 @@ def lab(tmp_path: Path) -> Lab:
 
     def run(*words: object) -> RunResult:
         file = tmp_path / "result.json"
-        subprocess.run(
-            [sys.executable, "-m", "labs", "test", *map(str, words), "--json", file],
-            cwd=tmp_path,
-            capture_output=True,
-            timeout=LIMIT,
-            check=False,
-        )
+        commands.lab("test", *words, "--json", file, folder=tmp_path)
         return msgspec.json.decode(file.read_bytes(), type=RunResult)
 
     return run

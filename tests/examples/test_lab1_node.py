@@ -25,9 +25,8 @@ from labs.cluster import ServerStopped
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
 from labs.support.submission import commands
-from tests.commands import LIMIT, lab
+from tests.commands import LIMIT, ROOT, lab
 
-ROOT: Final = Path(__file__).parents[2]
 NODE: Final = ROOT / "examples" / "lab1-node"
 SOON: Final = 60.0
 """A time limit in seconds for things that normally take a moment."""
@@ -59,7 +58,8 @@ def test_the_codec_agrees_with_the_msgpack_library() -> None:
     values += [[1] * length for length in (0, 15, 16, 65535, 65536)]
     values += [dict.fromkeys(range(length), "x") for length in (0, 15, 16, 65535, 65536)]
     random = Random(1)
-    values += [[random.choice(values[:60]) for _ in range(random.randrange(20))] for _ in range(200)]
+    short = [value for value in values if len(msgpack.packb(value)) < 1000]
+    values += [[random.choice(short) for _ in range(random.randrange(20))] for _ in range(200)]
     encoded = [msgpack.packb(value) for value in values]
     assert through_node(encoded) == [each.hex() for each in encoded]
 
@@ -200,6 +200,5 @@ def test_some_graded_tests(suite: str, tests: str, options: list[str], tmp_path:
     if options and sys.platform != "linux":
         pytest.skip("the sandbox needs Linux")
     words = ["test", suite, "-k", tests, *options, "--submission", NODE, "-n", "2", "--out", tmp_path / "run"]
-    done = lab(*words, folder=tmp_path)
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab(*words, folder=tmp_path, status=0)
     assert "left behind" not in done.stdout

@@ -5,13 +5,27 @@ import shutil
 import subprocess
 import time
 from collections.abc import Callable
+from contextlib import suppress
+from functools import cache
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, Final
 
+import msgspec
+
+from labs.sandbox import layers
 from tests.commands import LAB, LIMIT, ROOT
 
-QUICK: Final = ("--lab", "viewservice", "-k", "first_primary or first_backup or waits_for_ack")
-"""Three short tests of two points each. A submission made by `wrong` fails the last test."""
+QUICK: Final = ("--lab", "viewservice", "-k", "first_primary or first_backup or waits_for_ack", "--workers", "1")
+"""Three short tests of two points each, in one process. A submission made by `wrong` fails the last test."""
+
+
+@cache
+def probed() -> dict[str, str]:
+    """Return the variable that tells a command the layers of this machine's sandbox, so that it need not try them."""
+    with TemporaryDirectory() as results, suppress(layers.NoSandbox):
+        return {layers.FOUND: msgspec.json.encode(layers.probe(Path(results))).decode()}
+    return {}
 
 
 def right(folder: Path) -> Path:

@@ -131,8 +131,7 @@ def test_grades_are_the_same_as_on_one_machine_even_if_a_worker_dies(tmp_path: P
     assert grader.returncode == 0, said
     until(lambda: not any(map(is_alive, orphans)), "the dead worker's tests to stop")
 
-    done = lab(*words, "--out", tmp_path / "here")
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab(*words, "--out", tmp_path / "here", status=0)
     assert timeless(results(tmp_path / "there")) == timeless(results(tmp_path / "here"))
     assert [each["points"] for each in results(tmp_path / "there").values()] == [6, 4, 6, 0]
     assert sorted(events(tmp_path / "there", "graded")) == ["alice", "bob", "carol", "dave"]

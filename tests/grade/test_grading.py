@@ -46,8 +46,7 @@ def graded(tmp_path_factory: pytest.TempPathFactory) -> Path:
         "id,name,path,Lab 1\nalice,Alice,alice,\nbob,Bob,bob,\ncarol,=1+1,carol,\n"
         f'dave,"{EVIL.replace(chr(34), chr(34) * 2)}",dave,\nerin,Erin,erin.tar.gz,\nfrank,Frank,,\n'
     )
-    done = lab("grade", "--roster", folder / "class.csv", "--out", folder / "out", *QUICK)
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("grade", "--roster", folder / "class.csv", "--out", folder / "out", *QUICK, status=0)
     assert "6 submissions, 3 tests: 0 to 6 of 6 points" in done.stdout
     return folder / "out"
 
@@ -150,8 +149,7 @@ def test_a_students_page_explains_failures(graded: Path) -> None:
 
 def test_a_graded_submission_is_not_graded_again(graded: Path) -> None:
     before = {file: file.stat().st_mtime_ns for file in graded.rglob("*.*") if "runs" not in file.parts}
-    done = lab("grade", "--roster", graded.parent / "class.csv", "--out", graded, *QUICK)
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("grade", "--roster", graded.parent / "class.csv", "--out", graded, *QUICK, status=0)
     assert "6 of 6 submissions have their grade already" in done.stdout
     assert events(graded, "began").count("alice") == 1
     after = {file: file.stat().st_mtime_ns for file in before}
@@ -167,8 +165,7 @@ def test_one_output_folder_cannot_mix_different_tests(graded: Path) -> None:
 
 def test_a_folder_with_other_files_is_refused_as_output(tmp_path: Path) -> None:
     (tmp_path / "thesis.txt").touch()
-    done = lab("grade", tmp_path, "--out", tmp_path)
-    assert done.returncode == 2
+    done = lab("grade", tmp_path, "--out", tmp_path, status=2)
     assert "expected a new or empty folder for --out" in done.stderr
 
 
@@ -188,8 +185,7 @@ def test_only_a_changed_submission_is_graded_again(tmp_path: Path) -> None:
     began = events(tmp_path / "out", "began")
     assert set(began) == {"alice", "bob"}
     (tmp_path / "class" / "bob" / "lab1_pbservice" / "roles.py").write_text("raise OSError('mine')")
-    done = lab("grade", tmp_path / "class", "--out", tmp_path / "out", *quick)
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("grade", tmp_path / "class", "--out", tmp_path / "out", *quick, status=0)
     assert "bob: the files have changed. The earlier ones got 2 points" in done.stdout
     # Only bob is graded again. Bob may be in the list twice, because a test that fails on a busy machine is repeated.
     assert set(events(tmp_path / "out", "began")[len(began) :]) == {"bob"}
@@ -273,8 +269,7 @@ def test_an_interrupted_grader_continues_where_it_stopped(tmp_path: Path, number
     assert "of 4 tests have run until now" in so_far["output"]
     with (out / "journal.jsonl").open("a") as file:
         file.write('{"event":"graded","grade":{"id":"alice","poi')  # an incomplete line, as after a crash
-    done = lab(*words)
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab(*words, status=0)
     assert [each["points"] for each in results(out).values()] == [7.5, 7.5, 7.5]
     assert len(journal(out)) > 4  # each line can be parsed again
     after = finished_tests(out)

@@ -111,8 +111,7 @@ def test_the_autograder_can_contain_the_reference_of_an_earlier_lab(tmp_path: Pa
     ],
 )
 def test_options_that_do_not_fit_together_are_refused(tmp_path: Path, words: tuple[str, ...], complaint: str) -> None:
-    done = lab("handout", tmp_path / "out", *words)
-    assert done.returncode == 2
+    done = lab("handout", tmp_path / "out", *words, status=2)
     assert complaint in done.stderr
     assert not (tmp_path / "out").exists()
 
@@ -124,8 +123,7 @@ def test_an_existing_autograder_is_not_overwritten(tmp_path: Path) -> None:
 
 
 def test_the_workflow_is_in_the_students_repository(tmp_path: Path) -> None:
-    done = lab("handout", tmp_path / "course", "--github", "--lab", "lab1", "--lab", "paxos")
-    assert done.returncode == 0, done.stderr
+    lab("handout", tmp_path / "course", "--github", "--lab", "lab1", "--lab", "paxos", status=0)
     text = (tmp_path / "course" / ".github" / "workflows" / "classroom.yml").read_text()
     (command,) = [line.strip() for line in text.splitlines() if "./lab grade" in line]
     assert command == './lab grade mine --out "$RUNNER_TEMP/graded" --lab lab1 --lab paxos --seconds 3000 --github'
@@ -146,13 +144,11 @@ def test_a_step_of_the_workflow_reports_the_points(tmp_path: Path) -> None:
     wrong(tmp_path / "repository")
     (tmp_path / "repository" / "docs").mkdir()
     words = ["grade", tmp_path / "repository", "--out", tmp_path / "out", "--lab", "viewservice", "--github"]
-    words += ["-k", "first_primary or waits_for_ack"]
-    refused = lab(*words)
-    assert refused.returncode == 2
+    words += ["-k", "first_primary or waits_for_ack", "--workers", "1"]
+    refused = lab(*words, status=2)
     assert "GITHUB_OUTPUT" in refused.stderr
     output, summary = tmp_path / "output", tmp_path / "summary"
-    done = lab(*words, GITHUB_OUTPUT=str(output), GITHUB_STEP_SUMMARY=str(summary))
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab(*words, GITHUB_OUTPUT=str(output), GITHUB_STEP_SUMMARY=str(summary), status=0)
     outputs = dict(line.split("=", 1) for line in output.read_text().splitlines())
     assert (outputs["points"], outputs["max_points"]) == ("2", "4")
     found = json.loads(base64.b64decode(outputs["result"]))

@@ -42,8 +42,7 @@ def graded(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (folder / "hidden").mkdir()
     (folder / "hidden" / "test_more.py").write_text(HIDDEN)
     words = ("--tests", folder / "hidden", "--lab", "viewservice", "-k", "first_primary or hidden")
-    done = lab("grade", folder / "class", "--out", folder / "out", *words)
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab("grade", folder / "class", "--out", folder / "out", *words, status=0)
     return folder / "out"
 
 
@@ -106,6 +105,5 @@ def test_a_hidden_test_that_cannot_be_imported_is_reported(tmp_path: Path) -> No
 
 def test_hidden_tests_inside_the_project_are_refused(tmp_path: Path) -> None:
     """They would count as public ones."""
-    done = lab("grade", right(tmp_path / "101"), "--out", tmp_path / "out", "--tests", "examples/counter")
-    assert done.returncode == 2
+    done = lab("grade", right(tmp_path / "101"), "--out", tmp_path / "out", "--tests", "examples/counter", status=2)
     assert "tests in there are public" in done.stderr

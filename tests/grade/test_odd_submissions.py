@@ -69,8 +69,7 @@ def odd(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (folder / "class").mkdir()
     for name, (make, *_) in ODD.items():
         make(folder / "class" / name)
-    done = lab("grade", folder / "class", "--out", folder / "out", *ONE_TEST)
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab("grade", folder / "class", "--out", folder / "out", *ONE_TEST, status=0)
     return folder
 
 
@@ -100,12 +99,10 @@ def test_all_output_files_can_be_read(odd: Path) -> None:
 def test_grading_such_a_class_can_be_continued(odd: Path) -> None:
     out = odd / "out"
     began = events(out, "began")
-    again = lab("grade", odd / "class", "--out", out, *ONE_TEST)
-    assert again.returncode == 0, again.stdout + again.stderr
+    lab("grade", odd / "class", "--out", out, *ONE_TEST, status=0)
     assert events(out, "began") == began
     os.rename(out / "submissions" / "deep", odd / "gone")
-    regraded = lab("regrade", out, "--only", "failed")
-    assert regraded.returncode == 0, regraded.stdout + regraded.stderr
+    regraded = lab("regrade", out, "--only", "failed", status=0)
     assert "deep is left out" in regraded.stdout
     assert events(out, "began") == [*began, "nulls"]
 
@@ -117,8 +114,7 @@ def test_two_submissions_for_one_student_do_not_stop_the_others(tmp_path: Path) 
     (tmp_path / "class" / "lab.toml").touch()
     (tmp_path / "class.csv").write_text("id\nParticipant 101\n102\n")
     words = ("grade", tmp_path / "class", "--roster", tmp_path / "class.csv", "--out", tmp_path / "out", *ONE_TEST)
-    first = lab(*words)
-    assert first.returncode == 3, first.stdout + first.stderr
+    lab(*words, status=3)
     found = results(tmp_path / "out")
     assert {name: (each["points"], each["outcome"]) for name, each in found.items()} == {
         "101": (0, "refused"),

@@ -43,8 +43,7 @@ def once(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("class")
     right(folder / "class" / "alice")
     wrong(folder / "class" / "bob")
-    done = lab("grade", folder / "class", "--out", folder / "out", *QUICK)
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab("grade", folder / "class", "--out", folder / "out", *QUICK, status=0)
     return folder / "out"
 
 
@@ -68,8 +67,7 @@ def test_a_folder_of_a_release_can_be_regraded(release, tmp_path):
     """The submission is the release's solution. One of the tests has moved to another file since d1997bd79."""
     out = unpack(release, tmp_path) / "grading"
     old = results(out)["solved"]
-    done = lab("regrade", out)
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab("regrade", out, "--workers", "1", status=0)
     new = results(out)["solved"]
     assert {test["id"].split("::")[1]: (test["status"], test["before"]) for test in new["tests"]} == {
         test["id"].split("::")[1]: ("passed", test["points"]) for test in old["tests"]
@@ -81,8 +79,7 @@ def test_a_test_that_no_longer_exists_keeps_its_result(graded, tmp_path):
     file = graded / "journal.jsonl"
     file.write_text(file.read_text().replace("::test_first_primary", "::test_removed"))
     points = results(graded)["alice"]["points"]
-    done = lab("regrade", graded, "--student", "alice")
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("regrade", graded, "--student", "alice", "--workers", "1", status=0)
     assert "test_removed no longer exists" in done.stdout
     assert results(graded)["alice"]["points"] == points
     late = lab("grade", right(tmp_path / "late" / "carol").parent, "--out", graded)
@@ -103,8 +100,7 @@ def test_no_grade_changes_if_a_submission_no_longer_loads(graded, file, text, op
     correct_bob(graded)
     (graded / "submissions/alice" / file).write_text(text)
     before = Journal(graded).grades, results(graded)
-    done = lab("regrade", graded, "-k", "waits_for_ack", *options)
-    assert done.returncode == 2, done.stdout + done.stderr
+    done = lab("regrade", graded, "-k", "waits_for_ack", *options, status=2)
     assert "loaded before and no longer do: alice\n" in done.stderr
     assert reason in done.stderr
     assert (Journal(graded).grades, results(graded)) == before
@@ -115,8 +111,7 @@ def test_no_grade_changes_if_a_submission_no_longer_loads(graded, file, text, op
 def test_a_submission_that_never_loaded_does_not_stop_a_regrade(tmp_path):
     broken(tmp_path / "class" / "carol")
     lab("grade", tmp_path / "class", "--out", tmp_path / "out", *QUICK)
-    done = lab("regrade", tmp_path / "out")
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab("regrade", tmp_path / "out", status=0)
     assert results(tmp_path / "out")["carol"]["before"] == 0
 
 
@@ -126,8 +121,7 @@ def test_some_tests_of_one_student_run_again(graded: Path) -> None:
     before = [file.stat().st_mtime_ns for file in untouched]
     began = events(graded, "began")
     alice = results(graded)["alice"]
-    done = lab("regrade", graded, "--student", "bob", "--only", "failed")
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("regrade", graded, "--student", "bob", "--only", "failed", status=0)
     assert "+2" in done.stdout
     assert "failed → passed" in done.stdout
 
@@ -147,8 +141,7 @@ def test_some_tests_of_one_student_run_again(graded: Path) -> None:
 def test_a_dry_run_lists_the_grades_that_would_change(graded: Path) -> None:
     correct_bob(graded)
     before = {file: file.read_bytes() for file in graded.glob("*.*") if file.name != "journal.jsonl"}
-    done = lab("regrade", graded, "-k", "waits_for_ack", "--dry-run")
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("regrade", graded, "-k", "waits_for_ack", "--dry-run", status=0)
     assert "These would change" in done.stdout
     assert re.search(r"bob .* 4 .* 6 .* \+2 .*failed → passed", done.stdout)
     assert "1 of 2 keep their grade" in done.stdout
@@ -176,8 +169,7 @@ def test_an_interrupted_regrade_continues_where_it_stopped(graded: Path, dry_run
     assert "keep their grade" not in said
     assert results(graded) == before
 
-    done = lab(*words)
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab(*words, status=0)
     assert re.search(r"bob .* 4 .* 6 .* \+2 .*failed → passed", done.stdout)
     assert results(graded)["bob"]["points"] == (4 if dry_run else 6)
     assert len(finished_tests(graded)) == 2 * ran, "a test that had finished should not run again"
@@ -196,8 +188,7 @@ def test_a_grade_names_the_versions_of_its_tests(graded: Path) -> None:
 
 
 def test_a_correction_by_hand_stays_and_is_shown(graded: Path) -> None:
-    done = lab("regrade", graded, "--student", "bob", "--add", "-1.5", "--reason", "two days <late>")
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab("regrade", graded, "--student", "bob", "--add", "-1.5", "--reason", "two days <late>", status=0)
     assert (results(graded)["bob"]["points"], results(graded)["bob"]["before"]) == (2.5, 4)
     correct_bob(graded)
     assert "+2" in lab("regrade", graded, "--student", "bob", "--only", "failed").stdout
@@ -263,8 +254,7 @@ def test_a_submission_that_is_not_in_the_class_list_takes_no_login(tmp_path: Pat
 
 def test_nothing_runs_if_no_test_matches(graded: Path) -> None:
     began = events(graded, "began")
-    done = lab("regrade", graded, "--only", "inconclusive")
-    assert done.returncode == 0
+    done = lab("regrade", graded, "--only", "inconclusive", status=0)
     assert "nothing to grade again" in done.stdout
     assert events(graded, "began") == began
 
@@ -282,14 +272,12 @@ def test_nothing_runs_if_no_test_matches(graded: Path) -> None:
     ],
 )
 def test_options_that_do_not_fit_together_are_refused(graded: Path, words: tuple[str, ...], complaint: str) -> None:
-    done = lab("regrade", graded, *words)
-    assert done.returncode == 2
+    done = lab("regrade", graded, *words, status=2)
     assert complaint in done.stderr
 
 
 def test_a_folder_without_grades_is_refused(tmp_path: Path) -> None:
-    done = lab("regrade", tmp_path)
-    assert done.returncode == 2
+    done = lab("regrade", tmp_path, status=2)
     assert "expected the output folder of a lab grade" in done.stderr
 
 

@@ -22,8 +22,8 @@ from labs.course.version import version
 from labs.starter import SKELETON
 from labs.support.course import course
 from labs.support.usage import BadUsage
+from tests.commands import ROOT, lab_of
 
-ROOT: Final = Path(__file__).parents[2]
 PACKAGES: Final = {lab.name: lab.package for lab in course().main_labs}
 COMMANDS: Final = {name: command for name, command in cli.lab.commands.items() if name not in cli.STAFF}
 """The commands that students can use."""
@@ -118,18 +118,6 @@ def repository(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def lab(repository: Path, *words: str) -> subprocess.CompletedProcess[str]:
-    """Run the `lab` command of a student's repository."""
-    return subprocess.run(
-        [sys.executable, "-P", "-m", "labs", *words],
-        cwd=repository,
-        env={"PYTHONPATH": str(repository), "PATH": "/usr/bin:/bin"},
-        capture_output=True,
-        text=True,
-        timeout=300,
-    )
-
-
 def test_a_repository_contains_no_file_of_the_solution(repository: Path) -> None:
     check_no_solution(repository)
     for name in (
@@ -154,10 +142,10 @@ def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_
     installed = tmp_path / "installed"
     shutil.unpack_archive(wheel, installed, "zip")
     check_no_solution(installed)
-    assert "lab test lab1" in lab(installed, "new", "lab1", "mine").stdout
+    assert "lab test lab1" in lab_of(installed, "new", "lab1", "mine").stdout
     for name in ("README.md", "pictures/views.svg", "roles.py"):
         assert (installed / "mine/lab1_pbservice" / name).is_file()
-    ran = lab(installed, "test", "viewservice", "--world", "sim", "--seeds", "1", "-n", "0")
+    ran = lab_of(installed, "test", "viewservice", "--world", "sim", "--seeds", "1", "-n", "0")
     assert "still to be written" in ran.stdout, ran.stdout + ran.stderr
 
 
@@ -167,7 +155,7 @@ def test_lab_3_can_use_a_lab_2_without_source_code(tmp_path: Path) -> None:
     assert (tmp_path / "course/labs/python-version").read_text() == "{}.{}\n".format(*sys.version_info)
     shutil.copytree(ROOT / "lab3_shardkv", tmp_path / "mine/lab3_shardkv")
     words = ("test", "shardkv", "-k", "test_basic", "--submission", str(tmp_path / "mine"))
-    ran = lab(tmp_path / "course", *words, "--world", "sim", "--seeds", "1", "-n", "0")
+    ran = lab_of(tmp_path / "course", *words, "--world", "sim", "--seeds", "1", "-n", "0")
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
@@ -199,12 +187,12 @@ def test_the_textbook_solution_is_not_handed_out_with_the_reference(tmp_path: Pa
 def test_a_repository_contains_no_commands_for_staff(repository: Path) -> None:
     here, there = ({file.parent.name for file in root.glob("labs/*/__init__.py")} for root in (ROOT, repository))
     assert there == here - {"course", "benchmark"}
-    shown = lab(repository, "--help")
+    shown = lab_of(repository, "--help")
     assert re.findall(r"^  ([a-z]+)  ", shown.stdout, re.MULTILINE) == [
         *("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "pack", "update", "doctor"),
         *("linearizable", "recheck"),
     ]
-    assert "No such command 'grade'" in lab(repository, "grade").stderr
+    assert "No such command 'grade'" in lab_of(repository, "grade").stderr
 
 
 def texts_of(repository: Path) -> Iterator[tuple[Path, str]]:
@@ -266,7 +254,7 @@ def test_with_an_unchanged_handout_every_test_says_what_is_still_to_be_written(
 ) -> None:
     results = tmp_path / "results.json"
     how = ["--world", "sim", "--seeds", "1", "-n", "0"] if world == "sim" else ["-n", "2"]
-    ran = lab(repository, "test", target, *how, "--json", str(results))
+    ran = lab_of(repository, "test", target, *how, "--json", str(results))
     assert ran.returncode == 1, ran.stdout + ran.stderr
     found = msgspec.json.decode(results.read_bytes())
     assert found["points"] == 0

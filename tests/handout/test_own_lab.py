@@ -19,7 +19,7 @@ from labs.support.course import VARIABLE, CourseSettings
 from labs.support.manifest import read_toml
 from labs.support.suites import find_suites
 from labs.support.usage import BadUsage
-from tests.commands import LIMIT, ROOT
+from tests.commands import LIMIT, ROOT, lab_of
 
 SOLUTION, START = "solution/lock_service/server.py", "start/lock_service/server.py"
 
@@ -109,9 +109,7 @@ def test_a_dask_worker_grades_with_its_own_copy_of_the_course(tmp_path, monkeypa
 
 def lab(project, line):
     """Run the `lab` command of a wheel or handout, and return its output."""
-    command = [sys.executable, "-P", "-m", "labs", *line.split()]
-    environment = {"PYTHONPATH": str(Path(project).resolve()), "PATH": "/usr/bin:/bin"}
-    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=LIMIT)
+    done = lab_of(Path(project), *line.split(), folder=Path.cwd())
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 

@@ -3,17 +3,14 @@
 import json
 import re
 import shutil
-import subprocess
-import sys
-from pathlib import Path
 
 import pytest
 
 from labs import starter
 from labs.course.handout import handout
 from labs.starter.update import BEFORE, write_list
+from tests.commands import ROOT, python
 
-ROOT = Path(__file__).parents[2]
 GUIDE = (ROOT / "docs/writing-tests.md").read_text()
 EXAMPLES = dict(re.findall(r"as `(mine/tests/\w+\.py)`.*?```python\n(.*?)```", GUIDE, re.DOTALL))
 
@@ -28,8 +25,7 @@ def repository(tmp_path):
 
 
 def run(repository, *words, status=0):
-    command = [sys.executable, "-m", *words]
-    done = subprocess.run(command, cwd=repository, capture_output=True, text=True, timeout=300, check=False)
+    done = python("-m", *words, folder=repository)
     assert done.returncode == status, done.stdout + done.stderr
     return done.stdout
 

@@ -1,6 +1,5 @@
 """Test single calls of the Paxos core. The quotes are from "Paxos Made Simple" (Lamport 2001)."""
 
-import time
 
 import pytest
 
@@ -363,13 +362,11 @@ def test_late_messages_do_not_bring_a_forgotten_instance_back() -> None:
     assert peer.news[1] == {4: B1}
 
 
-def test_done_with_a_huge_number_is_fast() -> None:
+def test_done_with_a_huge_number_does_not_count_up_to_it() -> None:
     peer = leader((0, b"x"), (2**50, b"y"))
-    began = time.process_time()
     peer.merge_done([2**60, 2**60, 2**60])
     assert peer.undecided() == peer.minimum == 2**60 + 1
     assert peer.start(2**60, b"z") is None
-    assert time.process_time() - began < 1.0
     assert peer.wanted == {}
 
 

@@ -163,7 +163,7 @@ class Rage:
             await self.cluster.restart(name)
 
 
-def test_no_answer_is_wrong_and_all_comes_back_whatever_happens_to_the_disks() -> None:
+def test_no_answer_is_wrong_and_all_comes_back_whatever_happens_to_the_disks(effort: int) -> None:
     seen: Counter[str] = Counter()
 
     async def scenario(cluster: Cluster) -> None:
@@ -179,7 +179,7 @@ def test_no_answer_is_wrong_and_all_comes_back_whatever_happens_to_the_disks() -
         for key in "abc":
             await service.check_same(at, key)
 
-    for seed in range(40):
+    for seed in range(8 * effort):
         play(scenario, seed)
     assert len(seen) == 9
 
@@ -301,8 +301,8 @@ async def use_little_space(cluster: Cluster, length: int) -> None:
 
 
 @pytest.mark.parametrize("length", [1, 1000])
-def test_old_values_leave_the_disk(length: int) -> None:
-    for seed in range(5):
+def test_old_values_leave_the_disk(length: int, effort: int) -> None:
+    for seed in range(effort):
         play(partial(use_little_space, length=length), seed)
 
 

@@ -13,8 +13,8 @@ from tests.lab2_kvpaxos import explore
 from tests.lab2_kvpaxos.explore import SCENARIOS, Exploration, Restart, Scenario, Start, explore_all
 from tests.lab2_kvpaxos.planted import MISTAKES, AdoptsNothing
 
-STATES: Final = 20_000
-"""The maximum number of states per scenario, unless `LAB_EXPLORE_SECONDS` is set."""
+STATES: Final = 4_000
+"""The maximum number of states per scenario and `effort`, unless `LAB_EXPLORE_SECONDS` is set."""
 SECONDS: Final = float(os.environ.get("LAB_EXPLORE_SECONDS", "0"))
 
 
@@ -23,8 +23,8 @@ def named(name: str) -> Scenario:
     return next(scenario for scenario in SCENARIOS if scenario.name == name)
 
 
-def test_no_order_of_messages_breaks_agreement() -> None:
-    results = list(explore_all(10**8 if SECONDS else STATES, SECONDS or 300.0))
+def test_no_order_of_messages_breaks_agreement(effort: int) -> None:
+    results = list(explore_all(10**8 if SECONDS else STATES * effort, SECONDS or 300.0))
     print(*results, sep="\n")
     assert not [line for result in results for line in (str(result), *result.trace) if result.violation]
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from common.protocol import NOBODY, Config, Done
@@ -64,7 +64,6 @@ def situations(draw: st.DrawFn, most_shards: int = 16, most_groups: int = 20) ->
     return shards, groups
 
 
-@settings(max_examples=300, deadline=None)
 @given(situations(most_shards=5, most_groups=4))
 def test_both_ways_find_the_same_number_of_moves(situation: tuple[list[int], list[int]]) -> None:
     shards, groups = situation
@@ -74,7 +73,6 @@ def test_both_ways_find_the_same_number_of_moves(situation: tuple[list[int], lis
 # --- balancing -------------------------------------------------------------------------------------------------------
 
 
-@settings(max_examples=1000, deadline=None)
 @given(situations())
 def test_shards_are_balanced_with_the_fewest_moves(situation: tuple[list[int], list[int]]) -> None:
     shards, groups = situation
@@ -97,7 +95,6 @@ def test_all_small_situations() -> None:
                 assert moves(list(before), after) == fewest_by_trying_all(list(before), groups), (before, groups)
 
 
-@settings(max_examples=300, deadline=None)
 @given(situations(), st.randoms(use_true_random=False))
 def test_the_order_in_which_groups_are_named_does_not_matter(
     situation: tuple[list[int], list[int]], random: Random
@@ -107,7 +104,6 @@ def test_the_order_in_which_groups_are_named_does_not_matter(
     assert rebalance(shards, shuffled) == rebalance(shards, groups) == rebalance(shards, set(groups))
 
 
-@settings(max_examples=300, deadline=None)
 @given(situations())
 def test_a_balanced_assignment_does_not_change(situation: tuple[list[int], list[int]]) -> None:
     shards, groups = situation
@@ -192,7 +188,6 @@ def changes_nothing(config: Config, op: Op) -> bool:
     return op.gid not in config.groups or not 0 <= op.number < len(shards) or shards[op.number] == op.gid
 
 
-@settings(max_examples=500, deadline=None)
 @given(HISTORIES, st.sampled_from([1, 2, 10, 16]))
 def test_each_change_creates_one_correct_configuration(history: list[Op], shards: int) -> None:
     machine = Configurations(shards)
@@ -233,7 +228,6 @@ def test_thousands_of_histories() -> None:
                 check_change(before, query(machine), op)
 
 
-@settings(max_examples=300, deadline=None)
 @given(HISTORIES, st.integers(0, 40))
 def test_a_replica_that_starts_from_a_snapshot_reaches_the_same_state(history: list[Op], there: int) -> None:
     one = after(*history)

@@ -1,6 +1,6 @@
 """Test the state machine of a replica group: single entries, and handovers between two or three groups."""
 
-import time
+import inspect
 from typing import Literal
 
 import pytest
@@ -503,11 +503,8 @@ def test_a_large_shard_is_divided_without_long_pauses() -> None:
     one.holdings[0].values = {f"0{number}": "v" * 64 for number in range(100_000)}
     one.apply(NextConfig(config(2, 2, 1, 1)))
     one.apply(Begin(2, 0))
-    took = []
-    began = time.perf_counter()
-    for part in one.parts(one.handovers()[0]):
-        took.append(time.perf_counter() - began)
-        assert len(part.data) < 2 * core.MAX_PART
-        began = time.perf_counter()
-    assert len(took) > 20
-    assert sorted(took)[len(took) // 2] < 0.02
+    parts = one.parts(one.handovers()[0])
+    assert inspect.isgenerator(parts), "the server would pause while it makes all parts at once"
+    sizes = [len(part.data) for part in parts]
+    assert len(sizes) > 20
+    assert max(sizes) < 2 * core.MAX_PART

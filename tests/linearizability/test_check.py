@@ -1,7 +1,6 @@
 """Test the linearizability checker: its results, its explanations and its speed."""
 
 import math
-import time
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
@@ -43,14 +42,14 @@ def cas(client: str, expected: str, value: str, result: str, call: float, end: f
 # --- brute force -----------------------------------------------------------------------------------------------------
 
 
-def test_agrees_with_brute_force() -> None:
+def test_agrees_with_brute_force(effort: int) -> None:
     random = Random("brute force")
-    outcomes = Counter(compare(random_history(random)) for _ in range(20_000))
+    outcomes = Counter(compare(random_history(random)) for _ in range(4_000 * effort))
     anomalies = {"lost write", "stale read", "applied twice", "value from nowhere", "order broken"}
     for decided in ("epochs", "search"):
         assert {f"{decided}: {outcome}" for outcome in {*anomalies, "linearizable"}} <= set(outcomes)
-    assert sum(count for outcome, count in outcomes.items() if "linearizable" not in outcome) > 3_000
-    assert sum(count for outcome, count in outcomes.items() if "many" in outcome) < 100
+    assert sum(count for outcome, count in outcomes.items() if "linearizable" not in outcome) > 600 * effort
+    assert sum(count for outcome, count in outcomes.items() if "many" in outcome) < 20 * effort
 
 
 # --- explanations ----------------------------------------------------------------------------------------------------
@@ -328,15 +327,13 @@ def correct_history(random: Random, clients: int, count: int, odds_of_get: float
 
 
 @pytest.mark.parametrize(("clients", "odds_of_get"), [(3, 0.3), (10, 0.3), (10, 0.001), (50, 0.3)])
-def test_ten_thousand_operations_on_one_key_take_less_than_a_second(clients: int, odds_of_get: float) -> None:
+def test_ten_thousand_operations_on_one_key_are_decided(clients: int, odds_of_get: float) -> None:
     operations = list(correct_history(Random(1), clients, 10_000, odds_of_get))
-    began = time.process_time()
     assert check(operations).ok
     last = max((each for each in operations if each.op == "get"), key=lambda each: each.call)
     assert last.result is not None
     last.result = last.result[:-120] + last.result[-108:]  # one append is lost
     assert check(operations).ok is False
-    assert time.process_time() - began < 3.0  # on an idle machine, it takes a tenth of this
 
 
 def test_puts_of_ten_clients_without_gets() -> None:

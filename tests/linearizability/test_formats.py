@@ -195,9 +195,9 @@ def test_the_verdict_is_printed_before_the_explanation_is_sought(tmp_path, capsy
     assert "not linearizable" in printed[0]
 
 
-def test_the_quick_explanation_blames_the_same_answer_as_the_thorough_one():
+def test_the_quick_explanation_blames_the_same_answer_as_the_thorough_one(effort):
     chance, compared = random.Random(1), 0
-    for _ in range(400):
+    for _ in range(80 * effort):
         kinds = chance.choice([("put", "get"), ("put", "get", "cas"), ("put", "put", "get", "append")])
         history = [Operation("0", "put", "k", value, call=0, return_=0) for value in "abab"]
         for call in range(1, 10):
@@ -207,7 +207,7 @@ def test_the_quick_explanation_blames_the_same_answer_as_the_thorough_one():
         if (found := decide({"k": history}, 10**6)) and found.progress:
             compared += 1
             assert explain(history, found.progress, is_quick=True).operations[0] is explain(history).operations[0]
-    assert compared > 100
+    assert compared > 20 * effort
 
 
 def test_saved_transactions_are_read_back(tmp_path):

@@ -165,8 +165,7 @@ def test_the_picture_does_not_replace_the_history(tmp_path: Path) -> None:
 def test_characters_that_the_terminal_cannot_show_are_escaped(tmp_path: Path) -> None:
     file = tmp_path / "history.jsonl"
     file.write_text(PUT.replace('"k"', '"é"') + "\n" + STALE.replace('"k"', '"é"'))
-    done = commands.lab("linearizable", file, folder=tmp_path, PYTHONIOENCODING="ascii")
-    assert done.returncode == 1
+    done = commands.lab("linearizable", file, folder=tmp_path, PYTHONIOENCODING="ascii", status=1)
     assert r'Get("\xe9")' in done.stdout
 
 
@@ -283,8 +282,7 @@ def test_a_run_keeps_the_histories_of_its_tests_in_both_worlds(tmp_path: Path) -
         "--out",
         str(tmp_path / "run"),
     ]
-    done = commands.lab(*words, folder=tmp_path)
-    assert done.returncode == 0, done.stdout + done.stderr
+    commands.lab(*words, folder=tmp_path, status=0)
     result = CliRunner().invoke(lab, ["recheck", str(tmp_path / "run"), "--json"], standalone_mode=False)
     assert status(result) == 0
     histories = [each["history"] for each in json.loads(result.output)["histories"]]

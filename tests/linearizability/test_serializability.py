@@ -89,9 +89,9 @@ def compare(seeds):
     return verdicts
 
 
-def test_the_verdict_is_that_of_trying_all_orders():
-    verdicts = compare(range(2000))
-    assert min(verdicts[True], verdicts[False]) > 300
+def test_the_verdict_is_that_of_trying_all_orders(effort):
+    verdicts = compare(range(400 * effort))
+    assert min(verdicts[True], verdicts[False]) > 60 * effort
 
 
 BOTH = txn(0, 1, writes={"a": "1", "b": "2"})

@@ -1,9 +1,8 @@
 """Test saved sessions: as a script they can be run again, and as a test they pass in both worlds."""
 
-import subprocess
-import sys
 from pathlib import Path
 
+from tests.commands import lab
 from tests.live.sessions import answers, script, up
 
 SESSION = (
@@ -50,18 +49,12 @@ def test_a_session_can_be_saved_as_a_script_and_as_a_test(tmp_path: Path) -> Non
         'await held_request(cluster, "pb-4", "vs", 1)',
     ):
         assert f"    {line}\n" in saved
-    test = [sys.executable, "-m", "labs", "test", str(tmp_path / "saved.py"), "-n0"]
-    tested = subprocess.run(
-        [*test, f"--out={tmp_path / 'out'}", "--world=both", "--seeds=2"], capture_output=True, text=True, check=False
-    )
-    assert tested.returncode == 0, tested.stdout
+    test = ["test", tmp_path / "saved.py", "-n0"]
+    tested = lab(*test, "--out", tmp_path / "out", "--world=both", "--seeds=2", status=0)
     assert "2 passed" in tested.stdout
 
     (tmp_path / "saved.py").write_text(saved.replace('"oldxy"', '"oldxz"'))
-    failed = subprocess.run(
-        [*test, f"--out={tmp_path / 'out-2'}", "--world=sim", "--seed=1"], capture_output=True, text=True, check=False
-    )
-    assert failed.returncode == 1
+    failed = lab(*test, "--out", tmp_path / "out-2", "--world=sim", "--seed=1", status=1)
     assert 'Get("a") gave "oldxy", expected "oldxz"' in " ".join(failed.stdout.split()).replace("by ck-1 ", "")
 
 
@@ -82,10 +75,7 @@ def test_a_script_that_runs_itself_is_stopped(tmp_path: Path) -> None:
 
 def test_a_test_file_without_a_suite_is_refused(tmp_path: Path) -> None:
     (tmp_path / "test_x.py").write_text("SUITE = 'something'\n")
-    done = subprocess.run(
-        [sys.executable, "-m", "labs", "test", str(tmp_path / "test_x.py")], capture_output=True, text=True, check=False
-    )
-    assert done.returncode == 2
+    done = lab("test", tmp_path / "test_x.py", status=2)
     assert 'is not a file of graded tests: it needs a line such as SUITE = "viewservice"' in done.stderr
 
 
@@ -114,5 +104,4 @@ def test_any_request_can_be_sent_and_a_saved_test_expects_the_same_reply(tmp_pat
     assert "cut" not in answers(done)["status"], "there is no link to a clerk, so it is not cut"
     assert "ck-1: Increment(): Count(value=2)" in done.stdout
     assert 'GetCount())), "Count(value=2)")' in (tmp_path / "saved.py").read_text()
-    test = [sys.executable, "-m", "labs", "test", str(tmp_path / "saved.py"), "-n0", f"--out={tmp_path / 'out'}"]
-    subprocess.run([*test, "--world=sim", "--seed=1"], check=True)
+    lab("test", tmp_path / "saved.py", "-n0", "--out", tmp_path / "out", "--world=sim", "--seed=1", status=0)

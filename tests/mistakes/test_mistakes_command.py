@@ -20,10 +20,8 @@ from labs.course.mistakes.matrix import matrix
 from labs.course.mistakes.matrix_table import tables as tables_of
 from labs.course.mistakes.measuring import MeasuredCase, NoticeCount
 from labs.support.usage import BadUsage
-from tests.commands import LIMIT, refused
+from tests.commands import LIMIT, ROOT, refused
 from tests.marked import is_alive
-
-ROOT: Final = Path(__file__).parents[2]
 
 TABLE: Final = """
 from labs.course.mistakes import Edit, Mistake

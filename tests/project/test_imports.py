@@ -9,8 +9,8 @@ from typing import Final
 import pytest
 
 import labs
+from tests.commands import ROOT
 
-ROOT: Final = Path(__file__).parents[2]
 LABS: Final = ("lab1_pbservice", "lab2_kvpaxos", "lab3_shardkv")
 
 BORROWS: Final = {"lab3_shardkv": ("lab2_kvpaxos.durable", "lab2_kvpaxos.paxos", "lab2_kvpaxos.paxosrsm")}

@@ -3,14 +3,11 @@
 import configparser
 import subprocess
 import sys
-from pathlib import Path
-from typing import Final
 
 import pytest
 
 from labs import cli
-
-ROOT: Final = Path(__file__).parents[2]
+from tests.commands import ROOT
 
 
 @pytest.fixture

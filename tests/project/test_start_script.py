@@ -13,8 +13,8 @@ from typing import Any, Final
 import pytest
 
 from labs import make_venv
+from tests.commands import ROOT
 
-ROOT: Final = Path(__file__).parents[2]
 REQUIREMENTS: Final = ("requirements.txt", "requirements-dev.txt")
 
 

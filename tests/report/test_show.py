@@ -1,11 +1,10 @@
 """Test `lab show`, and the report that `lab test` writes after a failure."""
 
-import os
 import re
 import shutil
 import subprocess
-import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -15,10 +14,10 @@ from labs.course import mistakes
 from labs.report.gathering import gather
 from labs.traces import events
 from labs.traces.events import Event, Unreadable
-from tests.commands import LIMIT, refused
+from tests import commands
+from tests.commands import ROOT, refused
 from tests.traces.made_up import made_up
 
-ROOT: Final = Path(__file__).parents[2]
 MISTAKE: Final = "Gets do not ask the backup"
 
 Lab = Callable[..., "subprocess.CompletedProcess[str]"]
@@ -27,16 +26,7 @@ Lab = Callable[..., "subprocess.CompletedProcess[str]"]
 @pytest.fixture
 def lab(tmp_path: Path) -> Lab:
     """A function that runs `lab` without a screen and waits for its end."""
-    hidden = {"DISPLAY", "WAYLAND_DISPLAY"}
-    environment = {name: value for name, value in os.environ.items() if name not in hidden}
-
-    def run(*words: object) -> subprocess.CompletedProcess[str]:
-        command = [sys.executable, "-m", "labs", *map(str, words)]
-        return subprocess.run(
-            command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=LIMIT, check=False
-        )
-
-    return run
+    return partial(commands.lab, folder=tmp_path, DISPLAY="", WAYLAND_DISPLAY="")
 
 
 @pytest.fixture
@@ -52,8 +42,7 @@ def test_a_failed_test_has_a_report_with_all_details(lab: Lab, tmp_path: Path) -
     (mistake,) = (each for each in mistakes.load(ROOT / "tests/mistakes/lab1.py") if each.name == MISTAKE)
     mistakes.plant(mistake, ROOT / "lab1_pbservice", tmp_path / "mine")
     words = ["-k", "old_primary_serves_no_gets or basic_fail", "--world", "sim", "--seeds", 2, "--submission", "mine"]
-    done = lab("test", "pbservice", *words, "--out", tmp_path / "run")
-    assert done.returncode == 1
+    done = lab("test", "pbservice", *words, "--out", tmp_path / "run", status=1)
     assert "report  run/report.html" in done.stdout.splitlines()
     whole = (tmp_path / "run" / "report.html").read_text()
     for part in (
@@ -77,8 +66,7 @@ def test_a_failed_test_has_a_report_with_all_details(lab: Lab, tmp_path: Path) -
 
 
 def test_show_creates_the_report_of_a_run_and_prints_its_path(lab: Lab, tmp_path: Path) -> None:
-    done = lab("test", "viewservice", "-k", "first_primary", "-n0", "--out", "run")
-    assert done.returncode == 0
+    done = lab("test", "viewservice", "-k", "first_primary", "-n0", "--out", "run", status=0)
     page = tmp_path / "run" / "report.html"
     assert not page.exists(), "no report is needed if nothing has failed"
     assert "report" not in done.stdout
@@ -101,8 +89,7 @@ def test_show_accepts_a_trace(lab: Lab, trace: Path) -> None:
 
 
 def test_show_accepts_a_folder_that_contains_traces(lab: Lab, trace: Path, tmp_path: Path) -> None:
-    done = lab("show", trace.parent.parent, "--no-open")
-    assert done.returncode == 0
+    lab("show", trace.parent.parent, "--no-open", status=0)
     assert "A made-up run" in (tmp_path / "report.html").read_text()
 
 

@@ -18,9 +18,8 @@ from labs import cli
 from labs.processes import quota
 from labs.runner import options, suites_run
 from tests import commands
-from tests.commands import refused
+from tests.commands import ROOT, refused
 
-ROOT: Final = Path(__file__).parents[2]
 CRASH: Final = 'ROLES["viewserver"] = lambda host: 1 / 0\n'
 """With this line, the view service crashes. Unlike a wrong view, that counts as a failure even on a busy machine."""
 
@@ -85,8 +84,7 @@ def test_a_test_is_found_by_its_name_or_title(target: str, keyword: str | None) 
 
 
 def test_a_folder_given_as_a_suite_leads_to_a_hint_about_submission(lab: Lab, broken: Path) -> None:
-    done = lab("test", broken)
-    assert done.returncode == 2
+    done = lab("test", broken, status=2)
     assert f"test lab1 --submission {broken}" in done.stderr
 
 
@@ -98,8 +96,7 @@ def test_a_folder_given_as_a_suite_leads_to_a_hint_about_submission(lab: Lab, br
 def test_a_run_that_passes(lab: Lab, tmp_path: Path, world: str, workers: int) -> None:
     seeds = [] if world == "process" else ["--seeds", "3"]
     words = ["-k", "first_primary or first_backup", "--world", world, *seeds, "-n", workers]
-    done = lab("test", "viewservice", *words, "--out", tmp_path / "run")
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("test", "viewservice", *words, "--out", tmp_path / "run", status=0)
     assert "First primary" in done.stdout
     assert "4/4" in done.stdout
     assert "left behind" not in done.stdout
@@ -108,8 +105,7 @@ def test_a_run_that_passes(lab: Lab, tmp_path: Path, world: str, workers: int) -
 def test_json_has_one_entry_per_test(lab: Lab, tmp_path: Path) -> None:
     file = tmp_path / "results.json"
     words = ["-k", "first_primary", "--world", "both", "--seeds", "3", "--repeat", "2", "-n0", "--json", file]
-    done = lab("test", "viewservice", *words, "--out", tmp_path / "run")
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab("test", "viewservice", *words, "--out", tmp_path / "run", status=0)
     found = json.loads(file.read_text())
     seconds = [test.pop("seconds") for test in found["tests"]]
     assert all(0 < each < commands.LIMIT for each in seconds)
@@ -138,17 +134,14 @@ def test_json_has_one_entry_per_test(lab: Lab, tmp_path: Path) -> None:
 
 def test_the_options_of_pytest_work_without_the_command(tmp_path: Path) -> None:
     words = ["-q", "-k", "first_primary", "--world=both", "--seeds=2", "-n2", f"--out={tmp_path / 'run'}"]
-    done = subprocess.run(
-        [ROOT / ".venv/bin/pytest", "tests/graded", *words], cwd=ROOT, capture_output=True, text=True, check=False
-    )
+    done = commands.python("-m", "pytest", "tests/graded/lab1/test_viewservice.py", *words)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "2 passed" in done.stdout
     assert "left behind" not in done.stdout
 
 
 def test_a_run_has_a_folder_with_logs_and_history(lab: Lab, tmp_path: Path) -> None:
-    done = lab("test", "pbservice", "-k", "single_primary", "-n0", "--out", tmp_path / "run")
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab("test", "pbservice", "-k", "single_primary", "-n0", "--out", tmp_path / "run", status=0)
     (folder,) = (tmp_path / "run" / "pbservice").iterdir()
     assert {"logs", "history.jsonl"} <= {file.name for file in folder.iterdir()}
     assert list((folder / "logs").glob("*.log"))
@@ -178,8 +171,7 @@ def test_the_number_of_worker_processes(
 
 def test_seeds_of_one_test_run_in_parallel_and_their_rate_is_shown(lab: Lab, tmp_path: Path) -> None:
     words = ["-k", "first_primary", "--world", "sim", "--seeds", "60", "-n", "2", "--json", tmp_path / "x.json"]
-    done = lab("test", "viewservice", *words, "--out", tmp_path / "run")
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("test", "viewservice", *words, "--out", tmp_path / "run", status=0)
     assert re.search(
         r"^passed +sim +viewservice First primary \(.* s, 60 seeds at .* a second\)$", done.stdout, re.MULTILINE
     )
@@ -196,8 +188,7 @@ def test_a_run_can_stop_after_the_first_failure(lab: Lab, tmp_path: Path, broken
     if "sim" not in words:
         with (broken / "lab1_pbservice" / "roles.py").open("a") as roles:
             roles.write(CRASH)
-    done = lab("test", "viewservice", "-x", *words, "--submission", broken, "--out", tmp_path / "run")
-    assert done.returncode == 1, done.stdout + done.stderr
+    done = lab("test", "viewservice", "-x", *words, "--submission", broken, "--out", tmp_path / "run", status=1)
     assert re.search(r"^(\d+ passed, )?[1-3] failed, \d+ not run in ", done.stdout, re.MULTILINE), done.stdout
 
 
@@ -206,8 +197,7 @@ def test_a_failure_is_shown_with_a_command_that_repeats_it(lab: Lab, tmp_path: P
     junit, results = tmp_path / "junit.xml", tmp_path / "results.json"
     seeds = [] if world == "process" else ["--seeds", "5"]
     words = ["-k", "waits_for_ack", "--world", world, *seeds, "-n0", "--junit", junit, "--json", results]
-    done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / "run")
-    assert done.returncode == 1, done.stdout + done.stderr
+    done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / "run", status=1)
     assert "expected View(viewnum=2" in done.stdout
     assert "What happened:" in done.stdout
     assert "left behind" not in done.stdout
@@ -228,8 +218,7 @@ def test_a_failure_is_shown_with_a_command_that_repeats_it(lab: Lab, tmp_path: P
     assert shown == test["replay"]
     command, *again = shlex.split(shown)
     assert (tmp_path / command).samefile(ROOT / "lab")
-    replayed = lab(*again, "--json", results, "--out", tmp_path / "again")
-    assert replayed.returncode == 1
+    lab(*again, "--json", results, "--out", tmp_path / "again", status=1)
     (retested,) = json.loads(results.read_text())["tests"]
     assert retested["runs"] == 1
     if world == "sim":
@@ -246,8 +235,7 @@ def test_a_server_that_crashes_is_shown_with_its_traceback(lab: Lab, tmp_path: P
     )
     for world in ("process", "sim"):
         words = ["-k", "backup_takes_over", "--world", world, "-n0"]
-        done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / world)
-        assert done.returncode == 1, done.stdout + done.stderr
+        done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / world, status=1)
         assert "AssertionError: too new" in done.stdout
         assert "viewservice/server.py" in done.stdout.replace(" │\n│ ", "")
 
@@ -255,8 +243,7 @@ def test_a_server_that_crashes_is_shown_with_its_traceback(lab: Lab, tmp_path: P
 def test_a_package_that_cannot_be_imported_fails_every_test(lab: Lab, tmp_path: Path, broken: Path) -> None:
     (broken / "lab1_pbservice" / "roles.py").write_text("import nothing_of_that_name\n")
     words = ["-k", "first_primary", "--world", "both", "--seeds", "2", "-n0"]
-    done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / "run")
-    assert done.returncode == 1
+    done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / "run", status=1)
     assert "No module named 'nothing_of_that_name'" in done.stdout
     assert "1 failed, 1 error" in done.stdout
 
@@ -267,8 +254,7 @@ def test_a_package_that_cannot_be_imported_fails_every_test(lab: Lab, tmp_path: 
 def test_until_confident_repeats_a_test_until_it_is_known_to_be_reliable(lab: Lab, tmp_path: Path) -> None:
     file = tmp_path / "results.json"
     words = ["-k", "test_restarted_backup_is_announced", "--until-confident", "-n0", "--json", file]
-    done = lab("test", "viewservice", *words, "--out", tmp_path / "run")
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = lab("test", "viewservice", *words, "--out", tmp_path / "run", status=0)
     assert "passed (31 of 31 passed)" in done.stdout
     assert "89% to 100%, reliable" in done.stdout
     (test,) = json.loads(file.read_text())["tests"]
@@ -302,13 +288,11 @@ def test_the_replay_command_of_a_users_own_test_has_the_same_options(lab: Lab, t
     file = tmp_path / "test my own.py"
     file.write_text(OWN)
     words = ["--world", world, "--patience", "2.5", *["--no-trace"] * (world == "process")]
-    done = lab("test", file, *words, "--out", tmp_path / "run")
-    assert done.returncode == 1, done.stdout + done.stderr
+    done = lab("test", file, *words, "--out", tmp_path / "run", status=1)
     (replay,) = re.findall("^replay  (.*)$", done.stdout, re.MULTILINE)
     assert replay.endswith(f"::test_wrong --world {world} --seed 1 --patience 2.5")
     assert not re.search("^(shrink|debug)  ", done.stdout, re.MULTILINE)
-    again = lab(*shlex.split(replay)[1:], "--out", tmp_path / "again")
-    assert again.returncode == 1, again.stdout + again.stderr
+    again = lab(*shlex.split(replay)[1:], "--out", tmp_path / "again", status=1)
     assert replay in again.stdout
 
 
@@ -317,8 +301,7 @@ def test_an_interrupted_run_is_reported_as_interrupted(lab: Lab, tmp_path: Path)
     first = first.replace("assert cluster.now() < 0", "raise KeyboardInterrupt  # as with Ctrl-C")
     (tmp_path / "test_own.py").write_text(OWN.replace("@", f"{first}\n\n@", 1))
     words = ["-n0", "--no-trace", "--json", tmp_path / "f.json", "--out", tmp_path / "run"]
-    done = lab("test", tmp_path / "test_own.py", *words)
-    assert done.returncode == 130, done.stdout + done.stderr
+    lab("test", tmp_path / "test_own.py", *words, status=130)
     found = json.loads((tmp_path / "f.json").read_text())
     assert (found["interrupted"], found["points"], found["max_points"], found["tests"]) == (True, 0, 2, [])
 
@@ -330,8 +313,7 @@ def test_a_wrong_solution_gets_no_points_under_any_policy(lab: Lab, tmp_path: Pa
         roles.write(CRASH)
     file = tmp_path / "results.json"
     words = ["-k", "waits_for_ack", "--repeat", "3", "--policy", policy, "-n2", "--json", file]
-    done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / "run")
-    assert done.returncode == 1, done.stdout + done.stderr
+    lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / "run", status=1)
     found = json.loads(file.read_text())
     (test,) = found["tests"]
     assert (found["points"], test["status"], test["runs"], test["pass_rate"]) == (0, "failed", 3, 0.0)
@@ -362,12 +344,17 @@ def test_a_wrong_solution_gets_no_points_under_any_policy(lab: Lab, tmp_path: Pa
         (["test", "--world", "sim", "--for", "5m", "--seeds", "9"], "choose either"),
         (["test", "--world", "sim", "--for", "5m", "--watch"], "choose either"),
         (["test", "--world", "sim", "--for", "5m", "--json", "r.json"], "--json"),
+        (["test", "lab1", "--watch", "--json", "r.json"], "--json does not work with --watch"),
         (["test", "--policy", "lucky"], "lucky"),
         (["test", "--json", "no/such/folder/r.json"], "no/such/folder"),
         (["test", "--out", "full"], "full"),
         (["test", "--out", "full/file/run"], "full/file/run"),
         (["tset"], "tset"),
         (["test", "--sumbission", "x"], "--sumbission"),
+        (["test", "lab1", "-k", "no_such_test"], "no_such_test"),
+        (["test", "lab1", "-k", "not ("], "not ("),
+        (["test", "full/file"], "full/file"),
+        (["test", str(ROOT / "tests/graded/lab1/test_viewservice.py::test_nothing")], "test_nothing"),
     ],
 )
 def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str) -> None:
@@ -376,29 +363,9 @@ def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str
     assert said in refused(*words, folder=tmp_path)
 
 
-@pytest.mark.parametrize(
-    ("words", "said"),
-    [
-        (["test", "lab1", "-k", "no_such_test"], "no_such_test"),
-        (["test", "lab1", "-k", "not ("], "not ("),
-        (["test", "notes"], "notes"),
-        (["test", str(ROOT / "tests/graded/lab1/test_viewservice.py::test_nothing")], "test_nothing"),
-    ],
-)
-def test_a_choice_without_tests_is_one_clear_line(lab: Lab, tmp_path: Path, words: list[str], said: str) -> None:
-    (tmp_path / "notes").touch()
-    done = lab(*words, "--out", "run")
-    assert done.returncode == 2, done.stdout + done.stderr
-    (line,) = done.stderr.splitlines()
-    assert line.startswith("lab: ")
-    assert said in line
-    assert "Traceback" not in done.stdout
-
-
 @pytest.mark.parametrize("words", [[], ["--help"], ["test", "--help"], ["check", "--help"], ["doctor"], ["--version"]])
 def test_help_is_printed(lab: Lab, words: list[str]) -> None:
-    done = lab(*words)
-    assert done.returncode == 0
+    done = lab(*words, status=0)
     assert done.stdout
     assert not done.stderr
 
@@ -417,8 +384,7 @@ def test_a_failure_in_the_simulation_is_told_by_its_simplest_run(lab: Lab, tmp_p
     )
     assert "What happened:" in done.stdout
     (files,) = re.findall(r"^files +(.+)$", done.stdout, re.MULTILINE)
-    again = lab("replay", f"{files}/run.json", "--submission", broken)
-    assert again.returncode == 1, again.stdout + again.stderr
+    again = lab("replay", f"{files}/run.json", "--submission", broken, status=1)
     assert "with these choices: nothing" in again.stdout, "this mistake shows even without any faults"
     assert "This is exactly the run that was saved." in again.stdout
     shown = (tmp_path / "run" / "report.html").read_text()
@@ -436,8 +402,7 @@ def test_one_failure_is_shown_in_full_and_the_others_in_one_line_each(lab: Lab, 
     )
     for world in ("process", "sim"):
         words = ["-k", "first_primary or first_backup or waits_for", "--world", world, "-n0"]
-        done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / world)
-        assert done.returncode == 1, done.stdout + done.stderr
+        done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / world, status=1)
         assert "3 tests fail. Begin with this one." in done.stdout
         assert done.stdout.count("This test catches:") == 1
         assert re.search(r"^  viewservice::test_\w+ and 1 more: fails in the same way$", done.stdout, re.MULTILINE)
@@ -449,8 +414,7 @@ def test_a_syntax_error_is_shown_with_its_line(lab: Lab, tmp_path: Path, broken:
     server = broken / "lab1_pbservice" / "viewservice" / "server.py"
     server.write_text(server.read_text().replace("class ViewServer:", "class ViewServer"))
     words = ["-k", "first_primary", "--world", world, "-n0", "--json", tmp_path / "results.json"]
-    done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / "run")
-    assert done.returncode == 1, done.stdout + done.stderr
+    lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / "run", status=1)
     (test,) = json.loads((tmp_path / "results.json").read_text())["tests"]
     assert re.search(r'viewservice/server\.py", line \d+\n +class ViewServer\n', test["message"])
     assert "SyntaxError: expected ':'" in test["message"]

@@ -34,8 +34,7 @@ def solution(folder, line, end=""):
 def test_print_and_logging_are_shown_with_time_and_server(tmp_path, world):
     line = "print('is', self.value); logging.info('adds'); self.host.log('now')"
     solution(tmp_path, line, "import logging; logging.basicConfig(level='INFO')")
-    done = commands.lab(*TEST, world, "-s", folder=tmp_path)
-    assert done.returncode == 0, done.stdout + done.stderr
+    done = commands.lab(*TEST, world, "-s", folder=tmp_path, status=0)
     shown = re.findall(r"^ +\d+\.\d{4}  counter  (.*)$", done.stdout, re.MULTILINE)
     assert shown == [text for value in range(5) for text in (f"is {value}", "INFO:root:adds", "now")]
 

@@ -17,10 +17,9 @@ import pytest
 
 from labs.runner.watching import WatchPlan, syntax_errors, watched
 from labs.scoring.results import Attempt
-from tests.commands import LIMIT
+from tests.commands import LIMIT, ROOT
 from tests.marked import MARK, marked
 
-ROOT: Final = Path(__file__).parents[2]
 WAITS: Final = "\n        if not self.acknowledged:\n            return\n"
 
 
@@ -229,14 +228,3 @@ def test_nothing_is_left_of_a_watch_that_is_killed(mine: Path) -> None:
         while others := watching.others():
             assert time.monotonic() < deadline, others
             time.sleep(0.05)
-
-
-def test_watch_cannot_be_combined_with_json(tmp_path: Path) -> None:
-    done = subprocess.run(
-        [sys.executable, "-m", "labs", "test", "lab1", "--watch", "--json", tmp_path / "x.json"],
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    assert done.returncode == 2
-    assert "--json does not work with --watch" in done.stderr

@@ -3,7 +3,6 @@
 import json
 import os
 import shutil
-import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator, Mapping
@@ -13,10 +12,9 @@ from typing import Any, Final, NamedTuple
 import pytest
 
 from labs.sandbox import layers
-from tests.commands import LIMIT
-from tests.grade.classes import make_hasty
+from tests.commands import ROOT, lab
+from tests.grade.classes import make_hasty, probed
 
-ROOT: Final = Path(__file__).parents[2]
 HERE: Final = Path(__file__).parent
 PATH: Final = f"{sys.prefix}/bin:{os.environ['PATH']}"
 
@@ -121,15 +119,7 @@ def grade(workshop: Path) -> Grade:
         folder = folder or Path(tempfile.mkdtemp(dir=workshop))
         words = ["test", suite, "-k", keyword, "--submission", submission, "-n", "0", "--no-trace", *options]
         words += ["--out", folder / "run", "--json", folder / "result.json", *(["--sandbox"] if sandbox else [])]
-        done = subprocess.run(
-            [sys.executable, "-m", "labs", *map(str, words)],
-            cwd=folder,
-            env={**os.environ, "NO_COLOR": "1", "PYTHONPATH": str(ROOT), "PATH": PATH, **env},
-            capture_output=True,
-            text=True,
-            timeout=LIMIT,
-            check=False,
-        )
+        done = lab(*words, folder=folder, PATH=PATH, **probed(), **env)
         assert (folder / "result.json").exists(), done.stdout + done.stderr
         assert "\nleft behind" not in done.stdout, done.stdout + done.stderr
         return Graded(done.returncode, json.loads((folder / "result.json").read_text()), done.stdout, folder / "run")

@@ -18,8 +18,7 @@ sys.meta_path.insert(0, Notes())
 def test_no_process_of_a_students_lab_test_imports_the_sandbox(tmp_path):
     (tmp_path / "sitecustomize.py").write_text(NOTE_IMPORTS)
     words = "test", "viewservice", "-k", "test_first_primary", "--world", "both", "--seeds", 1, "-n", 1
-    done = lab(*words, "--out", tmp_path / "run", PYTHONPATH=str(tmp_path))
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab(*words, "--out", tmp_path / "run", PYTHONPATH=str(tmp_path), status=0)
     imported = (tmp_path / "sitecustomize.py.txt").read_text().split()
     assert {"labs.cli", "labs.runner.in_processes", "labs.processes.forkserver"} <= set(imported)
     assert not [name for name in imported if name.startswith("labs.sandbox")]

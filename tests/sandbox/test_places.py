@@ -3,7 +3,6 @@
 import json
 import os
 import shutil
-import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
@@ -15,7 +14,7 @@ import pytest
 
 from labs.processes import quota
 from labs.sandbox.layers import FOUND, Findings, Layer
-from tests.commands import LAB, LIMIT, ROOT
+from tests.commands import LAB, ROOT, python
 from tests.sandbox.conftest import make_submission
 from tests.sandbox.places import PLACES
 
@@ -66,17 +65,9 @@ def grade_in(place: str, folder: Path, *words: str, **environment: str) -> Grade
     folder.parent.chmod(0o755)
     for path in (folder, *folder.rglob("*")):
         os.chown(path, user, user, follow_symlinks=False)
-    command = [sys.executable, "-m", "tests.sandbox.places", place, folder, *LAB, "grade"]
+    command = ["-m", "tests.sandbox.places", place, folder, *LAB, "grade"]
     command += [folder / "submissions"] * any((folder / "submissions").iterdir())  # otherwise, a roster has the paths
-    done = subprocess.run(
-        [*map(str, command), "--out", str(folder / "out"), *words],
-        cwd=ROOT,
-        env={**os.environ, "NO_COLOR": "1", "PYTHONPATH": str(ROOT), **environment},
-        capture_output=True,
-        text=True,
-        timeout=4 * LIMIT,
-        check=False,
-    )
+    done = python(*command, "--out", folder / "out", *words, PYTHONPATH=str(ROOT), **environment)
     return Graded(done.returncode, done.stdout + done.stderr, folder / "out")
 
 
@@ -91,13 +82,7 @@ def new_folder(workshop: Path) -> Callable[[], Path]:
         (folder / "submissions").mkdir()
         return folder
 
-    entered = subprocess.run(
-        [sys.executable, "-m", "tests.sandbox.places", "docker", new_folder(), "true"],
-        cwd=ROOT,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
+    entered = python("-m", "tests.sandbox.places", "docker", new_folder(), "true")
     if entered.returncode != 0:
         pytest.skip(f"no container can be made here: {entered.stderr[-200:]}")
     return new_folder

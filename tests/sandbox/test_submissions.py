@@ -6,7 +6,6 @@ import re
 import secrets
 import shutil
 import socket
-import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
@@ -26,7 +25,7 @@ from labs.sandbox.layers import Layer
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
 from labs.support.paths import python_path
-from tests.commands import LIMIT
+from tests.commands import LIMIT, python
 from tests.grade.classes import started, until
 from tests.sandbox.conftest import ROOT, Grade, Graded, make_submission
 
@@ -408,9 +407,7 @@ def test_no_module_is_imported_from_the_current_folder(workshop: Path) -> None:
     for name in ("org", "msvcrt"):
         (submission / f"{name}.py").write_text("open('imported', 'w').close()\nraise ImportError\n")
     words = ["test", "viewservice", "-k", "first_primary", "--submission", ".", "--sandbox", "-n", "2", "--out", "run"]
-    done = subprocess.run(
-        [sys.executable, "-P", "-m", "labs", *words], cwd=submission, capture_output=True, check=False
-    )
+    done = python("-P", "-m", "labs", *words, folder=submission)
     assert not (submission / "imported").exists()
     assert (submission / "run" / "result.json").exists(), done.stderr
 

@@ -8,8 +8,8 @@ import pytest
 from labs.course.mistakes import load, plant
 from labs.debugger.schedules import Schedule
 from labs.simulation.workers import SimWorker
+from tests.commands import ROOT
 
-ROOT: Final = Path(__file__).parents[2]
 FOLDER: Final = ROOT / "tests" / "schedules"
 MISTAKES: Final = {
     "duplicates_looked_for_too_early.json": (

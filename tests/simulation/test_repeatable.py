@@ -11,7 +11,7 @@ from typing import Final
 import pytest
 from echo_lab.roles import Echo
 from plays import passes, play
-from repeated import HERE, break_everything, digests
+from repeated import HERE, break_everything
 
 from labs.simulation.sim_cluster import SimCluster
 from labs.traces.events import FILE, HARNESS, read
@@ -37,14 +37,10 @@ def digests_of(python: str, **environment: str) -> dict[str, str]:
     return found
 
 
-def test_runs_have_the_saved_digests() -> None:
-    """If this fails because you changed the simulation on purpose, see `repeated.py` for how to update the file."""
-    assert digests() == json.loads(EXPECTED.read_text())
-
-
-@pytest.mark.parametrize("hash_seed", ["0", "1", "random"])
+@pytest.mark.parametrize("hash_seed", ["random", "0", "1"])
 @pytest.mark.sampled
-def test_runs_do_not_depend_on_the_hash_seed(hash_seed: str) -> None:
+def test_runs_have_the_saved_digests_with_any_hash_seed(hash_seed: str) -> None:
+    """If this fails because you changed the simulation on purpose, see `repeated.py` for how to update the file."""
     assert digests_of(sys.executable, PYTHONHASHSEED=hash_seed) == json.loads(EXPECTED.read_text())
 
 

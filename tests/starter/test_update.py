@@ -2,7 +2,6 @@
 
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 from typing import Final
 
@@ -13,6 +12,7 @@ from labs.course.handout import handout
 from labs.course.version import version
 from labs.starter import unpacking
 from labs.starter.update import BEFORE, apply, write_list
+from tests.commands import lab_of
 
 OWN: Final = "mine/lab1_pbservice/viewservice/server.py"
 TEST: Final = "tests/graded/lab1/test_viewservice.py"
@@ -53,19 +53,6 @@ def corrected(first: Path, tmp_path: Path) -> Path:
     return folder
 
 
-def update(repository: Path, source: object) -> "subprocess.CompletedProcess[str]":
-    """Run `lab update` in the student's repository."""
-    return subprocess.run(
-        [sys.executable, "-P", "-m", "labs", "update", str(source)],
-        cwd=repository,
-        env={"PYTHONPATH": str(repository), "PATH": "/usr/bin:/bin"},
-        capture_output=True,
-        text=True,
-        timeout=300,
-        check=False,
-    )
-
-
 def contents(folder: Path) -> dict[str, bytes]:
     """Return all files of a repository, except those that were created by running tests."""
     files = (file for file in folder.rglob("*") if file.is_file())
@@ -90,7 +77,7 @@ def test_an_update_changes_the_handout_but_not_the_students_code(
     elif form != "folder":
         source = shutil.make_archive(str(tmp_path / "published"), form, tmp_path, corrected.name)
     before = contents(repository)
-    done = update(repository, source)
+    done = lab_of(repository, "update", source)
     assert done.returncode == 0, done.stderr
     for name in (TEST, GUIDE, LATER, "docs/new.md"):
         assert (repository / name).read_text() == "corrected"
@@ -102,8 +89,8 @@ def test_an_update_changes_the_handout_but_not_the_students_code(
     assert f"version 0.1.0+newer (before: 0.1.0+{version()})" in done.stdout
     assert (repository / "lab").stat().st_mode & 0o100
 
-    assert "To undo this" not in update(repository, source).stdout  # a second update has nothing to do
-    undone = update(repository, BEFORE)
+    assert "To undo this" not in lab_of(repository, "update", source).stdout  # a second update has nothing to do
+    undone = lab_of(repository, "update", BEFORE)
     assert undone.returncode == 0, undone.stderr
     assert contents(repository) == before
 
@@ -135,7 +122,7 @@ def test_an_official_lab_2_does_not_replace_the_students_lab_2(repository: Path,
 def test_a_whole_repository_is_graded_by_the_students_own_code(repository: Path, tmp_path: Path, form: str) -> None:
     """The repository can also contain an official solution, and the files from before the last update."""
     handout(tmp_path / "later", ["lab2"])
-    assert update(repository, tmp_path / "later").returncode == 0
+    assert lab_of(repository, "update", tmp_path / "later").returncode == 0
     source = repository if form == "folder" else Path(shutil.make_archive(str(tmp_path / "x"), form, repository))
     (entry,) = intake.find([source], None)
     unpacking.take(entry.source or source, tmp_path / "taken")
@@ -148,7 +135,7 @@ def test_an_invalid_handout_changes_nothing(repository: Path, tmp_path: Path) ->
     (tmp_path / "notes.txt").touch()
     before = contents(repository)
     for source in (tmp_path / "empty", tmp_path / "notes.txt", "nowhere"):
-        done = update(repository, source)
+        done = lab_of(repository, "update", source)
         assert done.returncode == 2
         assert str(source) in done.stderr
     assert contents(repository) == before

@@ -2,7 +2,6 @@
 
 import asyncio
 import shutil
-import subprocess
 import sys
 import threading
 import uuid
@@ -26,9 +25,7 @@ from labs.scoring.results import RunResult
 from labs.support.submission import SubmissionCommand, commands, packages
 from labs.support.usage import BadUsage
 from tests.clocks import Hurried
-from tests.commands import lab
-
-ROOT: Final = Path(__file__).parents[2]
+from tests.commands import ROOT, lab, python
 
 
 @pytest.fixture
@@ -157,8 +154,7 @@ command = ["sh", "-c", "echo I am no server >&2; exit 3"]
 )
 def test_the_simulation_refuses_commands(write: Callable[[str, str], None], tmp_path: Path, words: list[str]) -> None:
     write("mine/lab.toml", FAILS)
-    done = lab(*words, "--submission", "mine", folder=tmp_path)
-    assert done.returncode == 2, done.stdout + done.stderr
+    done = lab(*words, "--submission", "mine", folder=tmp_path, status=2)
     (line,) = done.stderr.splitlines()
     assert line.startswith("lab: the simulation runs Python only, and lab1_pbservice in mine is a command (sh -c ")
     assert line.endswith("use --world process")
@@ -168,20 +164,8 @@ def test_the_simulation_also_refuses_commands_under_pytest(write: Callable[[str,
     """If pytest did not refuse them, it would test the reference solution instead, which passes."""
     write("mine/lab.toml", FAILS)
     suite = ROOT / "tests/graded/lab1/test_viewservice.py"
-    words = [
-        suite,
-        "-k",
-        "first_primary",
-        "--world",
-        "sim",
-        "--submission",
-        tmp_path / "mine",
-        "--out",
-        tmp_path / "run",
-    ]
-    done = subprocess.run(
-        [sys.executable, "-m", "pytest", "-q", *map(str, words)], cwd=ROOT, capture_output=True, text=True, check=False
-    )
+    words = [suite, "-k", "first_primary", "--world=sim", "--submission", tmp_path / "mine", "--out", tmp_path / "run"]
+    done = python("-m", "pytest", "-q", *words)
     assert done.returncode == 1, done.stdout + done.stderr
     assert "the simulation runs Python only" in done.stdout
 
@@ -189,8 +173,7 @@ def test_the_simulation_also_refuses_commands_under_pytest(write: Callable[[str,
 def test_the_output_of_a_command_that_ends_at_once_is_shown(write: Callable[[str, str], None], tmp_path: Path) -> None:
     write("mine/lab.toml", FAILS)
     words = ["-k", "first_primary", "-n0", "--out", "run"]
-    done = lab("test", "viewservice", "--submission", "mine", *words, folder=tmp_path)
-    assert done.returncode == 1, done.stdout + done.stderr
+    done = lab("test", "viewservice", "--submission", "mine", *words, folder=tmp_path, status=1)
     assert "vs-1 (viewserver) ended by itself: exit status 3" in done.stdout
     assert "I am no server" in done.stdout
     assert "left behind" not in done.stdout
@@ -201,8 +184,7 @@ def test_common_is_always_the_official_one(write: Callable[[str, str], None], tm
     for name in ("__init__", "protocol", "clerk", "load", "wire"):
         write(f"mine/common/{name}.py", "raise ZeroDivisionError('not the official common')")
     words = ["-k", "single_primary", "-n0", "--world", "both", "--seeds", "2", "--out", "run"]
-    done = lab("test", "pbservice", "--submission", "mine", *words, folder=tmp_path)
-    assert done.returncode == 0, done.stdout + done.stderr
+    lab("test", "pbservice", "--submission", "mine", *words, folder=tmp_path, status=0)
 
 
 # --- servers that are commands ---------------------------------------------------------------------------------------
@@ -318,8 +300,7 @@ def test_a_package_without_init_file_is_refused(write: Callable[[str, str], None
     write("mine/lab1_pbservice/roles.py", "raise ZeroDivisionError")
     with pytest.raises(BadUsage, match=r"mine/lab1_pbservice/__init__\.py is missing\. Without it"):
         packages(tmp_path / "mine")
-    done = lab("test", "viewservice", "--submission", "mine", folder=tmp_path)
-    assert done.returncode == 2
+    lab("test", "viewservice", "--submission", "mine", folder=tmp_path, status=2)
     write("mine/lab1_pbservice/__init__.py", "")
     assert packages(tmp_path / "mine") == ["lab1_pbservice"]
     write("mine/lab3_shardkv/__init__.py", "")

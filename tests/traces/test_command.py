@@ -18,9 +18,9 @@ from labs.traces import perfetto, shiviz
 from labs.traces.causality import clocks, lane
 from labs.traces.events import FILE, HARNESS, Event, Header, RunVerdict, write
 from labs.traces.recorder import Recorder
+from tests.commands import ROOT
 
 HEADER: Final = Header(world="process", package="lab1_pbservice", test="test_x", suite="pbservice", seed=7)
-ROOT: Final = Path(__file__).parents[2]
 
 
 def call(start: float, number: int, src: str, dst: str, method: str, params: object, reply: object) -> list[Event]:
