@@ -12,6 +12,7 @@ from hypothesis import HealthCheck, settings
 from common.main import new_event_loop
 from labs.cluster.grading import grade_of
 from labs.simulation.one_run import run
+from tests.editing import edit as edit
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -5,14 +5,13 @@ for 120 seconds.
 """
 
 import os
-from collections.abc import Callable
 from typing import Final
 
 import pytest
 
-from lab1_pbservice.pbservice.core import Replica
-from lab1_pbservice.viewservice.core import ViewService
+from labs.course.mistakes import Edit
 from tests.lab1_pbservice.explore import SCENARIOS, Exploration, Scenario, Violation
+from tests.mistakes.lab1 import REPLICA, VIEWS
 
 STATES: Final = 3_000
 SECONDS: Final = float(os.environ.get("LAB_EXPLORE_SECONDS", "0"))
@@ -28,31 +27,18 @@ def explore_all(states: int) -> None:
         Exploration(scenario).run(300.0, states)
 
 
-def serves_before_its_ping_is_answered(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Replica, "acknowledged", property(lambda self: True))
+MISTAKES: Final = {
+    "serves before its Ping is answered": Edit(REPLICA, "return self.pinged == self.view.viewnum", "return True"),
+    "ignores restarts": Edit(VIEWS, "self._advance(restarted=me if has_restarted else None)", "self._advance()"),
+    "reports the data before it has arrived": Edit(
+        REPLICA, "if self.has_data or self.name not in (self.view.primary, self.view.backup):", "if True:"
+    ),
+}
 
 
-def ignores_restarts(patch: pytest.MonkeyPatch) -> None:
-    advance = ViewService._advance
-    patch.setattr(ViewService, "_advance", lambda self, restarted=None: advance(self))
-
-
-def reports_the_data_before_it_has_arrived(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Replica, "ping_viewnum", property(lambda self: self.view.viewnum))
-
-
-@pytest.mark.parametrize(
-    "mistake",
-    [
-        serves_before_its_ping_is_answered,
-        ignores_restarts,
-        reports_the_data_before_it_has_arrived,
-    ],
-)
+@pytest.mark.parametrize("mistake", MISTAKES)
 @pytest.mark.sampled
-def test_a_planted_mistake_is_found(
-    mistake: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    mistake(monkeypatch)
+def test_a_planted_mistake_is_found(mistake, edit):
+    edit(MISTAKES[mistake])
     with pytest.raises(Violation):
         explore_all(states=20_000)

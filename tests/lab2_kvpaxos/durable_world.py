@@ -3,7 +3,6 @@
 There is no application, and the peers never forget an instance. After each step, no instance may have two values.
 """
 
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -37,14 +36,13 @@ class Server:
 class World:
     """One group of peers."""
 
-    def __init__(self, size: int, peer_type: Callable[[int, int, int], DurablePeer] = DurablePeer) -> None:
+    def __init__(self, size: int) -> None:
         self.size = size
-        self.new_peer = peer_type
         self.under_way: list[Message] = []
         self.decided: dict[int, bytes] = {}
         self.recovered = 0
         """How many times a peer has recovered from the loss of its disk."""
-        self.servers = [Server(peer_type(me, size, 0)) for me in range(size)]
+        self.servers = [Server(DurablePeer(me, size, 0)) for me in range(size)]
         for server in self.servers:
             self._begin(server)
 
@@ -89,7 +87,7 @@ class World:
     def restart(self, me: int, loses_disk: bool = False) -> None:
         """Kill a peer and start it again."""
         server = self.servers[me]
-        server.peer = self.new_peer(me, self.size, server.peer.lives + 1)
+        server.peer = DurablePeer(me, self.size, server.peer.lives + 1)
         server.waiting = []
         if loses_disk:
             server.disk = []

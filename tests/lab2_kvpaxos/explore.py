@@ -21,7 +21,7 @@ import sys
 import time
 from array import array
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any, Final, NamedTuple
@@ -387,7 +387,7 @@ def ones(bits: int) -> Iterator[int]:
 class Exploration:
     """A search through all states of one scenario."""
 
-    def __init__(self, scenario: Scenario, peer_type: Callable[[int, int], Peer] = Peer) -> None:
+    def __init__(self, scenario: Scenario) -> None:
         self.scenario = scenario
         self._wanted = {(act.seq, act.value) for act in (*scenario.starts, *scenario.later) if isinstance(act, Start)}
         self._events: list[Event | Vote | Decision] = []
@@ -406,16 +406,16 @@ class Exploration:
         self._sure: list[int] = []
         """For each node, the messages in `_spent` that `_verified` has already checked."""
         self._effects: dict[tuple[int, int], tuple[int, int, tuple[int, ...]]] = {}
-        self._first = self._initial(peer_type)
+        self._first = self._initial()
         self._states = [self._first]
         self._parents = array("q", [0])
 
-    def _initial(self, peer_type: Callable[[int, int], Peer]) -> int:
+    def _initial(self) -> int:
         state = 0
         for me, campaigns in enumerate(self.scenario.campaigns):
             restarts = sum(act == Restart(me) for act in self.scenario.later)
             forgets = self.scenario.over or any(isinstance(act, Forget) for act in self.scenario.later)
-            node = Node(peer_type(me, PEERS), campaigns, restarts, forgets)
+            node = Node(Peer(me, PEERS), campaigns, restarts, forgets)
             if self.scenario.over:
                 node.peer.learn(0, A)
                 state |= self._bit(fact := Decision(me, 0, A), fact)
@@ -597,17 +597,12 @@ class Exploration:
         raise AssertionError("no step leads from this state to the next one")
 
 
-def explore_all(
-    max_states: int,
-    seconds: float,
-    scenarios: tuple[Scenario, ...] = SCENARIOS,
-    peer_type: Callable[[int, int], Peer] = Peer,
-) -> Iterator[Result]:
+def explore_all(max_states: int, seconds: float, scenarios: tuple[Scenario, ...] = SCENARIOS) -> Iterator[Result]:
     """Explore each scenario. If one scenario ends early, the later ones get more time."""
     end = time.monotonic() + seconds
     for position, scenario in enumerate(scenarios):
         share = (end - time.monotonic()) / (len(scenarios) - position)
-        yield Exploration(scenario, peer_type).run(max_states, share)
+        yield Exploration(scenario).run(max_states, share)
 
 
 def main() -> int:

@@ -1,6 +1,5 @@
 """Test single calls of the Paxos core. The quotes are from "Paxos Made Simple" (Lamport 2001)."""
 
-
 import pytest
 
 from lab2_kvpaxos.paxos import core

@@ -5,49 +5,26 @@ from typing import Final
 
 import pytest
 
-from lab2_kvpaxos.durable.messages import Disks, Memory
+from lab2_kvpaxos.durable.messages import Memory
 from lab2_kvpaxos.durable.peer import DurablePeer
 from lab2_kvpaxos.paxos import core
-from lab2_kvpaxos.paxos.core import Peer
+from labs.course.mistakes import Edit
 from tests.lab2_kvpaxos.durable_world import World
 
 ODDS: Final = {"deliver": 50, "write": 12, "double": 1, "propose": 4, "recall": 3, "die": 3, "lose disk": 0.7}
 STEPS: Final = 250
+PEER: Final = "durable/peer.py"
+MISTAKES: Final = {
+    "votes without its disk": Edit("paxos/core.py", "self.lost_memory = lives > 0", "self.lost_memory = False"),
+    "counts its unsynced vote": Edit(PEER, "if peer != self.me:", "if True:"),
+    "half of the memories": Edit(PEER, "return len(valid) >= self.quorum", "return len(valid) >= self.quorum - 1"),
+}
 
 
-class VotesAtOnce(DurablePeer):
-    """A peer that votes although it has lost its disk."""
-
-    def __init__(self, me: int, size: int, lives: int = 0) -> None:
-        super().__init__(me, size, lives)
-        self.lost_memory = False
-
-
-class CountsUnsyncedVotes(DurablePeer):
-    """A peer that counts its own vote before the vote is on its disk."""
-
-    def vote_from(self, peer: int, ballot: int, seq: int) -> None:
-        Peer.vote_from(self, peer, ballot, seq)
-
-
-class HalfIsEnough(DurablePeer):
-    """A peer that lost its disk, and votes again too early: after replies from only half of the peers."""
-
-    def remember(self, peer: int, memory: Memory) -> bool:
-        return super().remember(peer, memory) or len(self._remembered) == self.quorum - 1
-
-
-class KeepsOldVotes(DurablePeer):
-    """A peer that still counts the votes of another peer after that peer has lost its disk."""
-
-    def hear_of_disks(self, disks: Disks) -> None:
-        self.disks = [*map(max, disks, self.disks)]
-
-
-def walk(seed: int, peer_type: type[DurablePeer] = DurablePeer) -> World:
+def walk(seed: int) -> World:
     """Do random things to a group of peers. Raises `AssertionError` if two of them disagree."""
     random = Random(seed)
-    world = World(random.choice([3, 3, 5]), peer_type)
+    world = World(random.choice([3, 3, 5]))
     for verb in random.choices(list(ODDS), list(ODDS.values()), k=STEPS):
         me = random.randrange(world.size)
         peer = world.servers[me].peer
@@ -74,15 +51,12 @@ def test_peers_agree_whatever_they_lose() -> None:
     assert sum(world.recovered for world in worlds) > 100
 
 
-@pytest.mark.parametrize("mistake", [VotesAtOnce, CountsUnsyncedVotes, HalfIsEnough], ids=lambda each: each.__name__)
+@pytest.mark.parametrize("mistake", MISTAKES)
 @pytest.mark.sampled
-def test_walks_find_a_planted_mistake(mistake: type[DurablePeer]) -> None:
-    def walks() -> None:
-        for seed in range(20_000):
-            walk(seed, mistake)
-
+def test_walks_find_a_planted_mistake(mistake, edit):
+    edit(MISTAKES[mistake])
     with pytest.raises(AssertionError, match="two values"):
-        walks()
+        all(map(walk, range(20_000)))
 
 
 def vote_late(world: World) -> None:
@@ -106,12 +80,13 @@ def vote_late(world: World) -> None:
         world.exchange(3, 4)
 
 
-def test_a_vote_does_not_count_if_its_disk_was_lost_before_the_last_vote() -> None:
+def test_a_vote_does_not_count_if_its_disk_was_lost_before_the_last_vote(edit):
     world = World(5)
     vote_late(world)
     assert world.decided == {0: b"b"}
+    edit(Edit(PEER, "self.change_ballot(NO_BALLOT)", "pass"))
     with pytest.raises(AssertionError, match="two values"):
-        vote_late(World(5, KeepsOldVotes))
+        vote_late(World(5))
 
 
 def test_a_memory_does_not_count_if_its_disk_was_lost_before_the_last_one() -> None:

@@ -8,10 +8,9 @@ from typing import Final
 
 import pytest
 
-from lab2_kvpaxos.paxos.core import Peer
 from tests.lab2_kvpaxos import explore
 from tests.lab2_kvpaxos.explore import SCENARIOS, Exploration, Restart, Scenario, Start, explore_all
-from tests.lab2_kvpaxos.planted import MISTAKES, AdoptsNothing
+from tests.lab2_kvpaxos.planted import BY_SCENARIO, MISTAKES
 
 STATES: Final = 4_000
 """The maximum number of states per scenario and `effort`, unless `LAB_EXPLORE_SECONDS` is set."""
@@ -49,18 +48,20 @@ def test_removing_spent_messages_does_not_change_the_outcomes(
     assert without.outcomes() == with_all.outcomes()
 
 
-@pytest.mark.parametrize("mistake", MISTAKES, ids=lambda mistake: mistake.__name__)
+@pytest.mark.parametrize(("scenario", "mistake"), [(each, name) for each in BY_SCENARIO for name in BY_SCENARIO[each]])
 @pytest.mark.sampled
-def test_a_planted_mistake_is_found(mistake: type[Peer]) -> None:
-    result = Exploration(named(MISTAKES[mistake]), mistake).run(200_000, 120.0)
+def test_a_planted_mistake_is_found(scenario, mistake, edit):
+    edit(MISTAKES[mistake])
+    result = Exploration(named(scenario)).run(200_000, 120.0)
     print(*result.trace, sep="\n")
     assert result.violation, f"the mistake was not found: {result}"
     assert result.trace[-1] == f"!! {result.violation}"
     assert len(result.trace) == result.depth + 2, "there must be one line per step, and one for the violation"
 
 
-def test_a_trace_is_as_short_as_possible_and_describes_each_step() -> None:
-    result = Exploration(named("two proposers"), AdoptsNothing).run(200_000, 60.0)
+def test_a_trace_is_as_short_as_possible_and_describes_each_step(edit):
+    edit(MISTAKES["adopts nothing"])
+    result = Exploration(named("two proposers")).run(200_000, 60.0)
     assert len(result.trace) == 9
     assert result.trace[2] == "p0 -> p2  Prepare 1.p0 from 0, wants 0  =>  p2 -> p0  Promise 1.p0: nothing"
     assert result.trace[-1] == (

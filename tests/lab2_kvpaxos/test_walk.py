@@ -5,14 +5,12 @@ messages. After the walk, the network is repaired. Then every proposed instance 
 know the decision.
 """
 
-from collections.abc import Callable
 from random import Random
 from typing import Any, Final
 
 import pytest
 
-from lab2_kvpaxos.paxos.core import Peer
-from tests.lab2_kvpaxos import planted
+from tests.lab2_kvpaxos.planted import MISTAKES
 from tests.lab2_kvpaxos.world import Lines, World
 
 WALKS: Final = 50
@@ -39,8 +37,8 @@ ODDS: Final = {
 }
 
 EASY_TO_FIND: Final = (
-    *(planted.AcceptsBelowThePromise, planted.PromisesNothing, planted.ForgetsWhatItAccepted, planted.AdoptsNothing),
-    *(planted.HalfIsEnough, planted.SharesBallots, planted.VotesWithoutMemory),
+    *("adopts nothing", "accepts below the promise", "promises nothing", "hides what it accepted"),
+    *("half is enough", "shares ballots", "votes without memory"),
 )
 """Mistakes that random walks find. The others need a rare order of messages, and only `explore.py` finds them."""
 
@@ -48,10 +46,10 @@ EASY_TO_FIND: Final = (
 class Walk:
     """One walk. The seed determines every step."""
 
-    def __init__(self, seed: int, peer_type: Callable[[int, int, int], Peer] = Peer) -> None:
+    def __init__(self, seed: int) -> None:
         self.random = Random(seed)
         self.size = 3 + seed % 3
-        self.world = World(self.size, peer_type)
+        self.world = World(self.size)
         self.restarts_left = (self.size - 1) // 2
         """How many more peers may lose their memory. A majority must keep it."""
         self.trace: Lines = []
@@ -144,9 +142,9 @@ def check_forgotten(world: World) -> None:
         assert not kept, f"p{peer.me} has not forgotten {sorted(kept)}, before its Min {peer.minimum}"
 
 
-def walk(seed: int, peer_type: Callable[[int, int, int], Peer] = Peer, steps: int = STEPS) -> Walk:
+def walk(seed: int, steps: int = STEPS) -> Walk:
     """Do a walk, and repair the network after it. Raises `AssertionError` with the end of the trace."""
-    walk = Walk(seed, peer_type)
+    walk = Walk(seed)
     try:
         walk.steps(steps)
         walk.recover()
@@ -166,12 +164,9 @@ def test_peers_agree_and_everything_is_decided_after_the_faults(seed: int) -> No
     assert len(world.decided) > 3, "almost nothing was decided, so this walk tests nothing"
 
 
-@pytest.mark.parametrize("mistake", EASY_TO_FIND, ids=lambda mistake: mistake.__name__)
+@pytest.mark.parametrize("mistake", EASY_TO_FIND)
 @pytest.mark.sampled
-def test_walks_find_a_planted_mistake(mistake: type[Peer]) -> None:
-    def walks() -> None:
-        for seed in range(300):
-            walk(seed, mistake)
-
+def test_walks_find_a_planted_mistake(mistake, edit):
+    edit(MISTAKES[mistake])
     with pytest.raises(AssertionError, match="walk"):
-        walks()
+        all(map(walk, range(300)))

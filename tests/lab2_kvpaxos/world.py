@@ -4,8 +4,6 @@ Each method returns lines of text that describe what happened. These lines are t
 (test_situations.py), and the trace of a random walk (test_walk.py).
 """
 
-from collections.abc import Callable
-
 from lab2_kvpaxos.paxos.core import Peer
 from lab2_kvpaxos.paxos.messages import Learn
 from tests.lab2_kvpaxos import carrier
@@ -17,9 +15,8 @@ Lines = list[str]
 class World:
     """Peers 0 to `size - 1`, and the network. As in the labs, a cut link loses requests, but no replies."""
 
-    def __init__(self, size: int, peer_type: Callable[[int, int, int], Peer] = Peer) -> None:
-        self.peer_type = peer_type
-        self.peers = [peer_type(me, size, 0) for me in range(size)]
+    def __init__(self, size: int) -> None:
+        self.peers = [Peer(me, size, 0) for me in range(size)]
         self.under_way: list[Message] = []
         self.cuts: set[tuple[int, int]] = set()
         self.decided: dict[int, bytes] = {}
@@ -62,7 +59,7 @@ class World:
 
     def restart(self, me: int) -> Lines:
         """Restart a peer. It loses its memory."""
-        self.peers[me] = self.peer_type(me, len(self.peers), self.peers[me].lives + 1)
+        self.peers[me] = Peer(me, len(self.peers), self.peers[me].lives + 1)
         return [f"p{me} begins its life number {self.peers[me].lives + 1}"]
 
     # --- what the network does ---------------------------------------------------------------------------------------

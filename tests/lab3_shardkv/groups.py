@@ -4,7 +4,6 @@ Each group has a log, and some replicas that lag behind it. The results of all o
 which is a dict with the values of all keys.
 """
 
-from collections.abc import Callable
 from random import Random
 from typing import Final, NamedTuple
 
@@ -28,18 +27,15 @@ SHARDS: Final = 3
 KEYS: Final = ("a", "b", "c", "d", "e", "f")
 """Two keys in each shard."""
 
-MakeGroup = Callable[[int, list[str]], Group]
-
 
 class Replicas:
     """A group: its log and its replicas. The first replica has applied the whole log, but the others may lag behind."""
 
-    def __init__(self, gid: int, servers: list[str], make: MakeGroup = Group) -> None:
+    def __init__(self, gid: int, servers: list[str]) -> None:
         self.gid = gid
         self.servers = servers
-        self.make = make
         self.log: list[Entry] = []
-        self.replicas = [make(gid, servers) for _ in servers]
+        self.replicas = [Group(gid, servers) for _ in servers]
         self.applied = [0 for _ in servers]
 
     @property
@@ -61,7 +57,7 @@ class Replicas:
 
     def lose_memory(self, number: int) -> None:
         """Let a replica restart without its memory. Then give it a copy of the first replica's state."""
-        self.replicas[number] = self.make(self.gid, self.servers)
+        self.replicas[number] = Group(self.gid, self.servers)
         self.replicas[number].restore(self.front.snapshot())
         self.applied[number] = len(self.log)
 
@@ -85,9 +81,8 @@ class Message(NamedTuple):
 class World:
     """The groups, the messages between them, and the clients."""
 
-    def __init__(self, seed: int, make: MakeGroup = Group) -> None:
+    def __init__(self, seed: int) -> None:
         self.random = Random(seed)
-        self.make = make
         self.groups: list[Replicas] = []
         self.configs = [Config(0, [NOBODY] * SHARDS, {})]
         self.under_way: list[Message] = []
@@ -104,7 +99,7 @@ class World:
 
     def add(self, gid: int, servers: list[str]) -> Replicas:
         """Start a group."""
-        group = Replicas(gid, servers, self.make)
+        group = Replicas(gid, servers)
         self.groups.append(group)
         return group
 

@@ -12,8 +12,8 @@ import pytest
 from common.protocol import NOBODY
 from lab3_shardkv.shardkv import core
 from lab3_shardkv.shardkv.messages import Owner
-from tests.lab3_shardkv import planted_shards
-from tests.lab3_shardkv.groups import SHARDS, MakeGroup, World
+from tests.lab3_shardkv.groups import SHARDS, World
+from tests.lab3_shardkv.planted_shards import MISTAKES
 
 WALKS: Final = 200
 MOST_WALKS: Final = 2000
@@ -46,8 +46,8 @@ ODDS: Final = {
 class Walk:
     """One walk. The seed determines every step."""
 
-    def __init__(self, seed: int, make: MakeGroup = core.Group) -> None:
-        self.world = World(seed, make)
+    def __init__(self, seed: int) -> None:
+        self.world = World(seed)
         self.random = self.world.random
         self.living: dict[int, list[str]] = {}
         """For each group number, the servers that were started last."""
@@ -134,9 +134,9 @@ class Walk:
                 self.asleep.clear()
 
 
-def walk(seed: int, make: MakeGroup = core.Group, steps: int = STEPS) -> Walk:
+def walk(seed: int, steps: int = STEPS) -> Walk:
     """Do a walk, and let the groups recover after it. Raises `AssertionError` with the end of the trace."""
-    walk = Walk(seed, make)
+    walk = Walk(seed)
     try:
         for verb in walk.random.choices(list(ODDS), list(ODDS.values()), k=steps):
             walk.step(verb)
@@ -161,12 +161,9 @@ def test_at_most_one_group_serves_a_shard_and_its_owner_gets_it(seeds: range) ->
     assert moves > 20 * len(seeds) / 10, "hardly any shards have moved, so these walks test nothing"
 
 
-@pytest.mark.parametrize("mistake", planted_shards.ALL, ids=lambda mistake: mistake.__name__)
+@pytest.mark.parametrize("mistake", MISTAKES)
 @pytest.mark.sampled
-def test_walks_find_a_planted_mistake(mistake: type[core.Group]) -> None:
-    def walks() -> None:
-        for seed in range(MOST_WALKS):
-            walk(seed, mistake)
-
+def test_walks_find_a_planted_mistake(mistake, edit):
+    edit(*MISTAKES[mistake])
     with pytest.raises(AssertionError, match="walk"):
-        walks()
+        all(map(walk, range(MOST_WALKS)))
