@@ -4,6 +4,7 @@ The graded tests know only these messages. Each lab chooses its own messages bet
 its servers. They are in that lab's `messages.py`.
 """
 
+from collections import Counter
 from typing import Final, Literal
 
 from common.wire import Record, Reply, Request
@@ -166,6 +167,10 @@ class Applied(Reply):
 
     operations: list[str]
 
+    def in_short(self) -> str:
+        """Return a summary for reports."""
+        return f"{len(self.operations)} operations" + (f', "{self.operations[-1]}" last' if self.operations else "")
+
 
 class Submit(Request[Place]):
     """Add `operation` to the list, exactly once. The reply comes when this replica has applied it."""
@@ -198,6 +203,10 @@ class Config(Record):
     num: int
     shards: list[int]
     groups: dict[int, list[str]]
+
+    def in_short(self) -> str:
+        """Return a summary for reports."""
+        return f"configuration {self.num}"
 
 
 class Join(Request[Done]):
@@ -266,6 +275,15 @@ class Shards(Reply):
     num: int
     shards: list[Shard]
 
+    def in_short(self) -> str:
+        """Return a summary for reports."""
+        states = Counter(shard.state for shard in self.shards)
+        return f"configuration {self.num}: " + ", ".join(f"{count} {state}" for state, count in states.items())
+
 
 class GetShards(Request[Shards]):
     """Read the state of every shard on this server, as far as it has applied its log. It does not ask other servers."""
+
+
+QUESTIONS: Final = (GetView(), Max(), Min(), GetApplied(), GetShards(), Query(-1))
+"""When a test runs out of time, the harness sends these requests to every server, and reports the replies."""

@@ -2,7 +2,7 @@
 
 Each server provides a snapshot of its unanswered calls and its tasks (`common/snapshot.py`). If servers wait for each
 other in a cycle, the report begins with this cycle. The harness also asks every running server for its state, with the
-requests of `common/protocol.py`. A server refuses the requests that it does not know.
+`QUESTIONS` among its lab's messages. A server refuses the requests that it does not know.
 
 The first paragraph of the report is added to the failure message. The whole report is saved as `stuck.txt`, beside the
 logs of the run.
@@ -15,12 +15,13 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+from common import protocol
 from common.host import CallFailed, CallRefused
-from common.protocol import Applied, Config, GetApplied, GetShards, GetView, Max, Min, Query, Shards
 from common.snapshot import Place, Snapshot
 from common.wire import Request
 from labs.cluster import Cluster
-from labs.support.text import shortened, shown
+from labs.support.course import course
+from labs.support.text import shortened, shown, shown_part
 from labs.support.tracebacks import is_own_code
 
 FILE: Final = "stuck.txt"
@@ -42,8 +43,6 @@ CLERK: Final = os.path.join("common", "clerk.py")
 MOST_TASKS: Final = 8
 MOST_PLACES: Final = 4
 """For each task, at most this many lines of code are shown: the innermost ones."""
-QUESTIONS: Final[tuple[Request[Any], ...]] = (GetView(), Max(), Min(), GetApplied(), GetShards(), Query(-1))
-"""Requests that do not change a server's state. A server refuses those that it does not know."""
 
 
 class Wait(NamedTuple):
@@ -87,19 +86,13 @@ async def _ask(cluster: Cluster, name: str) -> list[str]:
         except AssertionError:  # a server has ended by itself, which is reported elsewhere
             return ""
 
-    return [said for said in await asyncio.gather(*map(ask, QUESTIONS)) if said]
+    modules = dict.fromkeys(lab.load(lab.messages) for lab in course().used_labs(cluster.package)) or [protocol]
+    questions = (question for module in modules for question in getattr(module, "QUESTIONS", ()))
+    return [said for said in await asyncio.gather(*map(ask, questions)) if said]
 
 
 def _in_short(answer: object) -> str:
-    match answer:
-        case Applied(operations):
-            return f"{len(operations)} operations" + (f", {shown(operations[-1])} last" if operations else "")
-        case Config(num):
-            return f"configuration {num}"
-        case Shards(num, shards):
-            states = Counter(shard.state for shard in shards)
-            return f"configuration {num}: " + ", ".join(f"{count} {state}" for state, count in states.items())
-    return shown(answer)
+    return shown_part(answer.in_short()) if hasattr(answer, "in_short") else shown(answer)
 
 
 # --- the report ------------------------------------------------------------------------------------------------------

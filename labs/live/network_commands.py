@@ -15,7 +15,7 @@ from labs.support.text import shown
 NETWORK: Final = "Network"
 
 
-@command("cut SRC DST", NETWORK, "cut pb-1 vs", in_test="cluster.cut({SRC!r}, {DST!r})")
+@command("cut SRC DST", NETWORK, "cut $B $A", in_test="cluster.cut({SRC!r}, {DST!r})")
 async def cut(words: TypedCommand) -> str:
     """Cut the link from SRC to DST.
 
@@ -27,7 +27,7 @@ async def cut(words: TypedCommand) -> str:
     return f"{src} cannot call {dst}" + (f"; {dst} can still call {src}" if _is_up(words, dst, src) else "")
 
 
-@command("join SRC DST", NETWORK, "join pb-1 vs", in_test="cluster.join({SRC!r}, {DST!r})")
+@command("join SRC DST", NETWORK, "join $B $A", in_test="cluster.join({SRC!r}, {DST!r})")
 async def join_link(words: TypedCommand) -> str:
     """Restore the link from SRC to DST.
 
@@ -41,7 +41,7 @@ async def join_link(words: TypedCommand) -> str:
 @command(
     "partition NAMES...",
     NETWORK,
-    "partition kv-0 kv-1 | kv-2 ck-1",
+    "partition $A | $B",
     in_test=lambda words: f"cluster.partition({', '.join(map(literal, parts_of(words.arguments['NAMES'])))})",
 )
 async def partition(words: TypedCommand) -> str:
@@ -62,7 +62,7 @@ async def partition(words: TypedCommand) -> str:
 @command(
     "isolate SERVER",
     NETWORK,
-    "isolate kv-0",
+    "isolate $A",
     in_test="for other in cluster.names:\n"
     "    if other != {SERVER!r}:\n"
     "        cluster.partition([{SERVER!r}], [other])",
@@ -89,7 +89,7 @@ async def heal(words: TypedCommand) -> str:
     return "all links are up"
 
 
-@command("deafen SERVER", NETWORK, "deafen kv-0", in_test="cluster.deafen({SERVER!r})")
+@command("deafen SERVER", NETWORK, "deafen $A", in_test="cluster.deafen({SERVER!r})")
 async def deafen(words: TypedCommand) -> str:
     """Cut all links to a server, but none from it.
 
@@ -100,7 +100,7 @@ async def deafen(words: TypedCommand) -> str:
     return f"nobody can call {name}"
 
 
-@command("undeafen SERVER", NETWORK, "undeafen kv-0", in_test="cluster.undeafen({SERVER!r})")
+@command("undeafen SERVER", NETWORK, "undeafen $A", in_test="cluster.undeafen({SERVER!r})")
 async def undeafen(words: TypedCommand) -> str:
     """Let everybody call the server again.
 
@@ -119,7 +119,7 @@ def _tap_code(words: TypedCommand) -> str:
     return f"cluster.tap({dst}, {odds})" if "ODDS" in words.arguments else f"cluster.untap({dst})"
 
 
-@command("tap DST [from SRC] ODDS...", NETWORK, "tap pb-1 loss=10% reply-loss=20% delay=0.05", in_test=_tap_code)
+@command("tap DST [from SRC] ODDS...", NETWORK, "tap $A loss=10% reply-loss=20% delay=0.05", in_test=_tap_code)
 async def tap(words: TypedCommand) -> str:
     """Lose, delay, duplicate or reorder requests to DST from now on.
 
@@ -134,7 +134,7 @@ async def tap(words: TypedCommand) -> str:
     return f"requests from {sources[0] if sources else 'anybody'} to {dst}: {odds_text(faults) or 'no faults'}"
 
 
-@command("untap DST [from SRC]", NETWORK, "untap pb-1", in_test=_tap_code)
+@command("untap DST [from SRC]", NETWORK, "untap $A", in_test=_tap_code)
 async def untap(words: TypedCommand) -> str:
     """Stop the faults that `tap` causes for requests to DST, and release held requests.
 
@@ -153,7 +153,7 @@ async def untap(words: TypedCommand) -> str:
     return f"requests to {dst} have no faults any more"
 
 
-@command("hold SRC DST", NETWORK, "hold pb-1 pb-2", in_test="cluster.hold({SRC!r}, {DST!r})")
+@command("hold SRC DST", NETWORK, "hold $B $A", in_test="cluster.hold({SRC!r}, {DST!r})")
 async def hold(words: TypedCommand) -> str:
     """Hold back every request from SRC to DST.
 
@@ -164,7 +164,7 @@ async def hold(words: TypedCommand) -> str:
     return f"requests from {src} to {dst} are held back. `held` lists them"
 
 
-@command("release SRC DST", NETWORK, "release pb-1 pb-2", in_test="cluster.release({SRC!r}, {DST!r})")
+@command("release SRC DST", NETWORK, "release $B $A", in_test="cluster.release({SRC!r}, {DST!r})")
 async def release(words: TypedCommand) -> str:
     """Let all held requests from SRC to DST arrive.
 
@@ -195,7 +195,7 @@ async def held(words: TypedCommand) -> str:
 @command(
     "deliver SRC DST NUMBER",
     NETWORK,
-    "deliver pb-1 pb-2 1",
+    "deliver $B $A 1",
     in_test="await held_request(cluster, {SRC!r}, {DST!r}, {NUMBER})\ncluster.deliver({SRC!r}, {DST!r}, {NUMBER})",
 )
 async def deliver(words: TypedCommand) -> str:
@@ -210,7 +210,7 @@ async def deliver(words: TypedCommand) -> str:
 @command(
     "drop SRC DST NUMBER",
     NETWORK,
-    "drop pb-1 pb-2 1",
+    "drop $B $A 1",
     in_test="await held_request(cluster, {SRC!r}, {DST!r}, {NUMBER})\ncluster.drop({SRC!r}, {DST!r}, {NUMBER})",
 )
 async def drop(words: TypedCommand) -> str:

@@ -41,7 +41,7 @@ def described(server: SeenServer) -> str:
     return ", ".join(filter(None, [state, "deaf" * server.deaf, server.duty or server.role, server.detail]))
 
 
-@command("kill SERVER", SERVERS, "kill pb-1", in_test="await cluster.kill({SERVER!r})")
+@command("kill SERVER", SERVERS, "kill $A", in_test="await cluster.kill({SERVER!r})")
 async def kill(words: TypedCommand) -> str:
     """Kill a process, as a power failure would.
 
@@ -56,7 +56,7 @@ async def kill(words: TypedCommand) -> str:
     return f"{name} is dead"
 
 
-@command("restart SERVER", SERVERS, "restart pb-1", in_test="await cluster.restart({SERVER!r})")
+@command("restart SERVER", SERVERS, "restart $A", in_test="await cluster.restart({SERVER!r})")
 async def restart(words: TypedCommand) -> str:
     """Start a dead process again, with an empty memory.
 
@@ -88,7 +88,7 @@ def _disk_code(words: TypedCommand) -> str:
     return f"cluster.{'lose_disk' if state == 'lost' else 'flip_bit'}({server})"
 
 
-@command("disk SERVER STATE", SERVERS, "disk kv-0 slow", in_test=_disk_code)
+@command("disk SERVER STATE", SERVERS, "disk $A slow", in_test=_disk_code)
 async def disk(words: TypedCommand) -> str:
     """Make a server's disk slow, full, failing or sound. If the server is dead, its disk can also be lost or damaged.
 
@@ -112,7 +112,7 @@ async def disk(words: TypedCommand) -> str:
     return f"the disk of {name} is {state}"
 
 
-@command("pause SERVER", SERVERS, "pause pb-1", in_test="cluster.pause({SERVER!r})")
+@command("pause SERVER", SERVERS, "pause $A", in_test="cluster.pause({SERVER!r})")
 async def pause(words: TypedCommand) -> str:
     """Freeze a process. It keeps its memory.
 
@@ -125,7 +125,7 @@ async def pause(words: TypedCommand) -> str:
     return f"{name} is paused"
 
 
-@command("resume SERVER", SERVERS, "resume pb-1", in_test="cluster.resume({SERVER!r})")
+@command("resume SERVER", SERVERS, "resume $A", in_test="cluster.resume({SERVER!r})")
 async def resume(words: TypedCommand) -> str:
     """Let a frozen process continue.
 
@@ -138,7 +138,7 @@ async def resume(words: TypedCommand) -> str:
     return f"{name} continues"
 
 
-@command("log SERVER [LINES]", SERVERS, "log pb-2 5", recorded=False)
+@command("log SERVER [LINES]", SERVERS, "log $A 5", recorded=False)
 async def log(words: TypedCommand) -> str:
     """Show the end of a server's log.
 

@@ -5,8 +5,11 @@ import contextlib
 import math
 import signal
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import cycle
+from operator import attrgetter
 from pathlib import Path
+from string import Template
 from typing import TYPE_CHECKING, Final
 
 from common.main import new_event_loop
@@ -23,6 +26,7 @@ from labs.processes import leftovers
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import Keepers
 from labs.prompt.loop import show
+from labs.support.course import course
 from labs.support.paths import command, short
 from labs.support.runfolders import Run
 from labs.support.submission import check_offered, commands, module_path
@@ -95,17 +99,18 @@ def run(options: UpOptions) -> int:
 
 def commands_of(layout: Layout) -> list[LiveCommand]:
     """Return all commands of a cluster. An abbreviation means the first one that fits, so scripts rely on the order."""
-    operations = key_value.COMMANDS if layout.clerk is not None else ()
+    own_check = [key_value.check] if course().history_check(layout.suite.package) else []
+    operations = key_value.COMMANDS if layout.clerk is not None else own_check
     session = (wait, until_answered, scripts.save_, scripts.run_, help_, experiments)
-    return [
-        *operations,
-        *server_commands.COMMANDS,
-        *network_commands.COMMANDS,
-        *layout.commands,
-        send,
-        messages,
-        *session,
-    ]
+    faults = [_with_names(each, layout) for each in (*server_commands.COMMANDS, *network_commands.COMMANDS)]
+    return [*operations, *faults, *layout.commands, send, messages, *session]
+
+
+def _with_names(meant: LiveCommand, layout: Layout) -> LiveCommand:
+    """Replace $A and $B in a command's example by the last two servers of this cluster, or else by clerks."""
+    starts = sorted((step for step in reversed(layout.opening) if isinstance(step, Start)), key=attrgetter("is_clerk"))
+    names = dict(zip("AB", cycle(start.name for start in starts)))
+    return replace(meant, example=Template(meant.example).safe_substitute(names))
 
 
 def _open_data(options: UpOptions, found: Layout, run: Run) -> DataFolder | None:

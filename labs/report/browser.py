@@ -10,7 +10,7 @@ if TYPE_CHECKING:  # Playwright is only installed for development
     from playwright.sync_api import Browser, Page
 
 PROGRAMS: Final = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
-"""Chromium's names on different systems. The first one needs the least time. The variable `LAB_BROWSER` overrides them."""
+"""Chromium's names on different systems, the fastest first. The variable `LAB_BROWSER` overrides them."""
 MISSING: Final = f"Found none of {', '.join(PROGRAMS)}. On Debian: apt-get install chromium-headless-shell"
 FLAGS: Final = (
     "--disable-gpu",

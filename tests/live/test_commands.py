@@ -24,6 +24,11 @@ def test_commands_have_help_an_example_and_code_and_experiments_are_valid(suite:
     assert all(find(commands, step.line) for each in layout.experiments for step in each.steps)
 
 
+def test_the_examples_name_servers_of_the_cluster() -> None:
+    examples = {each.name: each.example for each in commands_of(shape("counter"))}
+    assert (examples["kill"], examples["cut"]) == ("kill counter", "cut ck-2 counter")
+
+
 def test_send_reads_each_field_by_its_type() -> None:
     requests = requests_of(shape("lab3").suite)
     assert read_request(requests, "Put", ["1", "true"]) == Put("1", "true")

@@ -3,8 +3,6 @@
 import json
 import re
 import shutil
-import subprocess
-import sys
 
 import pytest
 
@@ -14,7 +12,7 @@ from labs.runner.selection import course_tests
 from labs.support.course import VARIABLE, course
 from labs.support.suites import find_suites
 from labs.support.usage import BadUsage
-from tests.commands import ROOT, lab
+from tests.commands import ROOT, lab, python
 
 MESSAGES = "from common.wire import Request\nclass Draw(Request[int]):\n    customer: str\n"
 ROLES = """
@@ -86,6 +84,27 @@ def test_own_check_fails_a_run_in_both_worlds_and_its_trace_has_names(staff):
     assert "customer" in lab("trace", "run/draw/test_twice.sim/1/trace.jsonl", "--course", "own", folder=staff).stdout
 
 
+def test_stuck_servers_are_asked_the_questions_of_their_lab(staff):
+    (staff / "own/ticket_messages.py").write_text(MESSAGES + 'QUESTIONS = [Draw("nobody")]')
+    (staff / "own/test_draw.py").write_text(FILES["own/test_draw.py"] + '    await cluster.until(bool, 0.1, "nothing")')
+    results(staff, "--course", "own", "--world", "sim", "-k", "twice")
+    assert "Draw() returned 2" in next(staff.glob("run/**/stuck.txt")).read_text()
+
+
+def test_own_check_judges_a_live_session(staff):
+    (staff / "own/manifest.toml").write_text(FILES["own/manifest.toml"] + 'layout = "layout.py"')
+    layouts = 'LAYOUTS = {"draw": lambda: Layout([Start("machine", "m")])}'
+    (staff / "own/layout.py").write_text(f"from labs.live.layouts import Layout, Start\n{layouts}")
+    typed = "send m Draw a\nuntil answered\ncheck\n" * 2
+    done = lab("up", "draw", "--course=own", "--submission=wrong", "--out=run", folder=staff, typed=typed, status=0)
+    assert re.findall("the history (passes|fails)", done.stdout) == ["passes", "fails"]
+
+
+def test_only_the_original_tests_are_graded(staff):
+    lab("grade", "wrong", "--course", ".", "--out", "grades", "--no-sandbox", "--original", folder=staff, status=0)
+    assert [test.title for test in Journal(staff / "grades").grades["wrong"].tests] == ["Draw once"]
+
+
 def test_the_printed_replay_command_finds_the_course(staff):
     done = lab("test", "--course", "own", "--world", "sim", "--submission", "wrong", "--out", "run", folder=staff)
     words = re.search(r"(?m)^replay +\S+ (.*)", done.stdout)[1].split()
@@ -115,7 +134,7 @@ def test_only_the_chosen_tests_run(staff, settings, text, word):
 
 
 def test_new_points_need_no_new_runs_and_the_lab_may_move(staff):
-    done = lab("grade", "wrong", "--course", ".", "--out", "grades", "--no-sandbox", folder=staff)
+    done = lab("grade", "wrong", "--course", ".", "--out", "grades", "--no-sandbox", "--workers=1", folder=staff)
     assert "sold twice" in Journal(staff / "grades").grades["wrong"].for_student().tests[1].message, done.stdout
     shutil.move(staff / "own", staff / "moved")
     (staff / "course.toml").write_text('labs = ["moved"]\npoints = {tickets = 50, "draw::test_once" = 30}')
@@ -177,7 +196,5 @@ def test_a_mistake_in_the_own_check_is_explained(staff, settings, code, error):
 def test_plain_pytest_accepts_a_package_as_the_submission_and_reads_no_course_there(staff):
     shutil.copytree(ROOT / "examples/counter/solution/counter", staff / "wrong/counter")
     words = [ROOT / "examples/counter/test_counter.py", "--world=sim", "--seed=1", "--submission=counter", "--out=run"]
-    done = subprocess.run(
-        [sys.executable, "-m", "pytest", *words], cwd=staff / "wrong", capture_output=True, check=False
-    )
-    assert b"7 passed" in done.stdout, done.stderr
+    done = python("-m", "pytest", *words, folder=staff / "wrong")
+    assert "7 passed" in done.stdout, done.stderr
