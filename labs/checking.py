@@ -26,12 +26,8 @@ def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
             f"types of {file.parent.name}": ["mypy", "--config-file", str(file.relative_to(root()))]
             for file in sorted(root().glob("examples/*/mypy.ini"))
         },
-        **{
-            f"tests of {folder.name}": [*f"pytest -q -n {workers} --world sim --seeds {seeds}".split(), str(folder)]
-            for folder in examples
-        },
         **({} if quick else {"mutants": mutants}),
-        "tests": tests.split() + (["--quick"] if quick else []),
+        "tests": [*tests.split(), *map(str, examples)] + (["--quick"] if quick else []),
     }
 
 

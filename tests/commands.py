@@ -38,7 +38,7 @@ def lab_of(project: Path, *words: object, folder: Path | None = None) -> Done:
 
 
 def lab(*words: object, folder: Path = ROOT, typed: str = "", status: int | None = None, **environment: str) -> Done:
-    """Run `lab` in a process of its own, with the arguments of `python`. Check its exit `status`, if one is given."""
+    """Like `python`, but run `lab`. Check its exit `status`, if one is given."""
     needs_new_python = any(name.startswith("PYTHON") for name in environment)
     environment = {"NO_COLOR": "1", "PYTHONPATH": str(ROOT), **environment}
     if needs_new_python:

@@ -28,7 +28,7 @@ async def append_everywhere(service, within):
     await service.cluster.gather(*(work(ck) for name, ck in clerks if service.cluster.running(name)))
 
 
-@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("delays", [(0, 1, 1), (0, 2, 2), (2, 0.6, 0), (2, 2, 2), (0, 0, 2, 2, 2), (1,)], ids=str)
 async def test_slow_disks_do_not_stop_the_store(cluster, delays, seed):
     service = await DurableService.start_with_disks(cluster, len(delays))
