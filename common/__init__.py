@@ -2,6 +2,7 @@
 
 * `protocol`: The messages and constants that all solutions share. The graded tests use nothing else of `common`.
 * `host`: Everything that a server gets from outside (`Host`), such as time, random numbers and calls.
+* `calls`: Calls that also work if a server is always slower than their timeout.
 * `disk`: The files of a server that survive its death (`Disk`), and what is durable when.
 * `tcp`: The `Host` of a real process, on TCP. The one for the simulation is in `labs/simulation/network.py`.
 * `storage`: The disks of real processes.

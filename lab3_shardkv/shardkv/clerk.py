@@ -4,9 +4,9 @@ from collections import Counter
 from itertools import count
 from typing import Any, Final
 
+from common.calls import Retries
 from common.host import BadRequest, CallFailed, Host
 from common.protocol import NOBODY, Config, Value, shard_of
-from lab2_kvpaxos.paxos.calls import Retries
 from lab2_kvpaxos.paxosrsm.messages import ELSEWHERE, PASS_ON, Leader
 from lab3_shardkv.shardkv.core import MAX_VALUE
 from lab3_shardkv.shardkv.messages import Execute, Kind, Op, TooLong, WrongGroup

@@ -19,11 +19,11 @@ from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from typing import Any, Final, TypeVar
 
+from common.calls import Caller
 from common.host import CallFailed, Host, every
 from common.protocol import GetShards, Shards
 from common.wire import Request
 from lab2_kvpaxos.durable.replica import new_replica
-from lab2_kvpaxos.paxos.calls import Caller
 from lab2_kvpaxos.paxosrsm.clients import ClientOps
 from lab2_kvpaxos.paxosrsm.messages import ELSEWHERE, PASS_ON, Leader
 from lab2_kvpaxos.paxosrsm.rsm import PaxosRSM

@@ -4,10 +4,10 @@ from contextlib import suppress
 from itertools import count, cycle
 from typing import Any, Final, TypeVar
 
+from common.calls import Caller, Retries
 from common.host import BadRequest, CallFailed, Host
 from common.protocol import NOBODY, Config
 from common.wire import Request
-from lab2_kvpaxos.paxos.calls import Caller, Retries
 from lab3_shardkv.shardmaster.messages import Execute, Found, GetConfig, GetGroups, Op
 
 OPERATION_TIMEOUT: Final = 1.0

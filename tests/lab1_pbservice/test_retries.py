@@ -3,6 +3,7 @@
 import pytest
 
 from lab1_pbservice.pbservice.core import Replica
+from labs.cluster.faults import Faults
 from labs.services.pbservice import Service
 
 pytestmark = pytest.mark.simulated("lab1_pbservice")
@@ -18,6 +19,24 @@ async def test_a_clerk_retries_at_least_once_a_second(cluster, silent):
     for _ in range(10):
         await cluster.until_sent("ck", silent, 1, within=1.0)
     cluster.cancel(get)
+
+
+@pytest.mark.parametrize("delay", [0.3, 2.0])
+@pytest.mark.parametrize("slow", ["vs", "pb-1", "pb-2", "vs pb-1 pb-2"])
+async def test_slow_links_do_not_stop_the_service(cluster, slow, delay):
+    """Every request to these servers is late. The backup must get the data, and take over."""
+    await cluster.start("viewserver", "vs")
+    ck = await cluster.clerk("ck", viewserver="vs")
+    cluster.tap("vs", Faults(delay=delay * ("vs" in slow)))
+    for name in ("pb-1", "pb-2"):
+        await cluster.start("pbserver", name, viewserver="vs")
+        cluster.tap(name, Faults(delay=delay * (name in slow)))
+        await cluster.sleep(20)
+        assert await cluster.finishes(cluster.spawn(ck.append("k", name)), 60)
+    await cluster.sleep(5)
+    await cluster.kill("pb-1")
+    assert await cluster.finishes(get := cluster.spawn(ck.get("k")), 60)
+    assert get.result() == "pb-1pb-2"
 
 
 @pytest.fixture

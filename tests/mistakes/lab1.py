@@ -329,7 +329,7 @@ FORWARDING = [
             Edit(SERVER, "self._work = asyncio.Event()", "self._work = asyncio.Event()\nself.is_cut_off = False"),
             Edit(
                 SERVER,
-                "view = await self.host.call(self.viewserver, Ping(self.host.name, number), timeout=PING_TIMEOUT)",
+                "view = await self._pings[number].call(self.viewserver, Ping(self.host.name, number), PING_TIMEOUT)",
                 """
                 view = await self.host.call(self.viewserver, Ping(self.host.name, number))
                 self.is_cut_off = False
@@ -928,10 +928,10 @@ CLERKS = [
             ),
             Edit(
                 SERVER,
-                "view = await self.host.call(self.viewserver, Ping(self.host.name, number), timeout=PING_TIMEOUT)",
+                "view = await self._pings[number].call(self.viewserver, Ping(self.host.name, number), PING_TIMEOUT)",
                 """
                 async with self._pinging:
-                    view = await self.host.call(self.viewserver, Ping(self.host.name, number), timeout=PING_TIMEOUT)
+                    view = await self._pings[number].call(self.viewserver, Ping(self.host.name, number), PING_TIMEOUT)
                 """,
             ),
             Edit(
@@ -1278,7 +1278,7 @@ LATE_AND_COSTLY = [
             Edit(
                 SERVER,
                 """
-                    reply = await self.host.call(view.backup, requests[0], timeout=PEER_TIMEOUT)
+                    reply = await retries.call(view.backup, requests[0], timeout=PEER_TIMEOUT)
                 except CallFailed:
                     reply = None
                 """,

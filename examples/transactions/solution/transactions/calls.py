@@ -3,9 +3,9 @@
 from math import inf
 from typing import Final, TypeVar
 
+from common.calls import Caller
 from common.host import CallFailed, Host
 from common.wire import Request
-from lab2_kvpaxos.paxos.calls import Caller
 
 R = TypeVar("R")
 
