@@ -62,6 +62,7 @@ async def _measure(keeper: ServerStarter, folder: Path, options: Options) -> Val
     async with AsyncExitStack() as stack:
         await keeper.open()
         cluster = await stack.enter_async_context(ProcessCluster(keeper.package, keeper, folder=folder))
+        cluster.has_real_disks = True
         for name in KVPAXOS.servers:
             _disk(cluster, name).mkdir(parents=True)
         await KVPAXOS.start(cluster)
@@ -80,6 +81,7 @@ async def _measure(keeper: ServerStarter, folder: Path, options: Options) -> Val
         await kvpaxos.run(RunLoad(CLERKS, 0.1, "put", VALUE_SIZE, KEYS if options.small else MANY_KEYS))
         for _ in range(options.rounds):
             values[RESTART, "s"].append(await _restart(cluster))
+        assert _size(_disk(cluster, KVPAXOS.servers[0])), "the restarts have restored nothing"
     return values
 
 

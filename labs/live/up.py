@@ -160,6 +160,7 @@ async def _live(
             panel = _panel(session, recorder) if options.web else None
             if data is not None:
                 data.attach(cluster.net)
+                cluster.has_real_disks = True
             await open_session(session)
             show(_greeting(options, session))
             if data is not None:

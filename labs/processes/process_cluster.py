@@ -100,6 +100,8 @@ class ProcessCluster(Cluster):
         super().__init__(package, seed, folder, patience, recorder)
         self.remark = ""
         """Names a measurement that was left out, because this system cannot make it."""
+        self.has_real_disks = False
+        """Whether the servers' folders lead to disks of real files. Then a restart must not empty these folders."""
         self._tap_all = tap_all
         self._is_temporary = folder is None
         self._root = root = Path(tempfile.mkdtemp(prefix="lab-")) if folder is None else folder.absolute()
@@ -232,7 +234,8 @@ class ProcessCluster(Cluster):
             raise ValueError(f"{name} is still running. Kill it before you restart it.")
         server = self._servers[name]
         server.deaths += 1
-        self._empty_folder(name, server.deaths)
+        if not self.has_real_disks:
+            self._empty_folder(name, server.deaths)
         await self._launch(name)
 
     def _empty_folder(self, name: str, deaths: int) -> None:

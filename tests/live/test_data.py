@@ -83,8 +83,21 @@ def server_process(name: str) -> psutil.Process:
     return found
 
 
+def test_a_server_that_is_restarted_keeps_its_disk_and_counts_its_lives(tmp_path: Path) -> None:
+    names = ("kv-0", "kv-1", "kv-2")
+    with running(tmp_path, "lab2") as folder, Store(folder, timeout=60) as store:
+        for name in names:
+            lives = int((folder / "lives" / name).read_text())
+            server_process(name).kill()
+            until_said(tmp_path, f"{name} was restarted")
+            store.append("k", name)
+            assert int((folder / "lives" / name).read_text()) == lives + 1
+    with running(tmp_path, "lab2"), Store(folder, timeout=60) as store:
+        assert store.get("k") == "".join(names)
+
+
 def test_errors_are_reported(tmp_path: Path) -> None:
-    """A client's errors, the death of a server, and finally damaged files, which must stay as they are."""
+    """A client's errors, and finally damaged files, which must stay as they are."""
     with running(tmp_path, "lab2") as folder, Store(folder, timeout=LIMIT) as store:
         with pytest.raises(BadRequest, match="too long"):
             store.put("k", "x" * 5_000_000)
@@ -98,8 +111,6 @@ def test_errors_are_reported(tmp_path: Path) -> None:
             server.resume()
         store.timeout = LIMIT
         assert store.get("k") == "late"
-        servers[1].kill()
-        until_said(tmp_path, "kv-1 was restarted")
     journals = [folder / "disks" / name / "journal" for name in ("kv-0", "kv-1")]
     for journal in journals:
         journal.write_bytes(b"?" + journal.read_bytes()[1:])
