@@ -110,7 +110,7 @@ def _uvloop() -> Finding:
 def _runtimes() -> Finding:
     found = [said for program, question in RUNTIMES.items() if (said := _version(program, question))]
     missing = [program for program in RUNTIMES if shutil.which(program) is None]
-    follows = f"no {' and no '.join(missing)}: submissions whose lab.toml needs it cannot be run" if missing else ""
+    follows = f"submissions whose lab.toml needs {' or '.join(missing)} cannot be run" if missing else ""
     return Finding("Other languages", ", ".join(found) or "none", not missing, follows)
 
 

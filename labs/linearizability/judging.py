@@ -18,7 +18,7 @@ from labs.linearizability.reading import load
 from labs.linearizability.recording import LARGEST, BadLine, Recording
 from labs.linearizability.values import Name, bare
 from labs.support.paths import short
-from labs.support.text import shown_part, visible
+from labs.support.text import counted, shown_part, visible
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
 from labs.traces.history import Operation
 
@@ -120,9 +120,9 @@ def judge_run(run: str, json: bool, steps: int | None) -> int:
         found = {"version": VERSION, "run": str(folder), "operations": operations, "histories": histories}
         _print_json({**found, "unreadable": unreadable})
     else:
-        print(f"{_summary(list(verdicts.values()))}, {_count(operations, 'operation')}")
+        print(f"{_summary(list(verdicts.values()))}, {counted(operations, 'operation')}")
     if unreadable:
-        others = f" (and {_count(len(unreadable) - 1, 'history')} more)" if len(unreadable) > 1 else ""
+        others = f" (and {counted(len(unreadable) - 1, 'history')} more)" if len(unreadable) > 1 else ""
         raise BadUsage(f"{next(iter(unreadable.values()))}{others}")
     return _status(list(verdicts.values()))
 
@@ -175,7 +175,7 @@ def _write(file: Path, text: str) -> None:
 
 
 def _summary(verdicts: Sequence[Verdict]) -> str:
-    return f"{sum(each.ok is True for each in verdicts):,} of {_count(len(verdicts), 'history')} linearizable"
+    return f"{sum(each.ok is True for each in verdicts):,} of {counted(len(verdicts), 'history')} linearizable"
 
 
 def _sizes(operations: list[Operation]) -> dict[str, int]:
@@ -184,7 +184,7 @@ def _sizes(operations: list[Operation]) -> dict[str, int]:
 
 
 def _headline(file: Path, recording: Recording, ok: bool | None, seconds: float) -> str:
-    sizes = [_count(number, things[:-1]) for things, number in _sizes(recording.operations).items()]
+    sizes = [counted(number, things[:-1]) for things, number in _sizes(recording.operations).items()]
     if recording.failed:
         sizes[0] += f" and {recording.failed:,} that failed"
     good = "strictly serializable" if has_transactions(recording.operations) else "linearizable"
@@ -242,11 +242,6 @@ def _plain(value: object) -> Any:
         case tuple() | frozenset():
             return [*map(_plain, value)]
     return str(value) if isinstance(value, Name) else value
-
-
-def _count(number: int, thing: str) -> str:
-    many = {"history": "histories"}.get(thing, f"{thing}s")
-    return f"{number:,} {thing if number == 1 else many}"
 
 
 def _print_json(found: dict[str, Any]) -> None:

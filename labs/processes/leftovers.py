@@ -12,6 +12,7 @@ import psutil
 
 from labs.processes import system
 from labs.processes.files import find, remove_tree
+from labs.support.text import counted
 
 KEEPERS: Final = frozenset({"labs.processes.forkserver", "labs.sandbox.confined_forkserver"})
 """The modules that a keeper can run."""
@@ -30,11 +31,7 @@ class Leftovers:
 
     def sentence(self) -> str:
         """Return the last line of a run's output."""
-        return f"left behind: {_count(self.processes, 'process', 'es')}, {_count(self.sockets, 'socket file', 's')}"
-
-
-def _count(number: int, thing: str, plural: str) -> str:
-    return f"{number} {thing}{'' if number == 1 else plural}"
+        return f"left behind: {counted(self.processes, 'process')}, {counted(self.sockets, 'socket file')}"
 
 
 def make_net(run: str, parent: Path | None) -> Path:

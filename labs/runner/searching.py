@@ -25,6 +25,7 @@ from labs.simulation.one_run import NOT_REPEATABLE, Outcome
 from labs.simulation.workers import MANY_SEEDS, SimWorker
 from labs.support.submission import module_path
 from labs.support.suites import locate
+from labs.support.text import counted
 from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage, interruptible
 
 PROGRESS_EVERY: Final = 0.2
@@ -147,7 +148,7 @@ class _Search:
     def summary(self) -> str:
         """Return in one line how many runs passed, and with which seeds."""
         number = len(set(self._passed))
-        tests = "1 test" if number == 1 else f"{number} tests"
+        tests = counted(number, "test")
         end = ", and one failed" if self.failed else ""
         return (
             f"{len(self._passed):,} runs of {tests} passed{end}, with seeds {self._first} to {self._newest}."

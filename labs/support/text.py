@@ -58,6 +58,12 @@ def shown(value: object, start: int = 0) -> str:
     return f'"{part}"' + f" ({len(text)} characters)" * (len(part) < len(text))
 
 
+def counted(number: int, thing: str) -> str:
+    """Return a number with its noun, as in "1 test" and "2 histories"."""
+    many = re.sub("(?<![aeiou])y$", "ie", thing) + ("es" if thing.endswith("s") else "s")
+    return f"{number:,} {thing if number == 1 else many}"
+
+
 def shown_part(text: str, start: int = 0) -> str:
     """Return the part of `text` that begins at `start`. Leave out the end if it is too long."""
     return "…" * (start > 0) + text[start : start + SHOWN] + "…" * (start + SHOWN < len(text))

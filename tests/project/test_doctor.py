@@ -29,7 +29,7 @@ def test_a_missing_or_broken_runtime_is_reported(tmp_path: Path, monkeypatch: py
     runtime(tmp_path, "node", "exit 1")
     finding = doctor._runtimes()
     assert (finding.found, finding.good) == ("node, which does not run", False)
-    assert finding.follows == "no go: submissions whose lab.toml needs it cannot be run"
+    assert finding.follows == "submissions whose lab.toml needs go cannot be run"
 
 
 def test_what_to_install_is_shown_with_its_brackets(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,7 +12,7 @@ from labs.course.grade.grades import ClassResult, Effort
 from labs.course.version import version
 from labs.sandbox import layers
 from labs.support.paths import command, short
-from labs.support.text import printable, shortened, visible
+from labs.support.text import counted, printable, shortened, visible
 
 
 def show(console: Console, result: ClassResult, out: Path, efforts: list[Effort], export: Plan | None) -> None:
@@ -20,7 +20,8 @@ def show(console: Console, result: ClassResult, out: Path, efforts: list[Effort]
     count, all_points = len(result.submissions), sorted(result.handed_in_points)
     if all_points:
         middle = statistics.median(all_points)
-        told = f"{count} submissions, {result.tests} tests: {all_points[0]:g} to {all_points[-1]:g} of"
+        told = f"{counted(count, 'submission')}, {counted(result.tests, 'test')}: "
+        told += f"{all_points[0]:g} to {all_points[-1]:g} of"
         console.print(f"{told} {result.max_points} points, median {middle:g}", highlight=False, soft_wrap=True)
     for effort in efforts:
         console.print(Text(f"took {effort.seconds:.0f} s. {effort.limit}"), soft_wrap=True)
@@ -38,7 +39,7 @@ def show(console: Console, result: ClassResult, out: Path, efforts: list[Effort]
     if unclear:
         again = f"{command()} regrade {short(out)} --only inconclusive"
         console.print(
-            f"{unclear} submissions have inconclusive tests. To run these again: {again}",
+            f"{counted(unclear, 'submission')} had inconclusive tests. To run these again: {again}",
             style="yellow",
             soft_wrap=True,
         )
