@@ -47,6 +47,11 @@ def starting_files(lab: Lab) -> dict[Path, Path]:
             raise BadUsage(f"students would get no {name}. Add one to {start}, or name it under `given` in {manifest}")
     if not lab.tutorial:
         _check_no_solution(lab, files.values())
+    for file in (file for file in files.values() if file.suffix == ".py"):
+        try:
+            ast.parse(file.read_bytes(), file)
+        except (SyntaxError, ValueError) as error:
+            raise BadUsage(f"students could not import {file}, so nothing was written. Correct it: {error}") from None
     return files
 
 

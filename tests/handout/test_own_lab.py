@@ -41,6 +41,7 @@ def edit(old, new, file=Path("manifest.toml")):
     [
         (lambda: shutil.rmtree("start"), "lock has no skeleton"),
         (lambda: Path(START).write_text("# to do"), "lock has no skeleton"),
+        (lambda: Path(START).write_text("def ("), r"could not import .*server.py, line 1"),
         (lambda: edit('"start"', '"solution"'), "lock has no skeleton"),
         (lambda: shutil.copy(SOLUTION, START), "same as in the solution"),
         (lambda: shutil.copy(SOLUTION, "start/lock_service/old.txt"), "same as in the solution"),
