@@ -356,7 +356,7 @@ def up(**options: Any) -> int:
     \b
     lab up lab1                           the primary/backup service, three servers and a view service
     lab up lab3 --groups 3 --web          masters, three groups of servers, and a panel in the browser
-    lab up paxos --submission mine     your own peers; `help` and `experiments` suggest what to try
+    lab up paxos --submission mine        your own peers; `help` and `experiments` suggest what to try
     lab up lab1 --script session.lab      repeat a session that `save` has written
     lab up lab3 --data DIR                a store for your own programs
     """

@@ -68,7 +68,7 @@ class Faults:
     def in_words(self) -> str:
         """Describe these faults in words. Leave out faults that never happen."""
         said = [f"{name.replace('_', ' ')} {value:g}" for name, value in asdict(self).items() if value]
-        return ", ".join(word.removesuffix(" 1") for word in said) or "no faults"
+        return ", ".join(word if word == "delay 1" else word.removesuffix(" 1") for word in said) or "no faults"
 
     def _held_back(self, random: Random) -> float:
         return random.random() * REORDER_WINDOW if random.random() < self.reorder else 0.0

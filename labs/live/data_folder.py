@@ -14,6 +14,7 @@ The folder is locked while a cluster uses it. The system removes the lock when `
 
 import fcntl
 import os
+import re
 import shutil
 from pathlib import Path
 from typing import Any, Final
@@ -105,7 +106,18 @@ class DataFolder:
                     f"the files of {', '.join(empty)} are missing in {short(self.path)}. The other servers cannot"
                     " replace so many. Restore the folder from a backup"
                 )
+        for name in found.servers:
+            self._check_lives(name)
         return False
+
+    def _check_lives(self, name: str) -> None:
+        """Without its count of starts, a server would seem new. It would use old ballots again, and break promises."""
+        file = self.path / "lives" / name
+        if not file.is_file() or not re.fullmatch(rb"\s*[1-9]\d*\s*", file.read_bytes()):
+            raise BadUsage(
+                f"{short(file)} is missing or damaged. It counts the starts of {name}. Write a number into this file"
+                " that is higher than it ever was, and below 60000. Usually 1000 will do"
+            )
 
     def _prepare(self, run: str) -> None:
         """Create what is missing. Before that, end all servers of an earlier run that was killed."""

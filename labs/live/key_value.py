@@ -14,7 +14,7 @@ from labs.services.actors import (
     Stream,
 )
 from labs.support.course import course
-from labs.support.text import shown
+from labs.support.text import counted, shown
 
 SHOWN_HISTORY: Final = 20
 OPERATIONS: Final = "Operations"
@@ -94,7 +94,8 @@ async def stop(words: TypedCommand) -> str:
         stream = session.streams.pop(name)
         count = await stream.stop()
         told.append(
-            f"{name} appended {count} times to {stream.key}. Its longest wait for an answer was {stream.longest:.3f} s"
+            f"{name} appended {counted(count, 'time')} to {stream.key}."
+            f" Its longest wait for an answer was {stream.longest:.3f} s"
         )
     return "\n".join(told)
 

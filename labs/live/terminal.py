@@ -18,8 +18,8 @@ SIGNS: Final = {"running": "●", "paused": "‖", "dead": "✕"}
 """The sign for each state of a server, for users who cannot tell the colours apart."""
 
 
-async def ask(session: LiveSession) -> int:
-    """Carry out the user's commands until they leave. Return the exit status."""
+async def ask(session: LiveSession, stays: bool) -> int:
+    """Carry out the user's commands until they leave (for `stays`, see `converse`). Return the exit status."""
     session.hearers.append(show)
     # Answers can arrive while the user types. `patch_stdout` prints them above the prompt.
     with patch_stdout() if at_terminal() else contextlib.nullcontext():
@@ -29,6 +29,7 @@ async def ask(session: LiveSession) -> int:
             complete=partial(complete, session),
             history=HISTORY,
             toolbar=lambda: toolbar(session.picture()),
+            stays=stays,
         )
 
 

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import math
 import signal
-import sys
 from dataclasses import dataclass, replace
 from itertools import cycle
 from operator import attrgetter
@@ -173,10 +172,7 @@ async def _live(
                 session.hearers.append(show)
                 await scripts.run(session, options.script)
                 session.hearers.remove(show)
-            status = await ask(session)
-            if (panel is not None or data is not None) and not sys.stdin.isatty():
-                await asyncio.Event().wait()  # until the session is interrupted
-            return status
+            return await ask(session, stays=panel is not None or data is not None)
         except ScriptFailed as error:
             show(f"! {error}")
             return FAILED

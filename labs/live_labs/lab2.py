@@ -43,7 +43,7 @@ class PaxosObserver(Observer):
                 case {"GetApplied": said}:
                     server.detail = f"{len(said.operations)} applied"
                 case {"Max": Number(highest), "Min": Number(lowest)}:
-                    forgotten = f", before {lowest} forgotten" if lowest > 0 else ""
+                    forgotten = f", forgotten before {lowest}" if lowest > 0 else ""
                     server.detail = "no instance yet" if highest < 0 else f"instances to {highest}{forgotten}"
                 case {"Min": Number(lowest)}:
                     server.detail = f"forgotten before instance {lowest}"

@@ -28,14 +28,16 @@ async def converse(
     complete: Callable[[list[str]], list[str]],
     history: str,
     toolbar: Callable[[], FormattedText] | None = None,
+    stays: bool = False,
 ) -> int:
     """Carry out what the user types, until they leave. Without a terminal, carry out the lines of standard input.
 
     `do` carries out a line, and returns whether it succeeded. `complete` returns the words that can follow the words
-    typed so far. `history` is the name of a file with earlier lines, for the arrow keys. Returns the exit status.
+    typed so far. `history` is the name of a file with earlier lines, for the arrow keys. If `stays` is true, a file
+    or pipe must say `quit`; its end is not enough. Returns the exit status.
     """
     if not at_terminal():
-        return await carry_out_input(do, prompt)
+        return await carry_out_input(do, prompt, stays and not sys.stdin.isatty())
     runs_folder().mkdir(parents=True, exist_ok=True)
     asking: PromptSession[str] = PromptSession(
         history=FileHistory(str(runs_folder() / history)),
@@ -55,10 +57,10 @@ async def converse(
             await do(line)
 
 
-async def carry_out_input(do: Callable[[str], Awaitable[bool]], prompt: Callable[[], str]) -> int:
+async def carry_out_input(do: Callable[[str], Awaitable[bool]], prompt: Callable[[], str], stays: bool) -> int:
     """Carry out all lines of standard input, and print each line. Returns 1 if one of them failed, or 0."""
     status = PASSED
-    lines = lines_of_input()
+    lines = lines_of_input(stays)
     while (line := await lines.get()) not in LEAVE:
         show(f"\n{prompt()}{line}")
         if not await do(line):
@@ -110,8 +112,8 @@ def keys_typed_ahead() -> Iterator[None]:
             termios.tcsetattr(sys.stdin, termios.TCSANOW, before)
 
 
-def lines_of_input() -> asyncio.Queue[str]:
-    """Yield the lines of standard input as they arrive, except empty ones. The last one is `quit`."""
+def lines_of_input(stays: bool) -> asyncio.Queue[str]:
+    """Yield the lines of standard input as they arrive, except empty ones. Unless `stays`, add `quit` at the end."""
     loop = asyncio.get_running_loop()
     lines: asyncio.Queue[str] = asyncio.Queue()
 
@@ -122,7 +124,8 @@ def lines_of_input() -> asyncio.Queue[str]:
             for line in source:
                 if line.strip():
                     loop.call_soon_threadsafe(lines.put_nowait, line.decode(errors="replace").strip())
-            loop.call_soon_threadsafe(lines.put_nowait, LEAVE[0])
+            if not stays:
+                loop.call_soon_threadsafe(lines.put_nowait, LEAVE[0])
 
     # The event loop cannot wait for a file, so a thread reads it. This is a daemon thread, so the process can end while
     # the thread still waits.

@@ -1,6 +1,7 @@
 """Test `lab up --data` and the client for programs: what was answered is still there after the next start."""
 
 import os
+import shutil
 import signal
 import subprocess
 import time
@@ -17,7 +18,7 @@ from labs.live.data_folder import DESCRIPTION, DataFolder
 from labs.live.layouts import shape
 from labs.store import NoAnswer, Store
 from labs.support.usage import BadUsage
-from tests.commands import LIMIT
+from tests.commands import LIMIT, lab
 from tests.live.sessions import PATIENT, UP
 
 READY = "docs/store.md"
@@ -96,6 +97,22 @@ def test_a_server_that_is_restarted_keeps_its_disk_and_counts_its_lives(tmp_path
         assert store.get("k") == "".join(names)
 
 
+def test_a_server_without_any_of_its_files_recovers_when_its_count_of_starts_is_replaced(tmp_path: Path) -> None:
+    def up(run: str, status: int, *lines: str) -> str:
+        words = ("lab2", "--data=data", "--out", run, *PATIENT)
+        done = lab("up", *words, folder=tmp_path, typed="\n".join([*lines, "until answered", "quit"]), status=status)
+        return done.stdout + done.stderr
+
+    up("first", 0, "put k kept")
+    shutil.rmtree(tmp_path / "data/disks/kv-0")
+    (tmp_path / "data/lives/kv-0").unlink()
+    assert "1000 will do" in up("second", 2)
+    (tmp_path / "data/lives/kv-0").write_text("1000\n")
+    said = up("third", 0, "get k")
+    assert '"kept"' in said
+    assert "ended by itself" not in said
+
+
 def test_errors_are_reported(tmp_path: Path) -> None:
     """A client's errors, and finally damaged files, which must stay as they are."""
     with running(tmp_path, "lab2") as folder, Store(folder, timeout=LIMIT) as store:
@@ -137,6 +154,7 @@ def used(tmp_path: Path) -> Path:
     data = open_folder(folder)
     for name in ("kv-0", "kv-1", "kv-2"):
         (folder / "disks" / name / "journal").write_text("data")
+        (folder / "lives" / name).write_text("1\n")
     (tmp_path / "net").mkdir()
     data.open(tmp_path / "net")
     data.close()
@@ -185,6 +203,9 @@ def test_a_folder_that_does_not_fit_is_refused_and_stays_as_it_is(used: Path) ->
     (used / DESCRIPTION).write_text(description[:20])
     refused("cannot read .*Restore the folder from a backup")
     (used / DESCRIPTION).write_text(description)
+    for text in ("", "0", "?"):
+        (used / "lives/kv-0").write_text(text)
+        refused("lives/kv-0 is missing or damaged")
     for name in ("kv-1", "kv-2"):
         (used / "disks" / name / "journal").unlink()
     refused("the files of kv-1, kv-2 are missing")

@@ -154,6 +154,10 @@ async def test_a_delay_is_added(cluster: SimCluster) -> None:
     assert 1.0 < cluster.now() - start < 1.1
 
 
+def test_a_delay_of_one_second_is_described_with_its_number() -> None:
+    assert Faults(request_lost=1, delay=1).in_words() == "request lost, delay 1"
+
+
 async def test_the_courses_unreliable_server(cluster: SimCluster) -> None:
     await two(cluster)
     cluster.tap("b", UNRELIABLE)
