@@ -1,8 +1,9 @@
-"""Clerks that get no answer, in the simulation."""
+"""Clerks and servers that get late answers or none, in the simulation."""
 
 import pytest
 
-from lab1_pbservice.pbservice.core import Replica
+from lab1_pbservice.pbservice.core import MAX_PART, Replica
+from lab1_pbservice.pbservice.messages import Read
 from labs.cluster.faults import Faults
 from labs.services.pbservice import Service
 
@@ -66,3 +67,47 @@ async def test_the_queue_of_a_primary_does_not_grow_with_retries(cluster, execut
     await both
     assert 2 <= len(executed) <= 4
     assert await reader.get("k") == "xy"
+
+
+async def deliver_held(cluster):
+    """Deliver the requests that wait for the backup, and return the methods that the primary sends next."""
+    for request in cluster.held("pb-1", "pb-2"):
+        cluster.deliver("pb-1", "pb-2", request.number)
+    await cluster.sleep(0.3)
+    return [request.method for request in cluster.held("pb-1", "pb-2")]
+
+
+async def test_a_get_does_not_join_a_batch_that_has_begun(cluster):
+    await Service.start(cluster, 2)
+    cluster.hold("pb-1", "pb-2")
+    await cluster.sleep(0.3)  # an empty batch is under way
+    first = cluster.spawn(cluster.call("pb-1", Read("k")))
+    await cluster.sleep(0.1)
+    await deliver_held(cluster)
+    second = cluster.spawn(cluster.call("pb-1", Read("k")))
+    await cluster.sleep(0.1)
+    await deliver_held(cluster)
+    assert (first.done(), second.done()) == (True, False)
+    cluster.cancel(second)
+
+
+async def test_late_replies_to_one_part_of_a_transfer_do_not_confirm_the_next(cluster):
+    ck = await (await Service.start(cluster, 1)).clerk("ck")
+    for key in "ab":
+        await ck.put(key, "x" * MAX_PART)
+    await cluster.start("pbserver", "pb-2", viewserver="vs")
+    cluster.hold("pb-1", "pb-2")
+    await cluster.sleep(0.3)
+    assert await deliver_held(cluster) == ["Transfer"]
+    await cluster.sleep(6)
+    assert await deliver_held(cluster) == ["Transfer"]
+
+
+async def test_late_replies_do_not_replace_later_pings(cluster):
+    await Service.start(cluster, 1)
+    cluster.hold("pb-1", "vs")
+    await cluster.sleep(3)
+    cluster.release("pb-1", "vs")
+    await cluster.sleep(0.1)
+    cluster.hold("pb-1", "vs")
+    await cluster.until_sent("pb-1", "vs", 1, within=0.3)
