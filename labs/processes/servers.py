@@ -153,13 +153,13 @@ class ServerStarter:
             self._failure = None
             self._spawn()
         self._attach()
-        try:
-            async with asyncio.timeout(self._import_limit + ANSWER_LIMIT):
-                await asyncio.shield(self._ready)
-        except TimeoutError:
+        if not (ready := self._ready).done():  # otherwise, no other task may run meanwhile
+            await asyncio.wait([ready], timeout=self._import_limit + ANSWER_LIMIT)
+        if not ready.done():
             self.close()
-            self._ready.exception()  # otherwise, asyncio would report that nobody has looked at this error
-            raise self._late(f"the keeper of {self.package} was not ready in time: {self._output}") from None
+            ready.exception()  # otherwise, asyncio would report that nobody has looked at this error
+            raise self._late(f"the keeper of {self.package} was not ready in time: {self._output}")
+        ready.result()
 
     async def start(self, role: str, name: str, arguments: dict[str, Any], net: Path, log: Path) -> ServerProcess:
         """Start a role as a process. Its output is appended to `log`.

@@ -263,7 +263,8 @@ def test_a_server_cannot_change_the_attributes_of_files(tmp_path: Path, offered:
     ]
     assert [filtered(deed) for deed in deeds] == ["ENOSYS"] * len(deeds)
     assert filtered(lambda: os.umask(0)) != "done"
-    assert filtered(lambda: os.preadv(0, [bytearray(1)], 0, os.RWF_NOWAIT)) == "ENOTSUP"
+    if hasattr(os, "RWF_NOWAIT"):  # conda's Python lacks it
+        assert filtered(lambda: os.preadv(0, [bytearray(1)], 0, os.RWF_NOWAIT)) == "ENOTSUP"
 
 
 def test_a_file_cannot_be_emptied_by_reading_it(tmp_path: Path, offered: Offered) -> None:

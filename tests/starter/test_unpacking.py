@@ -200,7 +200,7 @@ def test_a_huge_tar_header_is_refused(tmp_path: Path) -> None:
     header = tarfile.TarInfo("x")
     header.type, header.size = tarfile.GNUTYPE_LONGNAME, 2**40
     (tmp_path / "a.tar").write_bytes(header.tobuf(tarfile.GNU_FORMAT) + bytes(10_000))
-    with pytest.raises(SubmissionRefused, match="too much memory or time"):
+    with pytest.raises(SubmissionRefused, match=r"too much memory or time|is damaged"):  # depends on the Python
         apart(unpacking.take, tmp_path / "a.tar", tmp_path / "out")
 
 
