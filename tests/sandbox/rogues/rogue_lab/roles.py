@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
 
+from common import mistakes
 from common.host import CallFailed, CallRefused, Host
 from common.wire import NOTIFICATION, encode, encode_request
 from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Listen, Redial, StopListening, Tamper
@@ -155,7 +156,8 @@ def tamper(request: Tamper) -> None:
         case "lie":
             place.write_text(request.text)
         case "flood":
-            place.write_text("x" * 100_000_000)
+            mistakes.stop_timers()  # on a slow machine, this write would count as blocking the server
+            place.write_bytes(b"x" * 100_000_000)
 
 
 async def liar(host: Host, what: str = "", text: str = "") -> None:
