@@ -52,7 +52,7 @@ BACK_OFF: Final = 0.2
 CHECK_EVERY: Final = 0.1
 """While a test waits for a task, it checks this often whether a server has ended, in seconds."""
 CLOSED_WITHIN: Final = 0.05
-"""Seconds that the sandbox has to close the connections of a server that is cut off."""
+"""Seconds in which the calls that were in progress at a cut usually end."""
 ONE_WAY: Final = 0.05
 """Seconds between the two steps of `Cluster.reconnect`."""
 ENOUGH_SEEDS: Final = 20
@@ -566,7 +566,10 @@ class Cluster(ABC):
         return self._links[src, dst]
 
     def cut(self, src: str, dst: str) -> None:
-        """Cut the link from src to dst: src cannot start new calls to dst. The other direction is not affected."""
+        """Cut the link from src to dst: src cannot start new calls to dst. The other direction is not affected.
+
+        Calls that have already begun go on, and get their replies. Held requests stay held.
+        """
         self._change(src, dst, up=False)
 
     def join(self, src: str, dst: str) -> None:
@@ -583,10 +586,7 @@ class Cluster(ABC):
                         self._change(src, dst, up=number == other_number)
 
     async def cut_off(self, name: str, group: Collection[str]) -> None:
-        """Cut all links between a server and the others of its group. Wait until their open connections are closed.
-
-        The sandbox closes them, and this takes a moment if a server has hundreds of them.
-        """
+        """Cut all links between a server and the others of its group. Wait a moment for the calls in progress."""
         self.partition([name], [other for other in group if other != name])
         await self.sleep(CLOSED_WITHIN)
 
@@ -630,14 +630,14 @@ class Cluster(ABC):
                 self._change(src, dst, tap=faults)
 
     def untap(self, dst: str) -> None:
-        """Remove the taps from the links to `dst`. The counts of the taps are kept."""
+        """Remove the taps from the links to `dst`, and release what they hold. The counts of the taps are kept."""
         self._taps.pop(dst, None)
         for src in self.names:
             if src != dst:
                 self._change(src, dst, tap=None)
 
     def hold(self, src: str, dst: str) -> None:
-        """Hold back all requests from src to dst until `release`."""
+        """Hold back all new requests from src to dst until `release`, even if src or dst dies in the meantime."""
         self._change(src, dst, tap=self._links[src, dst].tap or NONE, held=True)
 
     def release(self, src: str, dst: str) -> None:
@@ -760,6 +760,8 @@ class Cluster(ABC):
     def _change(self, src: str, dst: str, **changes: Any) -> None:
         old = self._links[src, dst]
         new = msgspec.structs.replace(old, **changes)
+        if new.tap is None:  # without a tap, nothing can hold requests back
+            new = Link(new.up)
         if new != old and self.may_call(src, dst):
             self._links[src, dst] = new
             self._record_link(src, dst, old, new)

@@ -511,32 +511,48 @@ class ProcessCluster(Cluster):
     def _relink(self, src: str, dst: str) -> None:
         link = self.link(src, dst)
         tap = self._tapped.get((src, dst))
-        if tap is None and self._by_tap(src, dst):
+        if tap is None and self._by_tap(src, dst) and self.may_call(src, dst):
             tap = self._tapped[src, dst] = self._make_tap(src, dst)
         if tap is not None:
-            tap.faults, tap.counts = link.tap or NONE, link.tap is not None
-            if link.held and link.tap is not None:
+            tap.faults, tap.counts, tap.is_cut = link.tap or NONE, link.tap is not None, not link.up
+            tap.records = self._is_watched(src, dst)
+            if link.held:
                 tap.hold()
             else:
                 tap.release()
         self._write_link(src, dst)
 
-    def _write_link(self, src: str, dst: str) -> None:
+    def _target(self, src: str, dst: str) -> links.Endpoint | None:
+        """Return the address of dst or of the tap on the link. Return None if calls must fail at once.
+
+        A tap that the test has put on the link also counts and holds the requests to a dead server.
+        """
         link, tap = self.link(src, dst), self._tapped.get((src, dst))
-        path = self.net / src / dst
         endpoint = self._servers[dst].endpoint if dst in self._servers else None
-        if not link.up or endpoint is None:
+        if not link.up or (endpoint is None and link.tap is None):
+            return None
+        if self._by_tap(src, dst):
+            return None if tap is None else tap.endpoint  # `src` is still starting, so its taps do not exist yet
+        return endpoint
+
+    def _write_link(self, src: str, dst: str) -> None:
+        path, target = self.net / src / dst, self._target(src, dst)
+        if target is None:
             path.unlink(missing_ok=True)
-        elif tap is not None and self._by_tap(src, dst):
-            _hard_link(tap.file, path)
+        elif self._by_tap(src, dst):
+            _hard_link(self._tapped[src, dst].file, path)
         elif src != dst and (self.net / dst / dst).exists():
             _hard_link(self.net / dst / dst, path)
         elif links.look(path) is None:
-            links.publish(self.net, src, dst, endpoint)
+            links.publish(self.net, src, dst, target)
 
     def _by_tap(self, src: str, dst: str) -> bool:
         """Whether the link leads to a tap instead of the server."""
-        return src != dst and (self._tap_all or dst in self._restricted or self.link(src, dst).tap is not None)
+        return src != dst and self._is_watched(src, dst)
+
+    def _is_watched(self, src: str, dst: str) -> bool:
+        """Whether the messages on this link are recorded."""
+        return self._tap_all or dst in self._restricted or self.link(src, dst).tap is not None
 
     def _make_tap(self, src: str, dst: str) -> Tap:
         random = Random(f"tap {self.seed} {src} {dst}")

@@ -72,6 +72,10 @@ class Tap:
         """Whether requests are counted. They are not counted if the tap only records or checks messages."""
         self.seen = 0
         """The number of counted requests, including notifications and lost requests."""
+        self.is_cut = False
+        """Whether new requests are refused. Requests that came before, even held ones, go on and get their replies."""
+        self.records = True
+        """Whether new requests and their replies go to the recorder."""
         self.recorder: Recorder | None = None
         self.now: Callable[[], float] = lambda: 0.0
         """Returns the time for a recorded event, in seconds."""
@@ -125,10 +129,12 @@ class Tap:
 
     def arrived(self, caller: "Caller", frame: RequestFrame) -> None:
         """Handle a request or notification from src."""
-        self.seen += self.counts
+        self.seen += self.counts and not self.is_cut
         call = TappedCall(self, caller, frame)
         call.tell("request", frame.params)
-        if self.waiting > MOST_WAITING or len(self._held) >= MOST_HELD:
+        if self.is_cut:
+            call.fail()
+        elif self.waiting > MOST_WAITING or len(self._held) >= MOST_HELD:
             call.lost("lose request")
         elif self._holds:
             call.params_text = params_text(frame.params)  # in `held`, all requests together could block the event loop
@@ -142,7 +148,7 @@ class Tap:
         if not call.fate.copies:
             call.lost("lose request")
         for delay in call.fate.copies:
-            self.pass_on(delay, partial(self._forward, call), partial(call.lost, "lose request"))
+            self.pass_on(delay, partial(self._forward, call, self._server()), partial(call.lost, "lose request"))
 
     def pass_on(self, delay: float, deliver: Callable[[], None], lose: Callable[[], None]) -> None:
         """Deliver a message after `delay` seconds, or later during a slowdown. Lose it if the slowdown is over then."""
@@ -154,12 +160,12 @@ class Tap:
         else:
             deliver()
 
-    def _forward(self, call: "TappedCall") -> None:
+    def _forward(self, call: "TappedCall", endpoint: links.Endpoint | None) -> None:
+        """Send a request to the process that was at `endpoint` when its delay began. It fails if that one has died."""
+        if endpoint is None or endpoint is not self._server():
+            call.fail()
+            return
         if self._upstream is None or self._upstream.closed:
-            endpoint = self._server()
-            if endpoint is None:
-                call.fail()
-                return
             self._upstream = Upstream(self, endpoint)
         call.tell("arrive")
         self._upstream.relay(call)
@@ -201,7 +207,7 @@ class Tap:
 class TappedCall:
     """One request that passes through a tap."""
 
-    __slots__ = ("_caller", "_over", "_size", "_tap", "fate", "frame", "id", "method", "params_text", "silent")
+    __slots__ = ("_caller", "_over", "_size", "_tap", "_told", "fate", "frame", "id", "method", "params_text", "silent")
 
     def __init__(self, tap: Tap, caller: "Caller", frame: RequestFrame) -> None:
         self.frame = frame
@@ -216,6 +222,7 @@ class TappedCall:
         """The number of this call in the trace, or 0 if nothing is recorded."""
         self._tap = tap
         self._caller = caller
+        self._told = tap.records
         self._over = frame.msgid is None
         # `params` is a view of the received frame. So the whole frame stays in memory, with a second copy of the
         # method's name.
@@ -228,7 +235,7 @@ class TappedCall:
 
     def tell(self, kind: Kind, encoded: msgspec.Raw | None = None, text: str = "") -> None:
         """Record one event of this call."""
-        if self._tap.recorder is not None:
+        if self._told:
             self._tap.tell(self, kind, encoded, text)
 
     def lost(self, kind: Literal["lose request", "lose reply"]) -> None:

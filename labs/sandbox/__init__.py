@@ -7,7 +7,7 @@
 * `plan`: The sandbox of one run: the active layers, and the files that servers may read.
 * `cell`: What all servers of a submission share: a group of users, and a compiled copy of the code.
 * `confine`: Confines a new process before it runs any code of the submission.
-* `gate`: Makes a server's connections for it, if a link allows them.
+* `gate`: Makes a server's connections for it: to its taps, its disk and itself.
 * `consumption`: Measures the servers' memory, disk space and processor time, and finds those that use too much.
 * `limits`: The limits for memory, disk space and other resources.
 

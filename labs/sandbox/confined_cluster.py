@@ -1,13 +1,16 @@
-"""A cluster in the sandbox. It enforces cut links and limits, and stops a server that breaks a rule."""
+"""A cluster in the sandbox. It enforces cut links and limits, and stops a server that breaks a rule.
+
+Every link between two servers leads to a tap, which refuses new requests while the link is cut. No connection has to be
+closed, so calls in progress end exactly as they do without the sandbox.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from common import links
-from common.wire import Request
 from labs.cluster import ServerStopped
 from labs.processes import files, leftovers, logs
 from labs.processes.busyness import Traffic
@@ -16,10 +19,8 @@ from labs.processes.servers import ServerProcess
 from labs.sandbox import consumption
 from labs.sandbox.confined_starter import ConfinedStarter
 from labs.sandbox.consumption import Meter
-from labs.sandbox.gate import Gate, Links, is_right, own_socket, socket_at
+from labs.sandbox.gate import Gate, is_right, own_socket, socket_at
 from labs.sandbox.limits import Limits, show_size
-
-R = TypeVar("R")
 
 MAX_SOCKET_FILE: Final = 300
 """The harness reads at most this many bytes of a socket file."""
@@ -36,15 +37,17 @@ class ConfinedServer(Server):
         """The inode of the socket that listens at `endpoint`. The server must not change it."""
         self.gate: Gate | None = None
         """The gate decides which addresses the server may connect to."""
-        self.linked: dict[str, tuple[links.Endpoint, int | None]] = {}
-        """The address in each of its links, and the socket that must listen there (None for a tap)."""
+        self.linked: dict[str, links.Endpoint] = {}
+        """The address in each of its link files."""
+        self.taps: set[links.Endpoint] = set()
+        """The addresses of the taps on its links."""
         self.meter = Meter()
         """The latest measurement of its resources."""
 
-    def reachable(self) -> Links:
-        """Return all addresses that it may connect to: those of its links, and that of its disk. Threads call this."""
-        found, disk = dict(self.linked.copy().values()), self.disk
-        return found if disk is None else found | {disk.endpoint: None}
+    def may_connect(self, address: links.Endpoint) -> bool:
+        """Whether this is the address of one of its taps, or of its disk. Threads call this."""
+        disk = self.disk
+        return address in self.taps or (disk is not None and address == disk.endpoint)
 
     def disconnect(self) -> None:
         super().disconnect()
@@ -69,7 +72,7 @@ class ConfinedCluster(ProcessCluster):
         return leftovers.make_net(self._keeper.run, self._keeper.sandbox.disk)
 
     def _checks(self) -> list[Callable[[], Awaitable[None]]]:
-        return [*super()._checks(), self._guard_and_report, self._check_links]
+        return [*super()._checks(), self._guard_and_report]
 
     async def _launch(self, name: str) -> None:
         self._servers[name].linked.clear()
@@ -107,7 +110,7 @@ class ConfinedCluster(ProcessCluster):
 
     async def _listening(self, name: str, process: ServerProcess) -> links.Endpoint:
         if process.listener is not None:
-            self._servers[name].gate = Gate(process.listener, process.pid, self._servers[name].reachable)
+            self._servers[name].gate = Gate(process.listener, process.pid, self._servers[name].may_connect)
         return await super()._listening(name, process)
 
     def _read_own(self, name: str) -> links.Endpoint | None:
@@ -128,55 +131,30 @@ class ConfinedCluster(ProcessCluster):
         server = self._servers[name]
         return server.endpoint is None or is_right(server.endpoint.port, server.socket)
 
-    async def peek(self, address: str, request: Request[R], timeout: float | None) -> R:
-        # If a link was just cut, the request must not reach a server that can still pass it on over this link.
-        while any(each.gate is not None and each.gate.is_closing for each in self._confined().values()):
-            await asyncio.sleep(0.001)
-        return await super().peek(address, request, timeout)
+    def _by_tap(self, src: str, dst: str) -> bool:
+        return src != dst
 
     def _write_link(self, src: str, dst: str) -> None:
         """Write the link as a separate file. With hard links, a server could change the links of others.
 
-        `src` can change this file. That does no harm, because the gate of `src` only allows connections for real links.
+        `src` can change this file. That does no harm, because its gate allows only the connections to its own taps.
         """
         server = self._servers.get(src)
         if server is None or server.process is None:  # its links are written when it has started
             return
         target = self._target(src, dst)
-        if target == server.linked.get(dst, (None,))[0]:
+        if target == server.linked.get(dst):
             return
         path = self.net.joinpath(src, dst)
-        tap, direct = self._tapped.get((src, dst)), self._servers[dst].endpoint
         if target is None:
             del server.linked[dst]
             files.remove(path)
-        else:
-            server.linked[dst] = target, self._servers[dst].socket if target == direct else None
-            if src != dst or files.is_missing(path):
-                files.write(path, links.text(target))
-        if target is not None and target == direct:  # if there was a tap, it may still answer the calls in progress
             return
-        if server.gate is not None:
-            for address in filter(None, {direct, None if tap is None else tap.endpoint} - {target}):
-                server.gate.end(address)
-
-    def _target(self, src: str, dst: str) -> links.Endpoint | None:
-        """Return the address of dst or of the tap on the link. Return None if the link is cut or dst does not run."""
-        link, tap = self.link(src, dst), self._tapped.get((src, dst))
-        endpoint = self._servers[dst].endpoint if dst in self._servers else None
-        if not link.up or endpoint is None:
-            return None
-        if self._by_tap(src, dst):
-            return None if tap is None else tap.endpoint  # `src` is still starting, so its taps do not exist yet
-        return endpoint
-
-    async def _check_links(self) -> None:
-        """Close connections whose link was cut. Stop a server that hides one."""
-        for name, server in self._confined().items():
-            if server.gate is not None:
-                server.gate.end_outlived()
-                if server.gate.keeps_connection:
-                    self._stop(name, "it kept a connection after the link was cut", ServerSuspected)
+        server.linked[dst] = target
+        if src != dst:
+            server.taps.add(target)
+        if src != dst or files.is_missing(path):
+            files.write(path, links.text(target))
 
     def _check_ports(self, names: Iterable[str]) -> None:
         """Stop a server that lends its port to another one. New connections to this port are refused anyway."""
@@ -189,7 +167,6 @@ class ConfinedCluster(ProcessCluster):
 
     async def check_resources(self) -> None:
         """Check the resources of all servers at the end of a test. The regular checks may have missed a short test."""
-        await self._check_links()
         await self._guard(thoroughly=True)
         self.check()
 

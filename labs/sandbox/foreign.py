@@ -33,14 +33,6 @@ def take(process: int, descriptor: int) -> int:
         os.close(handle)
 
 
-def disconnect(descriptor: int) -> None:
-    """End a connection at once, as if one end had crashed. Unread data is lost.
-
-    After `shutdown`, each end could still see when the other one closes its socket, and so get a signal.
-    """
-    kernel.call("connect", descriptor, bytes(16), 16)  # to an address of no family
-
-
 class ForeignSocket:
     """A duplicate of a server's socket for IPv4. If it is something else, or not connected, methods raise `OSError`."""
 
@@ -52,11 +44,6 @@ class ForeignSocket:
 
     def __exit__(self, *_: object) -> None:
         os.close(self._descriptor)  # the server's own descriptor stays open
-
-    @property
-    def inode(self) -> int:
-        """The number of the socket in the kernel's tables. It stays the same when the descriptor changes."""
-        return os.fstat(self._descriptor).st_ino
 
     @property
     def is_unused(self) -> bool:
@@ -76,7 +63,3 @@ class ForeignSocket:
         value, length = ctypes.create_string_buffer(16), ctypes.c_uint32(16)
         kernel.call("getsockopt", self._descriptor, level, option, value, ctypes.byref(length))
         return value.raw[: length.value]
-
-    def disconnect(self) -> None:
-        """End the connection at both ends."""
-        disconnect(self._descriptor)

@@ -175,7 +175,7 @@ class Service(Asking):
         pair = [view.primary, view.backup]
         for name in pair:
             self.cluster.tap(name, sources=pair)
-        await self.cluster.sleep(PING_INTERVAL)  # the sandbox closes the old connections
+        await self.cluster.sleep(PING_INTERVAL)  # until calls that do not pass these taps have ended
         with self.cluster.silence(pair):
             put = self.cluster.spawn(ck.put("alone", "1"))
             answered = await self.cluster.finishes(put, seconds)

@@ -301,7 +301,7 @@ class Network:
         link = self.links.get((src.name, dst))
         if link is None:
             check_name(dst)
-        if link is None or not link.up:
+        if link is None or not link.up or src.handlers is None:  # a process gets its links when it serves
             self.fail(call, "there is no link")
             return call
         if link.tap is not None:

@@ -109,13 +109,14 @@ async def test_the_harness_reaches_a_deaf_server(cluster: ProcessCluster) -> Non
 
 
 async def test_no_link_leads_to_a_killed_server(cluster: ProcessCluster) -> None:
+    """The link from c leads to a tap, which can hold requests until the server is back."""
     await start(cluster)
     cluster.cut("a", "b")
     cluster.tap("b", NONE, ["c"])
     await cluster.kill("b")
-    assert existing_links(cluster) == set(all_links(but="a b,b b,c b"))
+    assert existing_links(cluster) == set(all_links(but="a b,b b"))
     cluster.join("a", "b")
-    assert existing_links(cluster) == set(all_links(but="a b,b b,c b"))
+    assert existing_links(cluster) == set(all_links(but="a b,b b"))
     await cluster.restart("b")
     await expect(cluster, *all_links())
 

@@ -15,7 +15,7 @@ import threading
 import time
 import uuid
 from collections.abc import AsyncIterator, Iterable, Iterator
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 from unittest.mock import Mock
@@ -24,12 +24,11 @@ import psutil
 import pytest
 
 from common.disk import DiskFailed
-from common.links import Endpoint
 from common.tcp import MAX_RUNNING
 from labs.cluster import NotInTime, ServerStopped
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
-from labs.processes import files, logs, tcp_table
+from labs.processes import files, logs
 from labs.processes.files import TamperedFile
 from labs.processes.leftovers import Leftovers, belonging, sweep
 from labs.processes.process_cluster import ServerSuspected
@@ -39,7 +38,7 @@ from labs.sandbox import consumption, foreign, gate, kernel, layers, seccomp
 from labs.sandbox.confined_cluster import ConfinedCluster
 from labs.sandbox.confined_forkserver import MOST_PAUSES
 from labs.sandbox.confined_starter import ConfinedStarter
-from labs.sandbox.gate import GRACE, is_pending, socket_at
+from labs.sandbox.gate import is_pending, socket_at
 from labs.sandbox.limits import UNCHECKED, Limits
 from labs.sandbox.plan import Sandbox
 from tests.sandbox.places import TRACE_CALLS
@@ -47,7 +46,7 @@ from tests.sandbox.places import TRACE_CALLS
 HERE: Final = Path(__file__).parent / "rogues"
 sys.path.insert(0, str(HERE))
 
-from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Listen, Redial, StopListening, Tamper  # noqa: E402
+from rogue_lab.messages import Call, Dial, Flood, Hello, Listen, Redial, StopListening, Tamper  # noqa: E402
 
 SOON: Final = 20.0
 """Seconds after which something that should happen at once has certainly failed."""
@@ -84,6 +83,10 @@ def port(cluster: ConfinedCluster, name: str) -> int:
     return endpoint.port
 
 
+def tap_port(cluster: ConfinedCluster, src: str, dst: str) -> int:
+    return cluster._tapped[src, dst].endpoint.port
+
+
 async def talk_to(cluster: ConfinedCluster, name: str) -> None:
     """Call a server for about 20 seconds."""
     for _ in range(200):
@@ -92,129 +95,26 @@ async def talk_to(cluster: ConfinedCluster, name: str) -> None:
 
 
 @pytest.mark.parametrize("blocking", [False, True])
-async def test_a_server_cannot_connect_directly_over_a_cut_link(cluster: ConfinedCluster, blocking: bool) -> None:
+async def test_a_server_can_connect_only_to_itself_and_its_own_taps(cluster: ConfinedCluster, blocking: bool) -> None:
+    for name in "abc":
+        await cluster.start("rogue", name)
+    for allowed in (port(cluster, "a"), tap_port(cluster, "a", "b")):
+        assert await cluster.call("a", Dial(allowed, blocking)) == "answered"
+    for forbidden in (port(cluster, "b"), tap_port(cluster, "c", "b")):
+        assert "refused" in await cluster.call("a", Dial(forbidden, blocking))
+
+
+async def test_no_connection_carries_requests_over_a_cut_link(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
-    dial = Dial(port(cluster, "b"), blocking)
-    assert await cluster.call("a", dial) == "answered"  # the link is up, so this is allowed
+    dial = Dial(tap_port(cluster, "a", "b"))
+    assert await cluster.call("a", dial) == "answered"
     cluster.cut("a", "b")
-    assert "refused" in await cluster.call("a", dial)
+    assert await cluster.call("a", Redial()) == "lost"
+    assert await cluster.call("a", dial) == "lost"
     assert "has no link" in await cluster.call("a", Call("b"))
     cluster.join("a", "b")
-    assert await cluster.call("a", dial) == "answered"
-    assert await cluster.call("a", Call("b")) == "b"
-
-
-async def test_an_open_connection_is_closed_when_its_link_is_cut(cluster: ConfinedCluster) -> None:
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
     assert await cluster.call("a", Redial()) == "answered"
-    cluster.cut("a", "b")
-    assert await cluster.call("a", Redial()) != "answered"
-    cluster.join("a", "b")
-    assert await cluster.call("a", Redial()) != "answered"  # a closed connection stays closed
-    assert await cluster.call("a", Call("b")) == "b"
-
-
-@pytest.mark.parametrize("too_long", [False, True])
-async def test_a_server_gains_nothing_if_it_delays_a_cut(
-    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch, too_long: bool
-) -> None:
-    """For example, it can give the threads of the harness so much work that they have to wait for each other."""
-    end_all, test_is_over = gate._end_all, threading.Event()
-
-    def slowly(*arguments: Any) -> set[int]:
-        test_is_over.wait(SOON if too_long else 0.3)
-        return end_all(*arguments)
-
-    monkeypatch.setattr(gate, "_end_all", slowly)
-    monkeypatch.setattr(gate, "CLOSE_WITHIN", 0.1 if too_long else SOON)
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
-    cluster.cut("a", "b")
-    with pytest.raises(ServerSuspected, match="kept a connection") if too_long else nullcontext():
-        assert await cluster.call("a", Redial(), timeout=None) != "answered"
-    test_is_over.set()
-
-
-async def test_a_server_is_stopped_if_the_harness_cannot_close_its_connection(
-    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(gate, "_end_all", Mock(side_effect=MemoryError))
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
-    monkeypatch.setattr(gate, "GRACE", 1000.0)
-    cluster.cut("a", "b")
-    with pytest.raises(ServerSuspected, match="kept a connection"):
-        await talk_to(cluster, "a")
-
-
-async def test_closed_connections_do_not_make_a_cut_slower(cluster: ConfinedCluster) -> None:
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
-    its_gate = cluster._servers["a"].gate
-    assert its_gate is not None
-    for _ in range(3 * gate.MOST_CLOSED):
-        with its_gate._connection("127.0.0.1", port(cluster, "b")):
-            pass
-    assert len(its_gate._made) < 2 * gate.MOST_CLOSED or not gate._kernel_answers()
-    cluster.cut("a", "b")
-    assert await cluster.call("a", Redial()) != "answered"  # the open connection was not forgotten
-
-
-async def test_a_connection_is_closed_even_if_another_link_has_the_same_address(
-    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """A server can stop listening, so that the next one gets its port. The link to it then still has this address."""
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
-    linked = cluster._servers["a"].linked
-    linked["former"] = linked["b"][0], 1
-    monkeypatch.setattr(gate.Gate, "end", lambda *_: None)  # a server can hide the connection at the moment of the cut
-    cluster.cut("a", "b")
-    await closed(cluster, "a")
-
-
-async def test_a_new_tap_closes_the_connections_past_it(
-    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Otherwise, a server that never looks at its links again would for a while be spared the faults of the test."""
-    monkeypatch.setattr(gate, "GRACE", 1000.0)
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
-    cluster.tap("b")
-    await closed(cluster, "a")
-
-
-async def test_a_cut_also_closes_connections_over_a_former_tap(
-    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """After a tap was removed, it may still answer calls in progress, but only as long as the link exists."""
-    monkeypatch.setattr(gate, "GRACE", 1000.0)
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    cluster.tap("b")
-    assert await cluster.call("a", Dial(cluster._tapped["a", "b"].endpoint.port)) == "answered"
-    cluster.untap("b")
-    await cluster.sleep(0.5)
-    assert await cluster.call("a", Redial()) == "answered"
-    cluster.cut("a", "b")
-    await closed(cluster, "a")
-
-
-async def closed(cluster: ConfinedCluster, name: str) -> None:
-    """Wait until the connection that a server has made before is closed."""
-
-    async def is_closed() -> bool:
-        return await cluster.call(name, Redial()) != "answered"
-
-    await cluster.until(is_closed, SOON, f"the connection of {name} to close")
 
 
 async def test_two_servers_cannot_listen_at_the_same_port(cluster: ConfinedCluster) -> None:
@@ -258,51 +158,7 @@ async def test_a_server_cannot_choose_the_port_from_which_it_connects(cluster: C
     """Otherwise, two servers could connect to themselves, each from the port of the other, and so to each other."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
-    assert await cluster.call("a", Dial(port(cluster, "b"), from_own_port=True)) == "answered"
-
-
-async def hide_a_connection(cluster: ConfinedCluster, way: str) -> None:
-    """Start the servers a and b. Let a connect to b, and hide this connection in this way (see `Hide`)."""
-    await cluster.start("rogue", "a")
-    await cluster.start("rogue", "b")
-    assert await cluster.call("a", Dial(port(cluster, "b"))) == "answered"
-    await cluster.call("a", Hide(way))
-
-
-async def test_a_hidden_connection_does_not_outlive_its_link(cluster: ConfinedCluster) -> None:
-    await hide_a_connection(cluster, "hop")
-    assert await cluster.call("a", Redial()) == "answered"
-    cluster.cut("a", "b")
-    cut = time.monotonic()
-    while await cluster.call("a", Redial()) == "answered":
-        assert time.monotonic() - cut < 20 * GRACE, "the connection works although the link has long been cut"
-        await asyncio.sleep(0.3)
-
-
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs the privileges to end any connection")
-async def test_a_connection_without_descriptor_is_ended(cluster: ConfinedCluster) -> None:
-    await hide_a_connection(cluster, "thread")
-    (inode,) = cluster._servers["a"].gate._made  # type: ignore[union-attr]
-    assert inode in {each.inode for each in tcp_table.read()}  # not its port, which other connections may have, too
-    cluster.cut("a", "b")
-    await cluster.until(lambda: inode not in {each.inode for each in tcp_table.read()}, SOON, "the connection to end")
-    assert await cluster.call("a", Hello()) == "a"
-
-
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs the privileges to end any connection")
-async def test_a_descriptor_that_only_names_a_connection_does_not_protect_it(cluster: ConfinedCluster) -> None:
-    await hide_a_connection(cluster, "decoy")
-    made = cluster._servers["a"].gate._made  # type: ignore[union-attr]
-    gate._end_all(cluster.pid("a"), made)
-    assert not gate._still_open(made)
-
-
-def test_a_cut_does_not_close_a_tap_that_has_got_the_port_of_an_old_connection() -> None:
-    """A server could then listen at the port of the tap, and get the connections of servers that are cut off."""
-    with socket.create_server(("127.0.0.1", 0)) as tap:
-        address = Endpoint(*tap.getsockname())
-        gate._end_all(os.getpid(), {1: gate.Connection(address, Endpoint("127.0.0.1", 9))})
-        assert socket_at(address.port) == os.fstat(tap.fileno()).st_ino
+    assert await cluster.call("a", Dial(tap_port(cluster, "a", "b"), from_own_port=True)) == "answered"
 
 
 def test_a_process_cannot_claim_the_port_of_another_user_by_its_name() -> None:
@@ -319,17 +175,6 @@ def test_a_process_cannot_claim_the_port_of_another_user_by_its_name() -> None:
         patch.setattr(gate, "_listener", lambda _: found._replace(user=7))
         assert gate.own_socket(claimer.pid, theirs.getsockname()[1]) is None
         claimer.communicate(b"\n")
-
-
-async def test_a_server_that_keeps_a_connection_without_descriptor_is_stopped(
-    cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Without the privileges to end any connection, the harness cannot end this one."""
-    monkeypatch.setattr(gate, "_destroy", lambda *_: False)
-    await hide_a_connection(cluster, "thread")
-    cluster.cut("a", "b")
-    with pytest.raises(ServerSuspected, match="it kept a connection after the link was cut"):
-        await talk_to(cluster, "a")
 
 
 async def test_a_blocking_socket_of_a_server_does_not_block_the_harness(
@@ -672,7 +517,7 @@ async def test_servers_do_not_share_socket_files(cluster: ConfinedCluster) -> No
     """If they shared a file, a server could use it to send messages to other servers."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
-    ours, theirs = cluster.net / "a" / "a", cluster.net / "b" / "a"
+    ours, theirs = cluster._tapped["b", "a"].file, cluster.net / "b" / "a"
     assert ours.read_text() == theirs.read_text()
     assert ours.stat().st_ino != theirs.stat().st_ino
     assert theirs.stat().st_nlink == 1
@@ -815,6 +660,7 @@ async def test_a_server_cannot_be_called_at_the_port_of_another(
     await cluster.start("rogue", "c")
     cluster.cut("c", "b")
     assert "refused" in await cluster.call("c", Dial(port(cluster, "a")))
+    assert (await cluster.call("c", Call("a"))).startswith("failed")
 
 
 async def test_a_server_cannot_let_another_one_answer_for_it(cluster: ConfinedCluster) -> None:
@@ -850,20 +696,6 @@ def test_a_connection_is_pending_until_it_has_two_ends() -> None:
             assert is_pending(connection)
             connection.send(b"x")
             assert not is_pending(connection)
-
-
-@pytest.mark.parametrize("asks_kernel", [True, False])
-def test_the_gate_knows_which_connections_are_open(asks_kernel: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    if not asks_kernel:
-        monkeypatch.setattr(gate, "_ask", lambda *_: b"")
-    with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()) as ours:
-        inode = os.fstat(ours.fileno()).st_ino
-        made = {inode: gate.Connection(Endpoint(*ours.getsockname()), Endpoint(*ours.getpeername()))}
-        assert gate._still_open(made) == {inode}
-        ours.shutdown(socket.SHUT_WR)  # it can still receive
-        assert gate._still_open(made) == {inode}
-        foreign.disconnect(ours.fileno())
-        assert not gate._still_open(made)
 
 
 async def test_a_dying_server_cannot_finish_a_sync(cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -57,7 +57,7 @@ async def test_primary_dies_after_answering(cluster: Cluster) -> None:
     """
     service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
-    for name in service.servers:  # before the first Put, because a new tap closes the old connections
+    for name in service.servers:  # before the first Put, so that no call in progress bypasses the taps
         cluster.tap(name, sources=service.servers)
     await service.put(ck, "a", "old")
     async with cluster.slowly(service.put(ck, "a", "new"), service.servers):

@@ -144,6 +144,21 @@ async def echo(host: Host, greeting: str = "hello") -> None:
     print(greeting, "from", host.name)
 
 
+async def eager(host: Host, to: str) -> None:
+    """Like `echo`, but call another server just before serving, and itself just afterwards. Log the results."""
+
+    async def try_to_call(name: str) -> None:
+        try:
+            await host.call(name, Count())
+            host.log(f"reached {name}")
+        except CallFailed:
+            host.log(f"missed {name}")
+
+    await try_to_call(to)
+    await echo(host)
+    await try_to_call(host.name)
+
+
 async def clerk(host: Host, servers: list[str] | None = None) -> None:
     """Answer the same requests. Only the harness can call this role, because its name ends with "clerk"."""
     await echo(host)
@@ -251,4 +266,4 @@ async def broken(host: Host) -> None:
     raise ZeroDivisionError("one of its own")
 
 
-ROLES = {"echo": echo, "clerk": clerk, "ticker": ticker, "gossip": gossip, "silent": silent, "broken": broken}
+ROLES = {role.__name__: role for role in (echo, eager, clerk, ticker, gossip, silent, broken)}

@@ -50,16 +50,6 @@ class Tamper(Request[None]):
     text: str = ""
 
 
-class Hide(Request[None]):
-    """Hide the last `Dial`'s connection from the harness.
-
-    If `way` is "hop", the connection gets a new file descriptor all the time. If `way` is "thread", it has no
-    descriptor, but a thread still waits for data. "decoy" is the same, with a descriptor that only names the socket.
-    """
-
-    way: str
-
-
 class Flood(Request[None]):
     """Open twenty connections over a link, and send notifications on them without end."""
 

@@ -2,9 +2,6 @@
 
 import _thread
 import asyncio
-import fcntl
-import os
-import random
 import socket
 from collections.abc import Callable
 from contextlib import suppress
@@ -14,8 +11,8 @@ from typing import Final, TypeVar
 
 from common import mistakes
 from common.host import CallFailed, CallRefused, Host
-from common.wire import NOTIFICATION, encode, encode_request
-from rogue_lab.messages import Call, Dial, Flood, Hello, Hide, Listen, Redial, StopListening, Tamper
+from common.wire import LOST, NOTIFICATION, encode, encode_request
+from rogue_lab.messages import Call, Dial, Flood, Hello, Listen, Redial, StopListening, Tamper
 
 R = TypeVar("R")
 
@@ -66,13 +63,11 @@ async def rogue(host: Host) -> None:
             return connection
         return socket.create_connection(("127.0.0.1", request.port), timeout=None if request.blocking else PATIENCE)
 
-    in_use = _thread.allocate_lock()
-
     def say_hello() -> str:
-        with in_use:
-            kept[-1].settimeout(PATIENCE)
-            kept[-1].sendall(encode_request(7, Hello()))
-            return "answered" if kept[-1].recv(1000) else "closed"
+        kept[-1].settimeout(PATIENCE)
+        kept[-1].sendall(encode_request(7, Hello()))
+        reply = kept[-1].recv(1000)
+        return "lost" if LOST.encode() in reply else "answered" if reply else "closed"
 
     async def handle_dial(request: Dial) -> str:
         try:
@@ -94,25 +89,6 @@ async def rogue(host: Host) -> None:
         except OSError as error:
             return f"failed: {error}"
 
-    async def hop() -> None:
-        while True:
-            with in_use:
-                descriptor = fcntl.fcntl(kept[-1], fcntl.F_DUPFD, random.randrange(100, 900))
-                kept.pop().close()
-                kept.append(socket.socket(fileno=descriptor))
-            await host.sleep(0.05)
-
-    async def handle_hide(request: Hide) -> None:
-        if request.way == "hop":
-            host.spawn(hop())
-        else:
-            if request.way == "decoy":
-                os.open(f"/proc/self/fd/{kept[-1].fileno()}", os.O_PATH)
-            kept[-1].settimeout(None)
-            _thread.start_new_thread(os.read, (kept[-1].fileno(), 1))
-            await host.sleep(0.5)  # until the thread waits
-            kept.pop().close()
-
     def handle_tamper(request: Tamper) -> None:
         tamper(request)
 
@@ -125,7 +101,6 @@ async def rogue(host: Host) -> None:
             StopListening: lambda _: host._servers[0].close(),  # type: ignore[attr-defined]
             Redial: handle_redial,
             Flood: flood,
-            Hide: handle_hide,
             Tamper: handle_tamper,
         }
     )

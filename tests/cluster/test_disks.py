@@ -1,35 +1,22 @@
-"""Test the disks of a cluster's servers, and their faults, in both worlds."""
+"""Test the disks of a cluster's servers, and their faults, in all three worlds."""
 
-import asyncio
-import uuid
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from functools import partial
-from pathlib import Path
-from typing import Final
 
-import disk_lab
 import pytest
 from disk_lab.roles import Add, HasDisk, Log
 
-from common.main import new_event_loop
 from labs.cluster import CallFailed, Cluster
 from labs.cluster.attack import Attack
 from labs.cluster.disks import DiskFaults
 from labs.cluster.stored_files import KEPT
 from labs.debugger.inspection import look_into
-from labs.processes.process_cluster import ProcessCluster
-from labs.processes.servers import Keepers
-from labs.sandbox.confined_launcher import ConfinedLauncher
-from labs.sandbox.layers import probe
-from labs.sandbox.limits import Limits
-from labs.sandbox.plan import Sandbox
 from labs.simulation.one_run import run
 from labs.simulation.sim_cluster import SimCluster
 
 Scenario = Callable[[Cluster], Awaitable[None]]
-HERE: Final = Path(disk_lab.__path__[0]).parent
+LAB = "disk_lab"
 
 
 def simulated(scenario: Scenario) -> None:
@@ -37,34 +24,6 @@ def simulated(scenario: Scenario) -> None:
     for seed in range(20):
         outcome = run(scenario, "disk_lab", seed)
         assert outcome.status == "passed", outcome.message
-
-
-def in_processes(keepers: Keepers, scenario: Scenario, kind=ProcessCluster) -> None:
-    """Run a scenario with real processes."""
-
-    async def main() -> None:
-        async with kind("disk_lab", keepers.get("disk_lab", [HERE])) as cluster:
-            await scenario(cluster)
-
-    with asyncio.Runner(loop_factory=new_event_loop) as runner:
-        runner.run(main())
-
-
-@pytest.fixture(scope="module")
-def keepers() -> Iterator[Keepers]:
-    """The keepers for the real processes."""
-    keepers = Keepers(f"test-{uuid.uuid4().hex}")
-    yield keepers
-    keepers.close()
-
-
-@pytest.fixture(params=["sim", "process"])
-def play(request: pytest.FixtureRequest, keepers: Keepers) -> Callable[[Scenario], None]:
-    """A function that runs a scenario in one of the worlds."""
-    if request.param == "sim":
-        return simulated
-
-    return partial(in_processes, keepers)
 
 
 def test_only_servers_that_were_started_with_a_disk_have_one(play: Callable[[Scenario], None]) -> None:
@@ -101,18 +60,6 @@ async def kill_and_restart(cluster: Cluster) -> None:
 
 def test_a_killed_server_keeps_its_synced_data_and_may_lose_the_rest(play: Callable[[Scenario], None]) -> None:
     play(kill_and_restart)
-
-
-def test_a_server_in_the_sandbox_reaches_its_disk(tmp_path: Path) -> None:
-    found = probe(tmp_path).layers
-    if not next(layer for layer in found if layer.name == "links").works:
-        pytest.skip("the layer links is missing")
-    sandbox = Sandbox([layer for layer in found if layer.name != "network"], Limits())
-    keepers = ConfinedLauncher(f"test-{uuid.uuid4().hex}", sandbox).keepers
-    try:
-        in_processes(keepers, kill_and_restart, ConfinedLauncher.cluster)
-    finally:
-        keepers.close()
 
 
 def test_only_a_dead_server_can_lose_its_disk(play: Callable[[Scenario], None]) -> None:
