@@ -438,10 +438,9 @@ def check(workers: int, seeds: int, full: bool, quick: bool) -> int:
 @click.option(
     "--world",
     type=click.Choice(["process", "sim", "both"]),
-    default="sim",
-    show_default=True,
-    help="Real processes, the simulation with virtual time, or both.",
+    help="Real processes, the simulation with virtual time, or both.  [default: sim; with --sandbox, process]",
 )
+@click.option("--sandbox", is_flag=True, help="Run real processes in the sandbox, as lab grade does.")
 @click.option(
     "--seeds",
     type=click.IntRange(min=1),
@@ -463,6 +462,7 @@ def mistakes(**options: Any) -> int:
 
     \b
     lab mistakes                      all of them, in the simulation
+    lab mistakes --sandbox            all of them, in the run that gives points
     lab mistakes lab1 --world both    one lab, in both worlds
     lab mistakes PX5 "promise"        a kind of mistake; a part of a name
     """

@@ -19,6 +19,7 @@ from labs.course.mistakes.document import document
 from labs.course.mistakes.matrix import matrix
 from labs.course.mistakes.matrix_table import tables as tables_of
 from labs.course.mistakes.measuring import MeasuredCase, NoticeCount
+from labs.runner.discovery import find_item
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, ROOT, refused
 from tests.marked import is_alive
@@ -187,6 +188,29 @@ def test_real_processes_and_all_tests(tmp_path: Path) -> None:
         assert {test["suite"] for test in world["tests"]} == {"viewservice"}
 
 
+def test_the_sandbox_measures_the_points_that_a_grade_would_lose(tmp_path: Path) -> None:
+    markdown = tmp_path / "page.md"
+    words = ["--tables", tables(tmp_path, "GOOD", "HARMLESS"), "--sandbox", "--markdown", markdown]
+    status, said, found = measure(tmp_path, *words)
+    assert status == 1
+    assert "Points lost" in said
+    assert found["worlds"] == ["sandbox"]
+    points = find_item("lab1", "test_death_after_five_intervals").grade.points
+    assert [(each["sure"], each["worlds"]["sandbox"]["points"]) for each in found["mistakes"]] == [
+        (True, points),
+        (False, 0),
+    ]
+    assert "In the sandbox 1 of 2 mistakes were noticed" in markdown.read_text()
+
+
+@pytest.mark.parametrize(("world", "is_sure"), [("process", True), ("sandbox", False)])
+def test_in_the_sandbox_every_run_must_notice_a_mistake(world: str, is_sure: bool) -> None:
+    mistake = Mistake("VS10", "dead late", "", (Edit("viewservice/core.py", "", ""),), ("test_x",))
+    tally = NoticeCount("test_x", "viewservice", named=True, runs=3, caught=2)
+    subject = MeasuredCase("lab1", "lab1_pbservice", mistake, world, 3, {"test_x": tally})
+    assert matrix([subject], {}, False).is_good == is_sure
+
+
 def test_add_combines_the_results_with_earlier_ones(tmp_path: Path) -> None:
     there = tables(tmp_path, "GOOD", "OTHER", "HARMLESS")
     earlier, markdown = tmp_path / "earlier.json", tmp_path / "page.md"
@@ -254,6 +278,7 @@ def test_an_interrupted_run_saves_its_results_and_leaves_no_processes(tmp_path: 
         (["--tables", "."], "lab1.py"),
         (["--tables", "broken"], "nothing"),
         (["--json", "no/such/folder/r.json"], "no/such/folder"),
+        (["--world", "sim", "--sandbox"], "--sandbox is for real processes"),
         (["--repeat", "3"], "expected --repeat with real processes"),
         (["--world", "process", "--seeds", "3"], "expected --seeds with the simulation"),
         (["--add", "broken/lab1.py"], "what `lab mistakes --json` writes in broken/lab1.py: JSON is malformed"),

@@ -13,8 +13,8 @@ mistake is a small change of the code, with a list of the tests that must notice
 * Each test starts with a few seeds. It gets more seeds only if these do not show clearly enough how often it notices
   the mistake.
 * The same tests also run on the unchanged solution, where none may fail.
-* In real processes, some mistakes appear rarely or never, for example those that need an unusual order of messages. The
-  simulation finds these.
+* Points come from one run in the sandbox. So with `--sandbox`, a mistake counts as noticed only if a test notices it in
+  every run.
 """
 
 import re

@@ -5,8 +5,8 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from labs.course.mistakes import MistakeKind, odds
-from labs.course.mistakes.matrix import Matrix, MistakeResult, WorldResult
-from labs.runner.one_test import World
+from labs.course.mistakes.matrix import WHERE, Matrix, MistakeResult, WorldResult
+from labs.course.mistakes.measuring import World
 from labs.support.suites import SUITES
 
 HEAD: Final = """\
@@ -28,20 +28,15 @@ OF_SEEDS: Final = """, in the simulation. Each run has
 SURE: Final = f""" With {1 - odds.DOUBT:.0%}
   confidence, {odds.SEEDS} seeds show the mistake with a probability of more than {odds.SURE:.0%}, unless the row says
   otherwise"""
-IN_PROCESSES: Final = """\
-* **In real processes** shows the rate and the seconds with real processes. Some mistakes rarely appear there, because
-  they need an unusual order of messages. A leak of a few bytes for each request never appears, because the memory of a
-  real process can be measured only roughly. The simulation finds such mistakes.
-"""
+OTHER_WORLD: Final = "* **In {where}** shows the rate and the seconds there.\n"
 
 
 def document(came: Matrix, kinds: Mapping[str, MistakeKind], command: str) -> str:
     """Return the page. It names the command that made it, and lists the kinds without a mistake, with the reason."""
-    simulated, both = "sim" in came.worlds, len(came.worlds) > 1
-    head = HEAD.format(
-        command=command, seeds=OF_SEEDS if simulated else ", in real processes", sure=f"{SURE}." if simulated else ""
-    )
-    parts = [head + (IN_PROCESSES if both else ""), _summary(came)]
+    first, *others = came.worlds or ["sim"]
+    seeds, sure = (OF_SEEDS, f"{SURE}.") if first == "sim" else (f", in {WHERE[first]}", "")
+    head = HEAD.format(command=command, seeds=seeds, sure=sure)
+    parts = [head + "".join(OTHER_WORLD.format(where=WHERE[world]) for world in others), _summary(came)]
     for suite in SUITES:
         these = [each for each in came.mistakes if each.lab == suite.lab and each.suite == suite.name]
         if these:
@@ -74,7 +69,7 @@ def _sums(came: Matrix, world: World) -> str:
     runs = [each.runs for each in came.reference if each.world == world]
     failed = sum(each.failed for each in came.reference if each.world == world)
     least = min(runs, default=0)
-    times, where = ("seed", "In the simulation") if world == "sim" else ("run", "In real processes")
+    times, where = "seed" if world == "sim" else "run", f"In {WHERE[world]}"
     return (
         f"{where} {sum(each.caught for each in there)} of {len(there)} mistakes were noticed. The reference failed in"
         f" {failed} of {sum(runs)} runs of the same tests, each with {least} {times}{'s' * (least != 1)} or more.\n"
@@ -82,8 +77,8 @@ def _sums(came: Matrix, world: World) -> str:
 
 
 def _table(came: Matrix, mistakes: Iterable[MistakeResult]) -> str:
-    both = len(came.worlds) > 1
-    heads = ["mistake", "kind", "2015", "noticed by", "rate", "seconds", *(["in real processes"] if both else [])]
+    others = came.worlds[1:]
+    heads = ["mistake", "kind", "2015", "noticed by", "rate", "seconds", *(f"in {WHERE[each]}" for each in others)]
     rows = []
     for each in mistakes:
         first, world = next(iter(each.worlds.items()))
@@ -102,14 +97,13 @@ def _table(came: Matrix, mistakes: Iterable[MistakeResult]) -> str:
             rate,
             f"{world.seconds:.1f}" if world.caught else "",
         ]
-        if both:
-            cells.append(_in_processes(each.worlds.get("process")))
+        cells += [_in_short(each.worlds.get(other)) for other in others]
         rows.append(f"| {' | '.join(cells)} |")
     right = {"rate", "seconds"}
     return f"| {' | '.join(heads)} |\n|{'|'.join('--:' if head in right else '---' for head in heads)}|\n{_lines(rows)}"
 
 
-def _in_processes(came: WorldResult | None) -> str:
+def _in_short(came: WorldResult | None) -> str:
     if came is None:
         return ""
     if not came.tests:

@@ -6,8 +6,8 @@ The cells differ in lightness, not in hue, and each cell also shows its number. 
 from typing import Final
 
 from labs.course.mistakes import odds
-from labs.course.mistakes.matrix import Matrix, MistakeResult, NoticeRate, WorldResult
-from labs.runner.one_test import World
+from labs.course.mistakes.matrix import WHERE, Matrix, MistakeResult, NoticeRate, WorldResult
+from labs.course.mistakes.measuring import World
 from labs.support.html import render
 
 STEPS: Final = (0.0, 0.0228, 0.1, 0.5, 1.0)
@@ -30,6 +30,7 @@ def page(matrix: Matrix) -> str:
             for world in matrix.worlds
         ],
         labels=LABELS,
+        where=WHERE,
         odds=odds,
         steps=STEPS,
     )

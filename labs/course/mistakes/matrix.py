@@ -9,13 +9,13 @@ from typing import Final
 import msgspec
 
 from labs.course.mistakes import Caught, Mistake, MistakeKind, odds
-from labs.course.mistakes.measuring import MeasuredCase, NoticeCount
-from labs.runner.one_test import World
+from labs.course.mistakes.measuring import MeasuredCase, NoticeCount, World
 
 VERSION: Final = 1
 """The version of the format of `Matrix`."""
-WORLDS: Final[tuple[World, ...]] = ("sim", "process")
+WORLDS: Final[tuple[World, ...]] = ("sandbox", "sim", "process")
 """The order in which the worlds are shown."""
+WHERE: Final[Mapping[World, str]] = {"sandbox": "the sandbox", "sim": "the simulation", "process": "real processes"}
 
 
 class NoticeRate(msgspec.Struct):
@@ -47,12 +47,18 @@ class WorldResult(msgspec.Struct):
     probability: float
     """The probability that at least one of 200 seeds shows the mistake. It is based on the lower bound of the rate."""
     tests: list[NoticeRate]
+    points: float = 0.0
+    """The points that the tests which ran took away, in an average run. Other tests may take away more."""
+
+    def is_sure(self, world: World) -> bool:
+        """Whether the mistake is noticed reliably. One run in the sandbox gives the grade, so all runs must notice."""
+        return {"sandbox": self.rate == 1.0, "sim": self.probability > odds.SURE, "process": self.caught}[world]
 
 
 class MistakeResult(msgspec.Struct):
     """The results for one mistake.
 
-    `caught`, `by`, `rate` and `seconds` come from the simulation. If it was not used, they come from real processes.
+    `caught`, `by`, `rate` and `seconds` come from the first world that was used, in the order of `WORLDS`.
     """
 
     name: str
@@ -66,9 +72,9 @@ class MistakeResult(msgspec.Struct):
     rate: float
     seconds: float
     sure: bool
-    """Whether at least one of 200 seeds of the simulation will almost certainly show the mistake.
+    """Whether it is noticed in every run in the sandbox, and almost certainly with 200 seeds of the simulation.
 
-    If the simulation was not used, this is true if any test noticed the mistake.
+    If neither was used, this is true if any test noticed the mistake.
     """
     error: str
     """Why the mistake could not be put into the code, or "" if it could."""
@@ -172,8 +178,8 @@ def _sum_up(entry: MistakeResult) -> None:
     entry.worlds = {world: entry.worlds[world] for world in WORLDS if world in entry.worlds}
     first, result = next(iter(entry.worlds.items()))
     entry.caught, entry.by, entry.rate, entry.seconds = result.caught, result.by, result.rate, result.seconds
-    enough = result.probability > odds.SURE if first == "sim" else result.caught
-    entry.sure = enough and not entry.error
+    counting = [world for world in entry.worlds if world != "process" or world == first]
+    entry.sure = all(entry.worlds[world].is_sure(world) for world in counting) and not entry.error
 
 
 def _world_result(tallies: list[NoticeCount]) -> WorldResult:
@@ -197,4 +203,5 @@ def _world_result(tallies: list[NoticeCount]) -> WorldResult:
             )
             for tally in tallies
         ],
+        points=round(sum(tally.points * tally.rate for tally in noticed), 2),
     )

@@ -7,8 +7,8 @@ from rich.table import Table
 from rich.text import Text
 
 from labs.course.mistakes import odds
-from labs.course.mistakes.matrix import Matrix, MistakeResult, NoticeRate
-from labs.runner.one_test import World
+from labs.course.mistakes.matrix import WHERE, Matrix, MistakeResult, NoticeRate
+from labs.course.mistakes.measuring import World
 
 SHOWN: list[tuple[float, str]] = [(0.9, "green"), (0.3, "cyan"), (0.0, "yellow")]
 """The colours of tests. Each colour begins at the rate beside it."""
@@ -32,8 +32,7 @@ def _table(suite: str, world: World, mistakes: list[MistakeResult]) -> Table:
     table.add_column("Noticed by", ratio=5, overflow="fold")
     table.add_column("Rate", justify="right")
     table.add_column("Seconds", justify="right")
-    if world == "sim":
-        table.add_column(f"{odds.SEEDS} seeds", justify="right")
+    table.add_column(f"{odds.SEEDS} seeds" if world == "sim" else "Points lost", justify="right")
     for mistake in mistakes:
         came = mistake.worlds[world]
         tests = Text("\n").join(_test(each) for each in came.tests if each.named or each.caught)
@@ -46,6 +45,8 @@ def _table(suite: str, world: World, mistakes: list[MistakeResult]) -> Table:
             cells.append(
                 Text(f"{100 * came.probability:.1f} %" if low else f"> {100 * odds.SURE:g} %", "red" if low else "")
             )
+        else:
+            cells.append(f"{came.points:g}")
         table.add_row(*cells)
     return table
 
@@ -86,10 +87,13 @@ def _summary(came: Matrix) -> Text:
     failed = sum(test.failed for test in came.reference)
     runs = sum(test.runs for test in came.reference)
     missed = sum(each.sure and each.in_2015 in ("sometimes", "never") for each in came.mistakes)
-    real = sum("process" in each.worlds and each.worlds["process"].caught for each in came.mistakes)
+    others = {
+        world: sum(world in each.worlds and each.worlds[world].caught for each in came.mistakes)
+        for world in came.worlds[1:]
+    }
     return Text.assemble(
         (f"{sure} of {len(came.mistakes)} mistakes noticed", "green" if sure == len(came.mistakes) else "red"),
         f", {missed} of them of a kind that the suites of 2015 let through; ",
-        f"{real} in real processes, too; " if len(came.worlds) > 1 else "",
+        *(f"{count} in {WHERE[world]}, too; " for world, count in others.items()),
         (f"the reference failed in {failed} of {runs} runs", "red" if failed else "green"),
     )

@@ -11,18 +11,24 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import Final, Literal
 
 from labs.course.mistakes import Mistake, odds, plant
 from labs.processes import system
 from labs.runner.discovery import find_item, graded_items
-from labs.runner.one_test import GradedItem, Runner, World
+from labs.runner.one_test import GradedItem, Runner
 from labs.runner.options import TestOptions
+from labs.runner.selection import course_tests
+from labs.sandbox.confined_launcher import ConfinedLauncher
+from labs.sandbox.plan import Sandbox
 from labs.scoring.results import Status
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
 from labs.support.paths import root
 from labs.support.suites import SUITES
+
+World = Literal["sandbox", "sim", "process"]
+"""Where the tests run: in real processes in the sandbox, as for a grade; in the simulation; or in plain processes."""
 
 FIRST: Final = 10
 """The number of seeds with which each test starts."""
@@ -41,6 +47,8 @@ class NoticeCount:
     suite: str
     named: bool
     """Whether the table says that this test must notice the mistake. Other tests only run with the first few seeds."""
+    points: float = 0.0
+    """The points of the test."""
     runs: int = 0
     caught: int = 0
     seconds: float = 0.0
@@ -150,13 +158,16 @@ class MeasuredCase:
 # --- in the worker processes -----------------------------------------------------------------------------------------
 
 
-def prepare(folder: Path, parent: int) -> None:
-    """Prepare this process for running jobs in `folder`.
+def prepare(folder: Path, parent: int, sandbox: Sandbox | None = None) -> None:
+    """Prepare this process for running jobs in `folder`. With a sandbox, it gets its own network, as in `lab grade`.
 
     Ctrl-C is ignored here, because the parent stops its workers itself.
     """
-    global _folder
-    _folder = folder
+    global _folder, _sandbox
+    _folder, _sandbox = folder, sandbox
+    if sandbox is not None:
+        sandbox.enter()
+        sandbox.limit_own_memory()
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     logging.disable()  # otherwise asyncio reports every unfinished task of a failed test
     system.die_with_parent(parent)
@@ -164,6 +175,7 @@ def prepare(folder: Path, parent: int) -> None:
 
 _folder: Path | None = None
 """The folder for the copies of the reference. None means the system's folder for temporary files."""
+_sandbox: Sandbox | None = None
 _reference = SimWorker()
 """The worker for the unchanged reference. It is kept for all jobs, because it has already imported the reference."""
 
@@ -174,7 +186,7 @@ def do(job: MeasuringJob) -> list[NoticeCount] | str:
         with TemporaryDirectory(dir=_folder) as folder:
             if job.mistake is not None:
                 plant(job.mistake, root() / job.package, Path(folder))
-            if job.world == "process":
+            if job.world != "sim":
                 return [_in_processes(job, test, Path(folder)) for test in job.tests]
             if job.mistake is None:
                 return [_in_sim(job, test, _reference, []) for test in job.tests]
@@ -211,8 +223,9 @@ def _in_sim(job: MeasuringJob, test: str, worker: SimWorker, path: list[Path]) -
 def _in_processes(job: MeasuringJob, test: str, folder: Path) -> NoticeCount:
     item = find_item(job.lab, test)
     tally = _blank(job, item)
-    options = TestOptions(submission=folder if job.mistake is not None else None, record=False)
-    runner = Runner(folder.parent.name, options)
+    run = folder.parent.name
+    options = TestOptions(submission=folder if job.mistake else None, record=False, sandbox=_sandbox is not None)
+    runner = Runner(run, options, launcher=ConfinedLauncher(run, _sandbox) if _sandbox else None)
     try:
         for seed in job.seeds:
             began = time.monotonic()
@@ -256,4 +269,7 @@ def _tallies(lab: str, mistake: Mistake, all_tests: bool) -> dict[str, NoticeCou
     named = [find_item(lab, test) for test in mistake.caught_by]
     suites = dict.fromkeys(item.suite for item in named) if all_tests else []
     others = [item for suite in suites for item in graded_items(suite).values() if item not in named]
-    return {item.name: NoticeCount(item.name, item.suite.name, item in named) for item in [*named, *others]}
+    return {
+        item.name: NoticeCount(item.name, item.suite.name, item in named, course_tests().grade(item).points)
+        for item in [*named, *others]
+    }

@@ -25,11 +25,12 @@ from labs.course.mistakes.document import document
 from labs.course.mistakes.heatmap import page
 from labs.course.mistakes.matrix import VERSION, Matrix, matrix
 from labs.course.mistakes.matrix_table import tables
-from labs.course.mistakes.measuring import MeasuredCase, MeasuringJob, NoticeCount
+from labs.course.mistakes.measuring import MeasuredCase, MeasuringJob, NoticeCount, World
 from labs.processes import leftovers
 from labs.processes.quota import cores
 from labs.runner.display import Terminal
-from labs.runner.one_test import World
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import Sandbox
 from labs.support.paths import is_checkout, root
 from labs.support.suites import SUITES
 from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage, interruptible
@@ -44,7 +45,8 @@ class MistakesOptions:
 
     targets: tuple[str, ...] = ()
     """The mistakes to measure: labs, suites, kinds such as VS1, or parts of names. If this is empty, measure all."""
-    world: str = "sim"
+    world: str | None = None
+    """One of "sim", "process" or "both". None means real processes with `sandbox`, and the simulation without it."""
     seeds: int | None = None
     """The number of seeds for each test. None means the number that students are asked to run."""
     repeat: int | None = None
@@ -58,6 +60,16 @@ class MistakesOptions:
     markdown: Path | None = None
     add: tuple[Path, ...] = ()
     """JSON files of earlier runs. Their results are added, except for mistakes that this run measures again."""
+    sandbox: bool = False
+    """Whether real processes run in the sandbox, as in `lab grade`."""
+
+    @property
+    def worlds(self) -> tuple[World, ...]:
+        """The worlds in which the mistakes are measured."""
+        real: World = "sandbox" if self.sandbox else "process"
+        if self.world == "both":
+            return "sim", real
+        return (real,) if self.world == "process" or self.sandbox else ("sim",)
 
 
 def run(options: MistakesOptions) -> int:
@@ -73,13 +85,12 @@ def run(options: MistakesOptions) -> int:
     earlier = [*map(_read, options.add)]
     there, kinds = _tables_in(folder)
     chosen = choose(there, options.targets)
-    worlds: tuple[World, ...] = ("sim", "process") if options.world == "both" else (_world(options.world),)
     console = Terminal(width=None if sys.stdout.isatty() else WIDTH)
     found: list[MeasuredCase] = []
     interrupted = False
     with interruptible():
         try:
-            for world in worlds:
+            for world in options.worlds:
                 these = [
                     subject
                     for lab, mistakes in chosen.items()
@@ -130,19 +141,17 @@ def _meant(there: dict[str, list[Mistake]], target: str) -> list[Mistake]:
     ]
 
 
-def _world(name: str) -> World:
-    return "process" if name == "process" else "sim"
-
-
 def _runs(options: MistakesOptions, world: World) -> int:
     return (options.seeds or odds.SEEDS) if world == "sim" else (options.repeat or 1)
 
 
 def _check_options(options: MistakesOptions) -> None:
-    if options.repeat is not None and options.world == "sim":
+    if options.sandbox and options.world == "sim":
+        raise BadUsage("--sandbox is for real processes: leave --world sim out, or say --world both")
+    if options.repeat is not None and options.worlds == ("sim",):
         raise BadUsage("expected --repeat with real processes: add --world process or --world both")
-    if options.seeds is not None and options.world == "process":
-        raise BadUsage("expected --seeds with the simulation: leave --world process out, or say --world both")
+    if options.seeds is not None and "sim" not in options.worlds:
+        raise BadUsage("expected --seeds with the simulation: say --world sim or --world both")
 
 
 def _check_outputs(options: MistakesOptions) -> None:
@@ -172,7 +181,7 @@ def _write(
         options.html.write_text(page(came))
     if options.markdown:
         words = [*map(shlex.quote, options.targets)]
-        words += [f"--world {options.world}"] * (options.world != "sim")
+        words += [f"--world {options.world}"] * (options.world not in (None, "sim")) + ["--sandbox"] * options.sandbox
         words += [f"--seeds {options.seeds}"] * bool(options.seeds) + [f"--repeat {options.repeat}"] * bool(
             options.repeat
         )
@@ -209,15 +218,16 @@ class Measurement:
                 self._do_all(Path(folder))
             finally:
                 left = leftovers.sweep(Path(folder).name, Path(folder))
-        if self._world == "process":
+        if self._world != "sim":
             print(left.sentence())
 
     def _do_all(self, folder: Path) -> None:
+        sandbox = Sandbox.prepare(Limits(), folder, lends=True) if self._world == "sandbox" else None
         pool = ProcessPoolExecutor(
             self._workers,
             multiprocessing.get_context("spawn"),
             initializer=measuring.prepare,
-            initargs=(folder, os.getpid()),
+            initargs=(folder, os.getpid(), sandbox),
         )
         try:
             self._work(pool)
