@@ -730,6 +730,10 @@ class Cluster(ABC):
         Count requests from all servers and clerks, or only from `src`.
         """
 
+    @abstractmethod
+    def bytes_to(self, dst: str, src: str = "") -> int:
+        """Return the size of the requests that `calls` counts: their fields as MessagePack, in bytes."""
+
     def calls_among(self, servers: Sequence[str]) -> dict[str, int]:
         """Return for each of these servers how many requests it has sent to the others, as counted by the taps."""
         return {name: sum(self.calls(other, name) for other in servers if other != name) for name in servers}

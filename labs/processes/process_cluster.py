@@ -495,6 +495,9 @@ class ProcessCluster(Cluster):
     def calls(self, dst: str, src: str = "") -> int:
         return sum(tap.seen for link, tap in self._tapped.items() if link[1] == dst and src in ("", link[0]))
 
+    def bytes_to(self, dst: str, src: str = "") -> int:
+        return sum(tap.seen_bytes for link, tap in self._tapped.items() if link[1] == dst and src in ("", link[0]))
+
     def held(self, src: str, dst: str) -> list[Held]:
         tap = self._tapped.get((src, dst))
         return [] if tap is None else tap.held()

@@ -72,6 +72,8 @@ class Tap:
         """Whether requests are counted. They are not counted if the tap only records or checks messages."""
         self.seen = 0
         """The number of counted requests, including notifications and lost requests."""
+        self.seen_bytes = 0
+        """The size of their params."""
         self.is_cut = False
         """Whether new requests are refused. Requests that came before, even held ones, go on and get their replies."""
         self.records = True
@@ -129,7 +131,9 @@ class Tap:
 
     def arrived(self, caller: "Caller", frame: RequestFrame) -> None:
         """Handle a request or notification from src."""
-        self.seen += self.counts and not self.is_cut
+        if self.counts and not self.is_cut:
+            self.seen += 1
+            self.seen_bytes += len(frame.params)
         call = TappedCall(self, caller, frame)
         call.tell("request", frame.params)
         if self.is_cut:

@@ -206,6 +206,8 @@ class Network:
         """The state of each link. There are no links to a process that has not started."""
         self.counted: Counter[tuple[str, str]] = Counter()
         """The number of requests that passed the tap on each link."""
+        self.counted_bytes: Counter[tuple[str, str]] = Counter()
+        """The size of their params."""
         self.messages = 0
         self.seen = MessageCounts()
         self.choices: Choices | None = None
@@ -306,6 +308,7 @@ class Network:
             return call
         if link.tap is not None:
             self.counted[src.name, dst] += 1
+            self.counted_bytes[src.name, dst] += len(params)
             if link.held:
                 self._hold(call)
             else:

@@ -245,6 +245,9 @@ class SimCluster(Cluster):
     def calls(self, dst: str, src: str = "") -> int:
         return sum(count for link, count in self.network.counted.items() if link[1] == dst and src in ("", link[0]))
 
+    def bytes_to(self, dst: str, src: str = "") -> int:
+        return sum(size for link, size in self.network.counted_bytes.items() if link[1] == dst and src in ("", link[0]))
+
     def held(self, src: str, dst: str) -> list[Held]:
         return self.network.held(src, dst)
 

@@ -9,6 +9,7 @@ import pytest
 from echo_lab.roles import Count, Echo, Keep, Misbehave, Relay, Texts, Unknown
 
 from common.host import CallFailed, CallRefused
+from common.wire import encode
 from labs.cluster.faults import Faults
 
 LAB = "echo_lab"
@@ -260,6 +261,8 @@ def test_only_requests_that_pass_a_tap_of_the_test_are_counted(play):
             await strike(cluster, faults)
             await begin(cluster)
         assert cluster.calls("b") == 1
+        assert cluster.bytes_to("b") == cluster.bytes_to("b", "a") == len(encode(Echo("x", 0.0)))
+        assert cluster.bytes_to("a") == cluster.bytes_to("b", "b") == 0
 
     play(scenario)
 
