@@ -434,3 +434,13 @@ async def test_commands_may_be_longer_than_the_buffer_of_the_keepers_socket(clus
     greetings = {name: name * 600_000 for name in "abc"}
     await asyncio.gather(*(cluster.start("adder", name, greeting=text) for name, text in greetings.items()))
     assert {name: await cluster.call(name, Echo("")) for name in greetings} == greetings
+
+
+async def test_the_elements_of_a_reply_count_towards_its_size(cluster):
+    """A small number is one byte in a message, and needs many more when it is decoded."""
+    await cluster.start("adder", "a")
+    await cluster.gather(*(cluster.call("a", Add(0), SOON) for _ in range(1000)))
+    cluster.max_replies = 50_000
+    await cluster.call("a", Echo("x" * 10_000), SOON)
+    with pytest.raises(ServerStopped, match="sent too much"):
+        await cluster.call("a", Numbers(), SOON)

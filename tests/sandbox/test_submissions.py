@@ -372,14 +372,6 @@ def test_the_total_size_of_all_replies_is_limited(workshop: Path, grade: Grade, 
     assert "vs-1 (viewserver) sent too much: the replies to this test have more than 256 MiB" in graded.message()
 
 
-def test_the_elements_of_a_reply_count_towards_its_size(workshop: Path, grade: Grade) -> None:
-    """Short strings need thirty times as much memory when they are decoded."""
-    submission = make_submission(workshop, "pads", package="lab3_shardkv")
-    graded = grade(submission, "shardmaster", "test_basic", "--reference", "lab2")
-    assert graded.earned_nothing(), graded.said
-    assert "sent too much" in graded.message()
-
-
 @pytest.mark.parametrize("name", ["spins", "gambles", "writes"])
 @pytest.mark.sampled
 def test_keeping_the_machine_busy_gives_no_points(name: str, workshop: Path, grade: Grade) -> None:
