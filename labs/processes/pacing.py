@@ -15,6 +15,8 @@ from common.tcp import Channel
 
 PIECE: Final = 4096
 """A connection handles this many bytes in one turn."""
+LARGE_PIECE: Final = 16 * PIECE
+"""Inside a long message, a turn grows to this many bytes, because they need only be copied."""
 BUDGET: Final = 0.01
 """Seconds of processor time for all connections together, in one iteration of the event loop."""
 
@@ -31,7 +33,8 @@ class PacedChannel(Channel):
 
     def take_turn(self) -> bool:
         """Handle some of the received bytes. Return whether there are more."""
-        piece, self._unread = self._unread[:PIECE], self._unread[PIECE:]
+        size = min(max(PIECE, self._reader.unfinished), LARGE_PIECE)
+        piece, self._unread = self._unread[:size], self._unread[size:]
         if self.transport is not None and not self.transport.is_closing():
             super().data_received(bytes(piece))
         if not self._unread:

@@ -51,6 +51,7 @@ MOST_HELD: Final = 2000
 """How many requests a tap holds back. Further ones are lost, because a longer list would block the event loop."""
 MOST_CALLERS: Final = 100
 """How many connections a tap accepts. An honest server needs one."""
+UNHARMED: Final = NONE.simplest
 
 
 class Tap:
@@ -148,7 +149,8 @@ class Tap:
             self._carry_out(call)
 
     def _carry_out(self, call: "TappedCall") -> None:
-        call.fate, call.silent = self.faults.draw(self.random), self.faults.silent
+        call.fate = UNHARMED if self.faults is NONE else self.faults.draw(self.random)
+        call.silent = self.faults.silent
         if not call.fate.copies:
             call.lost("lose request")
         for delay in call.fate.copies:
