@@ -44,6 +44,28 @@ FORWARDS_WRITES_ONLY = (
         """,
     ),
 )
+NOTICES_FAILED_PINGS = (
+    Edit(
+        SERVER,
+        "view = await self._pings[number].call(self.viewserver, Ping(self.host.name, number), PING_TIMEOUT)",
+        """
+        view = await self.host.call(self.viewserver, Ping(self.host.name, number))
+        self.is_cut_off = False
+        """,
+    ),
+    Edit(
+        SERVER,
+        """
+        except CallFailed:
+            return
+        """,
+        """
+        except CallFailed:
+            self.is_cut_off = True
+            return
+        """,
+    ),
+)
 
 VIEW_SERVICE = [
     Mistake(
@@ -318,7 +340,7 @@ FORWARDING = [
         "Gets do not ask the backup",
         "A primary that was replaced, and does not know it, returns old values.",
         FORWARDS_WRITES_ONLY,
-        ("test_old_primary_serves_no_gets", "test_get_after_put", "test_pings_that_hang", "test_primary_that_slept"),
+        ("test_old_primary_serves_no_gets", "test_get_after_put", "test_pings_that_hang", "test_late_ping_reply"),
     ),
     Mistake(
         "PB2",
@@ -327,26 +349,7 @@ FORWARDING = [
         (
             *FORWARDS_WRITES_ONLY,
             Edit(SERVER, "self._work = asyncio.Event()", "self._work = asyncio.Event()\nself.is_cut_off = False"),
-            Edit(
-                SERVER,
-                "view = await self._pings[number].call(self.viewserver, Ping(self.host.name, number), PING_TIMEOUT)",
-                """
-                view = await self.host.call(self.viewserver, Ping(self.host.name, number))
-                self.is_cut_off = False
-                """,
-            ),
-            Edit(
-                SERVER,
-                """
-                except CallFailed:
-                    return
-                """,
-                """
-                except CallFailed:
-                    self.is_cut_off = True
-                    return
-                """,
-            ),
+            *NOTICES_FAILED_PINGS,
             Edit(
                 SERVER,
                 """
@@ -359,7 +362,49 @@ FORWARDING = [
                 """,
             ),
         ),
-        ("test_pings_that_hang", "test_primary_that_slept"),
+        ("test_pings_that_hang", "test_primary_that_slept", "test_late_ping_reply"),
+    ),
+    Mistake(
+        "PB2",
+        "Gets do not ask the backup, but wait for the Ping, and are refused if it fails",
+        "This hides the mistake if Pings fail or hang, but not if the reply to a Ping is out of date.",
+        (
+            *FORWARDS_WRITES_ONLY,
+            *OPERATIONS_MAY_WAIT,
+            Edit(
+                SERVER,
+                "self._work = asyncio.Event()",
+                """
+                self._work = asyncio.Event()
+                self._pinging = asyncio.Lock()
+                self.is_cut_off = False
+                """,
+            ),
+            Edit(
+                SERVER,
+                "await every(self.host, PING_INTERVAL, self.ping)",
+                """
+                while True:
+                    async with self._pinging:
+                        await self.ping()
+                    await self.host.sleep(PING_INTERVAL)
+                """,
+            ),
+            *NOTICES_FAILED_PINGS,
+            Edit(
+                SERVER,
+                """
+                if not self.replica.is_primary:
+                    return NotPrimary()
+                """,
+                """
+                async with self._pinging:
+                    if not self.replica.is_primary or self.is_cut_off:
+                        return NotPrimary()
+                """,
+            ),
+        ),
+        ("test_late_ping_reply",),
     ),
     Mistake(
         "PB3",
@@ -376,7 +421,7 @@ FORWARDING = [
                 """,
             ),
         ),
-        ("test_partitioned_old_primary_completes_no_gets",),
+        ("test_partitioned_old_primary_completes_no_gets", "test_late_ping_reply"),
     ),
     Mistake(
         "PB4",

@@ -104,6 +104,7 @@ WRONG = [
 ]
 NOT_REPLICATED = [
     wrong("clerks_write_back", "pbservice", "test_data_survives_the_primary"),
+    wrong("view_service_keeps_data", "pbservice", "test_view_service_gets_no_values", "test_data_survives_the_primary"),
     wrong("one_server", "paxos", "test_decision_survives"),
     wrong("one_server", "paxosrsm", "test_list_survives"),
     wrong("one_server", "kvpaxos", "test_data_survives"),

@@ -21,7 +21,7 @@ from labs.services.pbservice import (
 SUITE = "pbservice"
 
 
-@graded(part="B", points=3, within=40.0, rules="B1")
+@graded(part="B", points=2, within=40.0, rules="B1")
 async def test_single_primary(cluster: Cluster) -> None:
     """Single primary, no backup.
 
@@ -39,7 +39,7 @@ async def test_single_primary(cluster: Cluster) -> None:
     await service.check(ck, "ak", "xxyy")
 
 
-@graded(part="B", points=2, within=40.0, rules="B5")
+@graded(part="B", points=1, within=40.0, rules="B5")
 async def test_add_backup(cluster: Cluster) -> None:
     """Add a backup.
 
@@ -59,7 +59,7 @@ async def test_add_backup(cluster: Cluster) -> None:
     await service.check(ck, "1", "v1a", "it was written before pb-2 started")
 
 
-@graded(part="B", points=1, within=60.0, rules="B7")
+@graded(part="B", points=0.5, within=60.0, rules="B7")
 async def test_calls_to_view_server(cluster: Cluster) -> None:
     """Count RPCs to viewserver.
 
@@ -82,7 +82,7 @@ async def test_calls_to_view_server(cluster: Cluster) -> None:
         )
 
 
-@graded(part="B", points=3, within=40.0, rules="B3 B5 B6")
+@graded(part="B", points=2, within=40.0, rules="B3 B5 B6")
 async def test_primary_failure(cluster: Cluster) -> None:
     """Primary failure.
 
@@ -107,7 +107,7 @@ async def test_primary_failure(cluster: Cluster) -> None:
     await service.check(ck, "ak", "xxyy", "pb-1 should have sent xx to pb-2 with all the data, and then forwarded yy")
 
 
-@graded(part="B", points=2, within=40.0, rules="A6 B4")
+@graded(part="B", points=1.5, within=40.0, rules="A6 B4")
 async def test_new_server_is_not_active(cluster: Cluster) -> None:
     """Kill last server, new one should not be active.
 
@@ -128,7 +128,7 @@ async def test_new_server_is_not_active(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B", points=3, within=90.0, rules="B2")
+@graded(part="B", points=2, within=90.0, rules="B2")
 async def test_at_most_once(cluster: Cluster) -> None:
     """at-most-once Append; unreliable.
 
@@ -153,7 +153,7 @@ async def three_servers(cluster: Cluster) -> tuple[Service, Clerk]:
     return service, ck
 
 
-@graded(part="B", points=2, within=40.0, rules="B3 B6")
+@graded(part="B", points=1.5, within=40.0, rules="B3 B6")
 async def test_put_after_backup_failure(cluster: Cluster) -> None:
     """Put() immediately after backup failure.
 
@@ -169,7 +169,7 @@ async def test_put_after_backup_failure(cluster: Cluster) -> None:
     await service.check(ck, "a", "aaa", "it was written when pb-2 was dead, but still backup in the view")
 
 
-@graded(part="B", points=2, within=40.0, rules="B3 B6")
+@graded(part="B", points=1.5, within=40.0, rules="B3 B6")
 async def test_put_after_primary_failure(cluster: Cluster) -> None:
     """Put() immediately after primary failure.
 
@@ -206,7 +206,7 @@ async def concurrent_puts(cluster: Cluster, service: Service, seconds: float) ->
         await service.check(clerks[0], key, value, "pb-1 had that value, and pb-2 should have the same")
 
 
-@graded(part="B", points=2, within=60.0, rules="B1 B3")
+@graded(part="B", points=1, within=60.0, rules="B1 B3")
 async def test_concurrent_puts(cluster: Cluster) -> None:
     """Concurrent Put()s to the same key.
 
@@ -216,7 +216,7 @@ async def test_concurrent_puts(cluster: Cluster) -> None:
     await concurrent_puts(cluster, await Service.start(cluster, 2), seconds=1.0)
 
 
-@graded(part="B", points=2, within=60.0, rules="B1 B2 B3")
+@graded(part="B", points=1.5, within=60.0, rules="B1 B2 B3")
 async def test_concurrent_appends(cluster: Cluster) -> None:
     """Concurrent Append()s to the same key.
 
@@ -227,7 +227,7 @@ async def test_concurrent_appends(cluster: Cluster) -> None:
     await concurrent_appends(cluster, service, clients=3, count=50)
 
 
-@graded(part="B", points=2, within=90.0, rules="B2 B3")
+@graded(part="B", points=1.5, within=90.0, rules="B2 B3")
 async def test_concurrent_puts_unreliable(cluster: Cluster) -> None:
     """Concurrent Put()s to the same key; unreliable.
 
@@ -239,7 +239,7 @@ async def test_concurrent_puts_unreliable(cluster: Cluster) -> None:
     await concurrent_puts(cluster, service, seconds=3.0)
 
 
-@graded(part="B", points=2, within=120.0, rules="B5 B6")
+@graded(part="B", points=1.5, within=120.0, rules="B5 B6")
 async def test_repeated_crashes(cluster: Cluster) -> None:
     """Repeated failures/restarts.
 
@@ -269,7 +269,7 @@ async def test_repeated_crashes(cluster: Cluster) -> None:
     await service.check(clerks[0], "aaa", "bbb")
 
 
-@graded(part="B", points=2, within=120.0, rules="B2 B5")
+@graded(part="B", points=1.5, within=120.0, rules="B2 B5")
 async def test_repeated_crashes_unreliable(cluster: Cluster) -> None:
     """Repeated failures/restarts with concurrent updates to same key; unreliable.
 
@@ -295,7 +295,7 @@ async def test_repeated_crashes_unreliable(cluster: Cluster) -> None:
     await service.check(clerks[0], "aaa", "bbb")
 
 
-@graded(part="B", points=2, within=60.0, rules="B3 B4")
+@graded(part="B", points=1.5, within=60.0, rules="B3 B4")
 async def test_old_primary_serves_no_gets(cluster: Cluster) -> None:
     """Old primary does not serve Gets.
 
@@ -309,7 +309,7 @@ async def test_old_primary_serves_no_gets(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B", points=2, within=60.0, rules="B3")
+@graded(part="B", points=1.5, within=60.0, rules="B3")
 async def test_partitioned_old_primary_completes_no_gets(cluster: Cluster) -> None:
     """Partitioned old primary does not complete Gets.
 

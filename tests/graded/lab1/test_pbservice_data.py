@@ -45,7 +45,7 @@ async def append_without_reply(service: Service, ck: Clerk, other: Clerk) -> "as
     return append
 
 
-@graded(part="B+", points=0.5, within=40.0, rules="B2")
+@graded(part="B+", points=1, within=40.0, rules="B2")
 async def test_equal_appends(cluster: Cluster) -> None:
     """Identical Appends are all executed.
 
@@ -96,7 +96,7 @@ async def test_duplicates_move_with_data(cluster: Cluster) -> None:
     await service.check(other, "k", "D", "pb-1 had executed it, and pb-2 should have learned that with the data")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B2")
+@graded(part="B+", points=1, within=60.0, rules="B2")
 async def test_late_retry(cluster: Cluster) -> None:
     """A retry that comes seconds later is still a duplicate.
 
@@ -120,7 +120,7 @@ async def test_late_retry(cluster: Cluster) -> None:
             await service.kill_primary("pb-1")
 
 
-@graded(part="B+", points=0.5, within=40.0, rules="B2")
+@graded(part="B+", points=1, within=40.0, rules="B2")
 async def test_clerk_restarts(cluster: Cluster) -> None:
     """A clerk that restarts is a new clerk.
 
@@ -139,7 +139,7 @@ async def test_clerk_restarts(cluster: Cluster) -> None:
 # --- forwarding ------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="B3")
+@graded(part="B+", points=1, within=60.0, rules="B3")
 async def test_no_answer_before_backup(cluster: Cluster) -> None:
     """A Put is not answered before the backup has it.
 
@@ -265,7 +265,7 @@ async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
             await service.check(ck, key, key, "pb-2 became primary, so pb-1 should have sent it all the data first")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B9")
+@graded(part="B+", points=1, within=60.0, rules="B9")
 async def test_late_transfer(cluster: Cluster) -> None:
     """A transfer that arrives again later changes nothing.
 
@@ -331,7 +331,7 @@ async def test_appends_during_transfer(cluster: Cluster) -> None:
         await service.check(clerks[0], key, value, "pb-1 should have sent it to pb-2 when pb-2 became backup")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B10")
+@graded(part="B+", points=1, within=60.0, rules="B10")
 async def test_any_text(cluster: Cluster) -> None:
     """Keys and values may be any text of any length.
 
@@ -429,7 +429,7 @@ async def deliver_some(cluster: Cluster) -> None:
         await cluster.sleep(PING_INTERVAL / 4)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B5 B9")
+@graded(part="B+", points=1, within=90.0, rules="B5 B9")
 async def test_transfer_begins_again(cluster: Cluster) -> None:
     """A backup that leaves the view or restarts during a transfer gets all data again.
 
@@ -478,7 +478,7 @@ async def deliver_until(cluster: Cluster, task: "asyncio.Task[None]", is_due: Ca
                     cluster.deliver(*link, held.number)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B9")
+@graded(part="B+", points=1, within=90.0, rules="B9")
 async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     """Data that arrives late does not replace newer data, even after the backup restarts.
 
@@ -523,7 +523,7 @@ async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
         await service.check(await service.clerk(f"reader-{key}"), key, value, "pb-1 has that value, and never died")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A1 A4 B5")
+@graded(part="B+", points=1, within=90.0, rules="A1 A4 B5")
 async def test_backup_without_data(cluster: Cluster) -> None:
     """No data is lost while a server that has it is alive.
 
@@ -567,7 +567,7 @@ async def test_backup_without_data(cluster: Cluster) -> None:
     await service.check(await service.clerk("ck-2"), "a", "1", "a server that had this value was alive at every moment")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B5")
+@graded(part="B+", points=1, within=60.0, rules="B5")
 async def test_next_backup(cluster: Cluster) -> None:
     """A new backup that dies during its transfer does not block the service.
 
@@ -601,7 +601,7 @@ async def test_next_backup(cluster: Cluster) -> None:
     await service.check(reader, "a", "2", "pb-1 had it, and pb-3 had been backup long enough to get it")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B8")
+@graded(part="B+", points=1, within=60.0, rules="B8")
 async def test_backup_comes_back(cluster: Cluster) -> None:
     """A backup that comes back has forgotten its old data.
 
@@ -643,7 +643,7 @@ async def test_backup_comes_back(cluster: Cluster) -> None:
     await service.check(ck, "k", "D", "pb-3 had that value, and pb-2 had been its backup long enough to get it")
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B10")
+@graded(part="B+", points=1, within=120.0, rules="B10")
 async def test_long_keys(cluster: Cluster) -> None:
     """Keys may be as long as values.
 
@@ -675,7 +675,7 @@ async def test_long_keys(cluster: Cluster) -> None:
 # --- requests that come late or twice --------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B2 B9")
+@graded(part="B+", points=1, within=60.0, rules="B2 B9")
 async def test_late_duplicate(cluster: Cluster) -> None:
     """A late copy of a request that was already answered is not executed.
 

@@ -123,7 +123,7 @@ async def test_primary_restarts_at_once(cluster: Cluster) -> None:
     await service.check(ck, "a", "2", "pb-2 should have sent it to pb-1 when pb-1 became backup")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="A4 B8")
+@graded(part="B+", points=1, within=60.0, rules="A4 B8")
 async def test_lone_primary_restarts(cluster: Cluster) -> None:
     """A lone primary that restarts does not serve without its data.
 
@@ -166,7 +166,7 @@ async def test_delayed_get_finishes(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B3 B4")
+@graded(part="B+", points=1, within=60.0, rules="B3 B4")
 async def test_get_after_put(cluster: Cluster) -> None:
     """A Get that starts after a Put returns no older value.
 
@@ -187,7 +187,7 @@ async def test_get_after_put(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B3")
+@graded(part="B+", points=1, within=60.0, rules="B3")
 async def test_pings_that_hang(cluster: Cluster) -> None:
     """An old primary whose Pings hang serves no Gets.
 
@@ -207,7 +207,7 @@ async def test_pings_that_hang(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B3")
+@graded(part="B+", points=1, within=60.0, rules="B3")
 async def test_primary_that_slept(cluster: Cluster) -> None:
     """A primary that was paused returns no old values when it resumes.
 
@@ -225,6 +225,31 @@ async def test_primary_that_slept(cluster: Cluster) -> None:
         cluster, get, "1", "pb-1 was paused and is no longer primary, and would have learned that by asking pb-2"
     )
     await heals(service, get, "111")
+
+
+@graded(part="B+", points=5, within=60.0, rules="B1 B3")
+async def test_late_ping_reply(cluster: Cluster) -> None:
+    """A late reply to a Ping confirms no Get.
+
+    pb-1 is paused while it waits for the reply to a Ping. This reply still names pb-1 as primary. Then pb-2 takes over,
+    and a=111 is written there. When pb-1 resumes, it finds the old reply and a new Get, and can reach no other server.
+    Catches: a primary that trusts its last Ping instead of asking its backup, even if it holds a lock during each Ping
+    and stops serving when a Ping fails; a primary that answers a Get when it cannot reach its backup.
+    """
+    service, ck_old, ck_new = await two_clerks(cluster, 2)
+    cluster.hold("pb-1", "vs")
+    await cluster.until(lambda: cluster.held("pb-1", "vs"), VIEW_WITHIN, "pb-1 to send a Ping", PING_INTERVAL / 20)
+    cluster.pause("pb-1")
+    for ping in cluster.held("pb-1", "vs"):
+        cluster.deliver("pb-1", "vs", ping.number)
+    await service.until(lambda view: view.primary == "pb-2", "pb-2 to be primary after pb-1 was paused")
+    await service.put(ck_new, "a", "111")
+    cluster.cut("pb-1", "pb-2")
+    get = cluster.spawn(ck_old.get("a"))
+    await cluster.sleep(2 * PING_INTERVAL)  # until the Get has arrived
+    cluster.resume("pb-1")
+    await not_stale(cluster, get, "1", "the reply to a Ping can be out of date, so only the backup can confirm a Get")
+    cluster.cancel(get)
 
 
 async def check_old_append(service: Service, ck: Clerk, answered: bool, by_whom: str) -> None:
@@ -367,7 +392,7 @@ async def test_slow_view_server(cluster: Cluster) -> None:
     )
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B9")
+@graded(part="B+", points=1, within=60.0, rules="B9")
 async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     """No Put is lost if the first primary restarts before it has acknowledged its view.
 

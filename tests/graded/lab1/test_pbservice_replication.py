@@ -5,14 +5,14 @@ The starting state is the same as in `test_pbservice.py`.
 
 from common.protocol import PING_INTERVAL
 from labs.cluster import Cluster
-from labs.cluster.grading import graded
+from labs.cluster.grading import graded, random_text
 from labs.cluster.operations import A_LONG_WHILE
 from labs.services.pbservice import Service
 
 SUITE = "pbservice"
 
 
-@graded(part="B+", points=3, within=40.0, rules="B3", essential=True)
+@graded(part="B+", points=1, within=40.0, rules="B3", essential=True)
 async def test_data_survives_the_primary(cluster: Cluster) -> None:
     """The data survives the death of the primary.
 
@@ -28,6 +28,32 @@ async def test_data_survives_the_primary(cluster: Cluster) -> None:
     reader = await service.clerk("ck-2")
     for key in "abc":
         await service.check(reader, key, 2 * key, "pb-1 should have forwarded it to pb-2")
+
+
+@graded(part="B+", points=1, within=40.0, rules="B7", essential=True)
+async def test_view_service_gets_no_values(cluster: Cluster) -> None:
+    """The values never travel to the view service.
+
+    A clerk puts and appends 200,000 characters, and reads them. The test counts the bytes that servers and clerks send
+    to the view service. It allows 100 bytes for each call, which is enough for a Ping, and 20,000 more. Catches: a
+    service that keeps its data in the view service instead of replicating it.
+    """
+    service = await Service.start(cluster, 2)
+    cluster.tap("vs")
+    ck = await service.clerk("ck-1")
+    for key in "abcde":
+        first, second = random_text(cluster, 20_000), random_text(cluster, 20_000)
+        await service.put(ck, key, first)
+        await service.append(ck, key, second)
+        await service.check(ck, key, first + second)
+    await cluster.sleep(3 * PING_INTERVAL)  # the values could also travel with the next Pings
+    sent, calls = cluster.bytes_to("vs"), cluster.calls("vs")
+    allowed = 100 * calls + 20_000
+    if sent > allowed:
+        raise AssertionError(
+            f"the view service got {sent:,} bytes in {calls} calls, expected {allowed:,} at most: only the primary and "
+            f"the backup may store the values"
+        )
 
 
 @graded(part="B+", points=1, within=40.0, rules="B5 B8")
@@ -47,7 +73,7 @@ async def test_data_survives_the_backup(cluster: Cluster) -> None:
     await service.check(ck, "a", "1", "pb-1 should have sent it to pb-2 again after pb-2 had restarted")
 
 
-@graded(part="B+", points=2, within=40.0, rules="B3")
+@graded(part="B+", points=1, within=40.0, rules="B3")
 async def test_primary_dies_after_answering(cluster: Cluster) -> None:
     """A Put survives if the primary dies right after answering it.
 
@@ -67,7 +93,7 @@ async def test_primary_dies_after_answering(cluster: Cluster) -> None:
     await service.check(reader, "a", "new", "pb-1 had answered that Put, so pb-2 should have had it by then")
 
 
-@graded(part="B+", points=2, within=40.0, rules="B3")
+@graded(part="B+", points=1, within=40.0, rules="B3")
 async def test_silent_backup(cluster: Cluster) -> None:
     """A silent backup confirms nothing.
 

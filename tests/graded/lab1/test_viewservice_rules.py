@@ -53,7 +53,7 @@ WAITS: Final = 2 * (DEAD_PINGS + 1)
 """A view server that wakes up twice per interval sleeps at most this many times before it notices a death."""
 
 
-@graded(part="A+", points=1, within=30.0, rules="A2")
+@graded(part="A+", points=0.5, within=30.0, rules="A2")
 async def test_death_after_five_intervals(cluster: Cluster) -> None:
     """A silent server is dead after five intervals, no earlier and no later.
 
@@ -328,7 +328,7 @@ async def test_dead_idle_server_is_not_recruited(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=0.5, within=30.0, rules="A2 A4")
+@graded(part="A+", points=1, within=30.0, rules="A2 A4")
 async def test_died_together(cluster: Cluster) -> None:
     """An idle server that died with the backup does not take its place.
 
