@@ -4,6 +4,7 @@ The helpers here compare every reply of a peer with all earlier replies. An inst
 its value must be one that the test has proposed. No peer may forget an instance that another peer may still need.
 """
 
+import platform
 from collections.abc import Sequence
 from typing import Final
 
@@ -44,9 +45,11 @@ class Peers:
         self._highest = dict.fromkeys(names, -1)
 
     @classmethod
-    async def start(cls, cluster: Cluster, count: int, absent: Sequence[int] = (), disks: bool = False) -> "Peers":
-        """Start `count` peers, except those whose numbers are in `absent`."""
-        peers = cls(cluster, [f"px-{number}" for number in range(count)], disks)
+    async def start(
+        cls, cluster: Cluster, count: int, absent: Sequence[int] = (), disks: bool = False, prefix: str = "px"
+    ) -> "Peers":
+        """Start `count` peers, except those whose numbers are in `absent`. A second group needs another `prefix`."""
+        peers = cls(cluster, [f"{prefix}-{number}" for number in range(count)], disks)
         for number in range(count):
             if number not in absent:
                 await peers.add(number)
@@ -70,6 +73,10 @@ class Peers:
     def running(self) -> list[str]:
         """The names of all peers that are running."""
         return [name for name in self.names if self.cluster.running(name)]
+
+    def part(self, *groups: str) -> None:
+        """Split the peers into groups that cannot reach each other. "02" stands for the peers 0 and 2."""
+        self.cluster.partition(*([self.names[int(number)] for number in group] for group in groups))
 
     # --- calls to a peer ---------------------------------------------------------------------------------------------
 
@@ -155,6 +162,7 @@ class Peers:
 
         By default, `among` contains all running peers. Set `timed` if the test measures how long this takes.
         """
+        self.cluster.check()  # peers that have crashed are not among the running ones
         asked = self.running if among is None else list(among)
         wanted = len(asked) if count is None else count
         known: list[str] = []
@@ -278,3 +286,15 @@ def slack(cluster: Cluster) -> int:
     leak. A real process may keep freed memory for later use, above all if it is not written in Python.
     """
     return 3 * MEGABYTE // 2 if cluster.world == "sim" else 30 * MEGABYTE
+
+
+async def leak_limits(cluster: Cluster, name: str, count: int, allowed: int) -> tuple[int, int]:
+    """Return how many values of a megabyte a test of memory should use, and by how many bytes a server may grow.
+
+    `count` and `allowed` are the result for the simulation, and for processes that may keep freed memory. A Python
+    server with glibc returns its freed memory before it is measured, so a small leak is visible there, too. Only Python
+    servers report their tasks.
+    """
+    if cluster.world == "process" and platform.libc_ver()[0] == "glibc" and (await cluster.snapshot(name)).tasks:
+        return 16, 8 * MEGABYTE
+    return count, allowed

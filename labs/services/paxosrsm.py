@@ -66,6 +66,8 @@ class Replicas:
         self.submitted[operation] += 1
         before = max(self.places, default=-1)
         place = (await self.cluster.call(name, Submit(operation), timeout=None)).index
+        if place < 0:
+            raise AssertionError(f"{said} gave index {place}, but the first index of the list is 0")
         if place in self.places:
             raise AssertionError(f"{said} gave index {place}, which already belongs to {shown(self.places[place])}")
         if place <= before:
@@ -98,9 +100,9 @@ class Replicas:
             raise NotInTime(f"Submit was not answered within {within:g} s: {what}")
         return task.result()
 
-    async def unanswered(self, task: "asyncio.Task[Any]", hint: str) -> None:
+    async def unanswered(self, task: "asyncio.Task[Any]", hint: str, within: float = 1.5 * A_WHILE) -> None:
         """Check that the operation is not answered for a while. `hint` explains why an answer would be wrong."""
-        if await self.cluster.finishes(task, 1.5 * A_WHILE):
+        if await self.cluster.finishes(task, within):
             raise AssertionError(f"Submit was answered with index {task.result()}, although {hint}")
 
     async def check_any_majority(self) -> None:

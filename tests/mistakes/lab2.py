@@ -23,7 +23,7 @@ ACCEPTORS = [
                 "refusal = self._refuse(max(self.promised, ballot))",
             ),
         ),
-        ("test_many_instances", "test_accepting_is_promising"),
+        ("test_many_instances", "test_accepting_is_promising", "test_proposer_sleeps"),
     ),
     Mistake(
         "PX5",
@@ -59,7 +59,7 @@ ACCEPTORS = [
                 """,
             ),
         ),
-        ("test_many_instances", "test_many_instances_evil"),
+        ("test_rivals", "test_many_instances_evil"),
     ),
     Mistake(
         "PX12",
@@ -77,7 +77,7 @@ ACCEPTORS = [
                 """,
             ),
         ),
-        ("test_many_instances_evil",),
+        ("test_proposers_die", "test_many_instances_evil"),
     ),
     Mistake(
         "PX13",
@@ -135,6 +135,13 @@ PROPOSERS = [
         ),
     ),
     Mistake(
+        "PX1",
+        "two of four peers are a majority",
+        "If the number of peers is even, the two halves can decide different values.",
+        (Edit(CORE, "self.quorum = size // 2 + 1", "self.quorum = (size + 1) // 2"),),
+        ("test_dead_minority", "test_two_halves_wait", "test_two_halves_answer_nothing"),
+    ),
+    Mistake(
         "PX7",
         "a proposer proposes its own value, whatever was accepted before",
         "A decided value is replaced by another one.",
@@ -156,6 +163,19 @@ PROPOSERS = [
                 CORE,
                 'self.found[seq] = max(self.found.get(seq, (NO_BALLOT, b"")), (theirs, value))',
                 "self.found.setdefault(seq, (theirs, value))",
+            ),
+        ),
+        ("test_highest_accepted_value_wins",),
+    ),
+    Mistake(
+        "",
+        "a proposer adopts the last accepted value that it hears of",
+        "Only the value with the highest number can have been decided.",
+        (
+            Edit(
+                CORE,
+                'self.found[seq] = max(self.found.get(seq, (NO_BALLOT, b"")), (theirs, value))',
+                "self.found[seq] = (theirs, value)",
             ),
         ),
         ("test_highest_accepted_value_wins",),
@@ -694,6 +714,23 @@ FORGETTING = [
         ("test_frees_forgotten_memory", "test_frees_log_memory"),
     ),
     Mistake(
+        "",
+        "freeing stops at an instance that was never used",
+        "The decided values after a gap are kept forever.",
+        (
+            Edit(
+                CORE,
+                "for table in (*self._undecided_tables(), self.decided, *self.news, *self.owed):",
+                """
+                while old < self.minimum and self.decided.pop(old, None) is not None:
+                    old += 1
+                for table in (*self._undecided_tables(), *self.news, *self.owed):
+                """,
+            ),
+        ),
+        ("test_forgetting_with_gaps",),
+    ),
+    Mistake(
         "PX43",
         "values are freed before all are done with them",
         "A peer that is behind can no longer learn them.",
@@ -912,7 +949,7 @@ REPLICAS = [
                 "self.paxos.done(self.paxos.max())\nself._propose()",
             ),
         ),
-        ("test_many_at_all_replicas",),
+        ("test_submits_during_catch_up", "test_many_at_all_replicas"),
     ),
     Mistake(
         "KV19",

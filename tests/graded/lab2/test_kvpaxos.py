@@ -22,7 +22,7 @@ from labs.services.kvpaxos import MEGABYTE, Service, slack
 SUITE = "kvpaxos"
 
 
-@graded(part="B", points=3, within=60.0, rules="B2 B7")
+@graded(part="B", points=1.5, within=60.0, rules="B2 B7")
 async def test_basic(cluster: Cluster) -> None:
     """Basic put/append/get.
 
@@ -57,7 +57,7 @@ async def concurrent_clients(cluster: Cluster, service: Service, clerks: list[Cl
         await service.check_same(at, "b")
 
 
-@graded(part="B", points=2, within=90.0, rules="B2 B7")
+@graded(part="B", points=1, within=90.0, rules="B2 B7")
 async def test_concurrent_clients(cluster: Cluster) -> None:
     """Concurrent clients.
 
@@ -69,7 +69,7 @@ async def test_concurrent_clients(cluster: Cluster) -> None:
     await concurrent_clients(cluster, service, clerks)
 
 
-@graded(part="B", points=1, within=150.0, rules="B5 B8")
+@graded(part="B", points=0.5, within=150.0, rules="B5 B8")
 async def test_frees_log_memory(cluster: Cluster) -> None:
     """server frees Paxos log memory.
 
@@ -104,7 +104,7 @@ async def test_frees_log_memory(cluster: Cluster) -> None:
     )
 
 
-@graded(part="B", points=1.5, within=60.0, rules="B2 B7")
+@graded(part="B", points=1, within=60.0, rules="B2 B7")
 async def test_no_partition(cluster: Cluster) -> None:
     """No partition.
 
@@ -118,7 +118,7 @@ async def test_no_partition(cluster: Cluster) -> None:
     await service.check(at[3], "1", "13")
 
 
-@graded(part="B", points=1.5, within=60.0, rules="B10")
+@graded(part="B", points=1, within=60.0, rules="B10")
 async def test_progress_in_majority(cluster: Cluster) -> None:
     """Progress in majority.
 
@@ -153,7 +153,7 @@ async def minority(
     return service, at, put, get
 
 
-@graded(part="B", points=1.5, within=60.0, rules="B7 B9")
+@graded(part="B", points=1, within=60.0, rules="B7 B9")
 async def test_no_progress_in_minority(cluster: Cluster) -> None:
     """No progress in minority.
 
@@ -164,7 +164,7 @@ async def test_no_progress_in_minority(cluster: Cluster) -> None:
     cluster.cancel(put, get)
 
 
-@graded(part="B", points=1.5, within=90.0, rules="B9")
+@graded(part="B", points=1, within=90.0, rules="B9")
 async def test_completion_after_heal(cluster: Cluster) -> None:
     """Completion after heal.
 
@@ -183,7 +183,7 @@ async def test_completion_after_heal(cluster: Cluster) -> None:
     await service.check(at[1], "1", "15", "that was put last")
 
 
-@graded(part="B", points=1.5, within=90.0, rules="B11")
+@graded(part="B", points=1, within=90.0, rules="B11")
 async def test_basic_unreliable(cluster: Cluster) -> None:
     """Basic put/get, unreliable.
 
@@ -201,7 +201,7 @@ async def test_basic_unreliable(cluster: Cluster) -> None:
         await service.check(other, "a", "aaa", "it was put at kv-1")
 
 
-@graded(part="B", points=1.5, within=120.0, rules="B7 B8")
+@graded(part="B", points=1, within=120.0, rules="B7 B8")
 async def test_sequences_unreliable(cluster: Cluster) -> None:
     """Sequence of puts, unreliable.
 
@@ -226,7 +226,7 @@ async def test_sequences_unreliable(cluster: Cluster) -> None:
     await cluster.gather(*map(append_and_read, range(5)))
 
 
-@graded(part="B", points=1.5, within=120.0, rules="B7 B8")
+@graded(part="B", points=1, within=120.0, rules="B7 B8")
 async def test_concurrent_clients_unreliable(cluster: Cluster) -> None:
     """Concurrent clients, unreliable.
 
@@ -239,7 +239,7 @@ async def test_concurrent_clients_unreliable(cluster: Cluster) -> None:
     await concurrent_clients(cluster, service, clerks)
 
 
-@graded(part="B", points=1.5, within=120.0, rules="B2 B8")
+@graded(part="B", points=1, within=120.0, rules="B2 B8")
 async def test_concurrent_appends_unreliable(cluster: Cluster) -> None:
     """Concurrent Append to same key, unreliable.
 
@@ -255,7 +255,7 @@ async def test_concurrent_appends_unreliable(cluster: Cluster) -> None:
     check_appends('Get("k") by ck-at-0', await service.check_same(at, "k"), [5] * 5)
 
 
-@graded(part="B", points=1.5, within=120.0, rules="B2")
+@graded(part="B", points=1, within=120.0, rules="B2")
 async def test_holes(cluster: Cluster) -> None:
     """Tolerates holes in paxos sequence.
 
@@ -300,7 +300,7 @@ async def test_holes(cluster: Cluster) -> None:
         await service.check(ck, "q", "qq")
 
 
-@graded(part="B", points=1.5, within=150.0, rules="B2 B8")
+@graded(part="B", points=1, within=150.0, rules="B2 B8")
 async def test_many_clients_changing_partitions(cluster: Cluster) -> None:
     """Many clients, changing partitions.
 

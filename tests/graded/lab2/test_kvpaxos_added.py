@@ -18,6 +18,7 @@ from labs.cluster.grading import (
 from labs.cluster.operations import A_LONG_WHILE, A_WHILE, ANSWER_WITHIN, use_shared_keys
 from labs.cluster.storm import Storm
 from labs.services.kvpaxos import MEGABYTE, Service, slack
+from labs.services.paxos import leak_limits
 
 SUITE = "kvpaxos"
 
@@ -60,7 +61,7 @@ async def test_servers_die(cluster: Cluster) -> None:
     check_appends(f'Get("k") by ck-at-{alive[0]}', value, counts)
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="A8 B9")
+@graded(part="B+", points=1, within=60.0, rules="A8 B9")
 async def test_dead_majority(cluster: Cluster) -> None:
     """One of three servers alone answers nothing.
 
@@ -80,6 +81,27 @@ async def test_dead_majority(cluster: Cluster) -> None:
     await service.unanswered(put, 'Put("a", "3") by ck-1', "two of three servers are dead", within=2 * A_WHILE)
     await service.unanswered(get, 'Get("a") by ck-2', "two of three servers are dead", within=0.0)
     cluster.cancel(put, get)
+
+
+@graded(part="B+", points=1.5, within=60.0, rules="A8 B9")
+async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
+    """Half of the servers are no majority.
+
+    Four servers are split into two halves, and each half gets an Append. Both must wait until the partition ends.
+    Catches: a majority that is rounded the wrong way, so that each half has its own data.
+    """
+    service = await Service.start(cluster, 4)
+    clerks = [await service.clerk(f"ck-at-{number}", number) for number in (0, 2)]
+    await service.put(clerks[0], "k", "")
+    service.part("01", "23")
+    appends = [cluster.spawn(ck.append("k", token(client, 0))) for client, ck in enumerate(clerks)]
+    await cluster.sleep(A_WHILE)
+    for ck, append in zip(clerks, appends, strict=True):
+        await service.unanswered(append, f'Append("k", …) by {ck.name}', "two of four are no majority", within=0.0)
+    service.part("0123")
+    for ck, append in zip(clerks, appends, strict=True):
+        await service.finish(append, f'Append("k", …) by {ck.name}, after the partition had ended,')
+    check_appends('Get("k") by ck-at-0', await service.check_same(clerks, "k"), [1, 1])
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="A8 B11")
@@ -110,15 +132,17 @@ async def test_any_server_may_hang(cluster: Cluster) -> None:
     """Whichever server hangs, each of the others answers.
 
     Each of three servers in turn is paused (SIGSTOP) for a while. Clerks that know only one server ask the other two.
-    Catches: data that only one server has; a server that passes all requests to a leader, and does not notice that the
-    leader hangs.
+    The server that is paused next is always asked first, so that it is likely to be the leader. Catches: data that only
+    one server has; a server that passes all requests to a leader, and does not notice that the leader hangs.
     """
     service = await Service.start(cluster, 3)
     at = await service.clerk_each()
-    value = ""
-    for hanging in cluster.random.sample(range(3), 3):
+    value = "0"
+    await service.put(at[0], "k", value)
+    for hanging in range(3):
+        await cluster.sleep(A_WHILE / 5)  # with no agreement under way, only a request can show that the server hangs
         cluster.pause(service.servers[hanging])
-        awake = [number for number in range(3) if number != hanging]
+        awake = [(hanging + 1) % 3, (hanging + 2) % 3]
         for number in awake:
             await service.append(at[number], "k", str(number))
             value += str(number)
@@ -127,7 +151,7 @@ async def test_any_server_may_hang(cluster: Cluster) -> None:
         await service.check(at[hanging], "k", value, f"kv-{hanging} has resumed")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B7 B9")
+@graded(part="B+", points=2, within=60.0, rules="B7 B9")
 async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     """A server that was cut off returns no old values.
 
@@ -157,7 +181,7 @@ async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     await service.finish(first, 'Get("a") by ck-earlier')
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B7")
+@graded(part="B+", points=2, within=60.0, rules="B7")
 async def test_server_that_slept(cluster: Cluster) -> None:
     """A server that was paused returns no old values.
 
@@ -184,7 +208,7 @@ async def test_server_that_slept(cluster: Cluster) -> None:
     expect_equal('Get("a") by ck-old', value, "2", "the Get started after Put 2 was answered")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B6")
+@graded(part="B+", points=1, within=60.0, rules="B6")
 async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     """A server that lost its memory does not count towards a majority.
 
@@ -215,7 +239,7 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     await service.check(at[0], "a", "3")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B6 B8")
+@graded(part="B+", points=1, within=90.0, rules="B6 B8")
 async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> None:
     """If a restarted server answers, the answer is right.
 
@@ -347,23 +371,23 @@ async def test_many_wait_at_one_server(cluster: Cluster) -> None:
 async def test_lagging_server_catches_up(cluster: Cluster) -> None:
     """A server that was cut off catches up without any requests.
 
-    kv-2 is cut off and misses ten Puts of a megabyte, which the other two servers must keep for it. Then it is
+    kv-2 is cut off and misses ten or more Puts of a megabyte, which the other two servers must keep for it. Then it is
     connected again, and no clerk sends a request. kv-2 must still catch up soon, so that the others can forget the
-    Puts. Only the simulation can measure that. In the end, a clerk reads the last value at kv-2. Catches: a server that
-    catches up only when it gets a request.
+    Puts. In real processes, that counts only for Python on Linux. In the end, a clerk reads the last value at kv-2.
+    Catches: a server that catches up only when it gets a request.
     """
     service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1", 0, 1)
     await service.put(ck, "a", "x" * MEGABYTE)
     await cluster.sleep(A_WHILE)
+    count, allowed = await leak_limits(cluster, "kv-0", 10, slack(cluster))
     await cluster.collect_garbage("kv-0")
     before = cluster.memory("kv-0")
     service.part("01", "2")
-    for _ in range(10):
+    for _ in range(count):
         last = random_text(cluster, MEGABYTE)
         await service.put(ck, "a", last)
     service.part("012")
-    allowed = slack(cluster)
 
     async def caught_up() -> bool:
         await cluster.collect_garbage("kv-0")
@@ -386,9 +410,10 @@ async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
     """What a server remembers does not grow with the number of operations.
 
     Four clerks send four hundred Puts to four keys, and as many Gets. To recognise a retry, a server needs only the
-    last request number of each client. Only the simulation can measure so small a leak, so real processes get a tenth
-    of the requests. Catches: a server that stores all requests or replies forever; forgotten instances that are not
-    completely deleted.
+    last request number of each client. Only the simulation can measure a leak of a few bytes for each request, so such
+    a leak costs no points, and real processes get a tenth of these requests. Then a clerk appends to a value of a
+    megabyte and reads it: forty times, or eight in the simulation. Catches: a server that stores all requests or
+    replies forever; forgotten instances that are not completely deleted.
     """
     service = await Service.start(cluster, 3)
     clerks = [await service.clerk(f"ck-{client}", client % 3) for client in range(4)]
@@ -417,6 +442,19 @@ async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
         "there are no new clients or keys",
     )
     await service.check(clerks[0], clerks[1].name, f"{count - 1:5}", f"{clerks[1].name} put that last")
+
+    reads = 8 if cluster.world == "sim" else 40
+    value = random_text(cluster, MEGABYTE)
+    await service.put(clerks[0], "long", value)
+    before = await live_memory(cluster, service.servers)
+    for _ in range(reads):
+        await service.append(clerks[0], "long", "x")  # so that no two replies can share their memory
+        value += "x"
+        await service.check(clerks[0], "long", value, "no other client writes that key")
+    for ck in 2 * clerks:
+        await service.put(ck, "last", "")
+    since = f"{reads} Gets of {MEGABYTE:,} bytes by one client"
+    await until_freed(cluster, before, slack(cluster), since, "only its last reply can be needed again")
 
 
 # --- at most once ----------------------------------------------------------------------------------------------------
@@ -463,7 +501,7 @@ async def test_late_retry_at_another_server(cluster: Cluster) -> None:
     )
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B8")
+@graded(part="B+", points=1, within=90.0, rules="B8")
 async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
     """An operation that two servers propose is executed once.
 
@@ -491,7 +529,7 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
             check_appends('Get("k") by ck-2', await service.get(other, "k"), [number + 1])
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B3 B8")
+@graded(part="B+", points=1, within=60.0, rules="B3 B8")
 async def test_equal_appends(cluster: Cluster) -> None:
     """Identical Appends are all executed, also those of a clerk that restarted.
 
@@ -515,7 +553,7 @@ async def test_equal_appends(cluster: Cluster) -> None:
         await service.check(ck, "k", 14 * "z", "fourteen Appends were answered")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B12")
+@graded(part="B+", points=1, within=60.0, rules="B12")
 async def test_any_text(cluster: Cluster) -> None:
     """Keys and values may be any text of any length.
 
@@ -550,7 +588,7 @@ async def test_any_text(cluster: Cluster) -> None:
 # --- everything at once ----------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B7 B8")
+@graded(part="B+", points=1, within=120.0, rules="B7 B8")
 async def test_shared_keys_evil(cluster: Cluster) -> None:
     """Clients that share keys; lost, doubled and reordered messages.
 
@@ -576,7 +614,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
     recover, and every request must be answered. Catches: mistakes that no other test looks for.
     """
     service = await Service.start(cluster, 5)
-    storm = Storm(cluster, service.servers, deaths=cluster.random.randrange(3))
+    storm = Storm(cluster, service.servers, deaths=2)
     clerks = [await service.clerk(f"ck-{client}") for client in range(5)]
     over = asyncio.Event()
     busy = [cluster.spawn(use_shared_keys(ck, over)) for ck in clerks]
@@ -591,7 +629,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
         await service.check_same(at, key)
     cluster.sometimes("a request is sent again after its reply was lost", cluster.seen.repeated > 0)
     cluster.sometimes("a request reaches a server twice", cluster.seen.duplicates > 0)
-    cluster.sometimes("a server dies", len(storm.survivors) < len(service.servers))
+    cluster.sometimes("two servers die", len(storm.survivors) == 3)
 
 
 @graded(part="B+", points=0.5, within=150.0, rules="B6 B7 B8")

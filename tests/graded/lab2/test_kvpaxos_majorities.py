@@ -7,7 +7,7 @@ from labs.services.kvpaxos import Service
 SUITE = "kvpaxos"
 
 
-@graded(part="B+", points=2, within=90.0, rules="B10", essential=True)
+@graded(part="B+", points=1, within=90.0, rules="B10", essential=True)
 async def test_data_survives(cluster: Cluster) -> None:
     """The data survives the loss of any one server.
 
@@ -27,7 +27,7 @@ async def test_data_survives(cluster: Cluster) -> None:
         await cluster.reconnect(name, service.servers)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B9 B10")
+@graded(part="B+", points=1, within=90.0, rules="B9 B10")
 async def test_cut_off_after_answering(cluster: Cluster) -> None:
     """A write is answered only when a majority has it.
 
@@ -40,7 +40,7 @@ async def test_cut_off_after_answering(cluster: Cluster) -> None:
     await scenarios.leader_is_cut_off()
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B1 B2")
+@graded(part="B+", points=1, within=90.0, rules="B1 B2")
 async def test_late_write(cluster: Cluster) -> None:
     """A delayed write comes after the writes that were already read.
 

@@ -11,7 +11,7 @@ from labs.services.paxos import A_WHILE, DECIDE_WITHIN, MEGABYTE, UNDER_WAY, Pee
 SUITE = "paxos"
 
 
-@graded(part="A", points=2, within=60.0, rules="A8 A9")
+@graded(part="A", points=1, within=60.0, rules="A8 A9")
 async def test_single_proposer(cluster: Cluster) -> None:
     """Single proposer.
 
@@ -23,7 +23,7 @@ async def test_single_proposer(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
-@graded(part="A", points=1, within=60.0, rules="A1 A5")
+@graded(part="A", points=0.5, within=60.0, rules="A1 A5")
 async def test_many_proposers_same_value(cluster: Cluster) -> None:
     """Many proposers, same value.
 
@@ -34,7 +34,7 @@ async def test_many_proposers_same_value(cluster: Cluster) -> None:
     await peers.until_decided(1)
 
 
-@graded(part="A", points=1.5, within=60.0, rules="A1 A3")
+@graded(part="A", points=1, within=60.0, rules="A1 A3")
 async def test_many_proposers_different_values(cluster: Cluster) -> None:
     """Many proposers, different values.
 
@@ -46,7 +46,7 @@ async def test_many_proposers_different_values(cluster: Cluster) -> None:
     await peers.until_decided(2)
 
 
-@graded(part="A", points=1, within=90.0, rules="A10 A11")
+@graded(part="A", points=0.5, within=90.0, rules="A10 A11")
 async def test_out_of_order_instances(cluster: Cluster) -> None:
     """Out-of-order instances.
 
@@ -64,7 +64,7 @@ async def test_out_of_order_instances(cluster: Cluster) -> None:
     expect_equal("Max() at px-0", await peers.max(0), 7, "it has reported instance 7 as decided")
 
 
-@graded(part="A", points=1, within=90.0, rules="A3 A4")
+@graded(part="A", points=0.5, within=90.0, rules="A3 A4")
 async def test_deaf_proposer(cluster: Cluster) -> None:
     """Deaf proposer.
 
@@ -89,7 +89,7 @@ async def test_deaf_proposer(cluster: Cluster) -> None:
     await peers.until_decided(1)
 
 
-@graded(part="A", points=1, within=90.0, rules="A6 A12")
+@graded(part="A", points=0.5, within=90.0, rules="A6 A12")
 async def test_forgetting(cluster: Cluster) -> None:
     """Forgetting.
 
@@ -115,7 +115,7 @@ async def test_forgetting(cluster: Cluster) -> None:
     await peers.until_min(1)
 
 
-@graded(part="A", points=1, within=90.0, rules="A12")
+@graded(part="A", points=0.5, within=90.0, rules="A12")
 async def test_lots_of_forgetting(cluster: Cluster) -> None:
     """Lots of forgetting.
 
@@ -157,7 +157,7 @@ async def settled(peers: Peers, seq: int) -> bool:
     return any(not isinstance(status, Pending) for status in found)
 
 
-@graded(part="A", points=1, within=150.0, rules="A6 A12")
+@graded(part="A", points=0.5, within=150.0, rules="A6 A12")
 async def test_frees_forgotten_memory(cluster: Cluster) -> None:
     """Paxos frees forgotten instance memory.
 
@@ -195,7 +195,7 @@ async def test_frees_forgotten_memory(cluster: Cluster) -> None:
             expect_equal(f"Status({seq}) at {name}", await peers.status(name, seq), Forgotten(), "it is below Min()")
 
 
-@graded(part="A", points=1, within=90.0, rules="A11")
+@graded(part="A", points=0.5, within=90.0, rules="A11")
 async def test_max_after_done(cluster: Cluster) -> None:
     """Paxos Max() after Done()s.
 
@@ -218,7 +218,7 @@ async def test_max_after_done(cluster: Cluster) -> None:
         )
 
 
-@graded(part="A", points=1, within=90.0, rules="A7")
+@graded(part="A", points=0.5, within=90.0, rules="A7")
 async def test_rpc_count(cluster: Cluster) -> None:
     """RPC counts aren't too high.
 
@@ -291,7 +291,7 @@ async def test_many_instances_unreliable(cluster: Cluster) -> None:
     await many_instances(peers, 50, active=3)
 
 
-@graded(part="A", points=1.5, within=60.0, rules="A8")
+@graded(part="A", points=1, within=60.0, rules="A8")
 async def test_no_decision_if_partitioned(cluster: Cluster) -> None:
     """No decision if partitioned.
 
@@ -304,7 +304,7 @@ async def test_no_decision_if_partitioned(cluster: Cluster) -> None:
     await peers.expect_undecided(0, "px-1 reaches only px-3, and two of five are no majority")
 
 
-@graded(part="A", points=1.5, within=60.0, rules="A5 A8")
+@graded(part="A", points=1, within=60.0, rules="A5 A8")
 async def test_decision_in_majority_partition(cluster: Cluster) -> None:
     """Decision in majority partition.
 
@@ -319,7 +319,7 @@ async def test_decision_in_majority_partition(cluster: Cluster) -> None:
     await peers.expect_knowing(0, ["px-1", "px-2", "px-3"], "px-0 and px-4 are cut off")
 
 
-@graded(part="A", points=1.5, within=60.0, rules="A3 A5")
+@graded(part="A", points=1, within=60.0, rules="A3 A5")
 async def test_all_agree_after_full_heal(cluster: Cluster) -> None:
     """All agree after full heal.
 

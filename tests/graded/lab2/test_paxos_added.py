@@ -12,18 +12,20 @@ from labs.cluster.attack import Attack
 from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
 from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
 from labs.cluster.storm import Storm, expect_dead
-from labs.services.paxos import A_WHILE, MEGABYTE, Peers, many_instances, part, slack
+from labs.services.paxos import A_WHILE, MEGABYTE, Peers, leak_limits, many_instances, part, slack
 
 SUITE = "paxos"
 
 STEP: Final = 0.3
 """Some tests cut links between two phases of an agreement. In these tests, each request takes this many seconds."""
+ROUND: Final = 0.05
+"""Seconds that a peer has to send the requests of one phase for several instances."""
 
 
 # --- values, and the number of calls ---------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A10")
+@graded(part="A+", points=1, within=60.0, rules="A10")
 async def test_any_value(cluster: Cluster) -> None:
     """A value may be any text, an instance any number.
 
@@ -210,37 +212,47 @@ async def test_done_goes_both_ways(cluster: Cluster) -> None:
 async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     """A late message does not bring a forgotten instance back.
 
-    px-2 proposes in ten instances, but its messages to px-1 take four seconds. Meanwhile px-0 and px-2 decide these
-    instances, Done() is called for them at all peers, and px-1 forgets them. Catches: a peer that opens a forgotten
-    instance again because of a late Prepare or Accept, and then keeps it forever.
+    px-2 proposes ten or more values of a megabyte, but its messages to px-1 are late by seconds. Meanwhile px-0 and
+    px-2 decide these instances, Done() is called for them at all peers, and px-1 forgets them. In real processes, a
+    leak of this size counts only for Python on Linux. Catches: a peer that opens a forgotten instance again because of
+    a late Prepare or Accept, and then keeps it forever.
     """
+    delay = 2.0
     peers = await Peers.start(cluster, 3)
     for number in range(3):
         await peers.propose(number, number, "x")
     for seq in range(3):
         await peers.until_decided(seq)
+    count, allowed = await leak_limits(cluster, "px-1", 10, slack(cluster))
+    late = range(3, 3 + count)
+    last = late[-1]
     before = await live_memory(cluster, ["px-1"])
     for number in (0, 1):  # call Done() in advance for the instances in which px-2 is going to propose
-        await peers.finish(number, 12)
-        await peers.propose(number, 13 + number, "z")
-        await peers.until_decided(13 + number)
-    await peers.propose(2, 15, "z")
-    await peers.until_decided(15)
-    cluster.tap("px-1", Faults(delay=4.0), sources=["px-2"])
-    for seq in range(3, 13):
+        await peers.finish(number, last)
+        await peers.propose(number, last + 1 + number, "z")
+        await peers.until_decided(last + 1 + number)
+    await peers.propose(2, last + 3, "z")
+    await peers.until_decided(last + 3)
+    cluster.hold("px-2", "px-1")
+    cluster.tap("px-0", Faults(delay=0.1), sources=["px-2"])  # a proposer need not ask px-1 if px-0 votes at once
+    for seq in late:
         await peers.propose(2, seq, random_text(cluster, MEGABYTE))
-    for seq in range(3, 13):
+    for seq in late:
         await peers.until_decided(seq, among=["px-0", "px-2"])
-    await peers.finish(2, 12)
-    cluster.untap("px-1")
-    await peers.propose(2, 16, "z")
-    await peers.until_decided(16)
-    await peers.until_min(13)
-    await cluster.sleep(4.0 + A_WHILE)
-    for seq in range(3, 13):
+    cluster.tap("px-1", Faults(delay=delay), sources=["px-2"])
+    cluster.release("px-2", "px-1")
+    await cluster.sleep(0.2)  # the released messages are on their way, and later ones overtake them
+    for name in ("px-0", "px-1"):
+        cluster.untap(name)
+    await peers.finish(2, last)
+    await peers.propose(2, last + 4, "z")
+    await peers.until_decided(last + 4)
+    await peers.until_min(last + 1)
+    await cluster.sleep(delay + A_WHILE)
+    for seq in late:
         expect_equal(f"Status({seq}) at px-1", await peers.status("px-1", seq), Forgotten(), "it is below Min()")
-    since = "it got late messages about instances 3 to 12"
-    await until_freed(cluster, before, slack(cluster), since, "it should ignore them, since these are forgotten")
+    since = f"it got late messages about instances 3 to {last}"
+    await until_freed(cluster, before, allowed, since, "it should ignore them, since these are forgotten")
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A5 A12")
@@ -276,54 +288,76 @@ async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
 # --- peers that die, are paused, or lose their memory ----------------------------------------------------------------
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A3 A8")
+async def pass_round(cluster: Cluster, src: str, targets: Sequence[str]) -> None:
+    """Let the held requests of one phase arrive, and wait until `src` has sent those of the next. They stay held."""
+    await sent(cluster, src, targets[-1])
+    await cluster.sleep(ROUND)
+    for dst in targets:
+        cluster.release(src, dst)
+        cluster.hold(src, dst)
+    await cluster.sleep(ROUND)
+    await sent(cluster, src, targets[-1])
+
+
+@graded(part="A+", points=1, within=90.0, rules="A3 A8")
 async def test_proposers_die(cluster: Cluster) -> None:
     """When proposers die, others finish their instances.
 
-    px-0 proposes in twenty instances and is killed a moment later. Then px-1 does the same and is killed, too. Values
-    that were decided by then must stay decided. Catches: a value that is announced as decided before a majority has
-    accepted it; instances that only their first proposer can finish.
+    px-0 proposes in ten instances, and is killed after phase 2, before it can announce a decision. Then px-1 proposes
+    in these and in ten more, and is killed after phase 1. Values that were decided by then must stay decided. Catches:
+    a value that is reported as decided before a majority has accepted it; an acceptor that forgets its accepted value
+    when it makes a promise; instances that only their first proposer can finish.
     """
     peers = await Peers.start(cluster, 5)
-    for name in peers.names:
-        cluster.tap(name, Faults(delay=0.005, reorder=0.3))
-    for number in (0, 1):
-        for seq in range(20):
-            await peers.propose(number, seq, f"{seq} by px-{number}")
-        await cluster.sleep(cluster.random.uniform(0.0, 0.06))
-        await peers.knowing(0)
-        await cluster.kill(f"px-{number}")
+    for number, instances, phases in ((0, 10, 2), (1, 20, 1)):
+        proposer, *others = peers.names[number:]
+        for name in others:
+            cluster.hold(proposer, name)
+        for seq in range(instances):
+            await peers.propose(number, seq, f"{seq} by {proposer}")
+        for _ in range(phases):
+            await pass_round(cluster, proposer, others)
+        for seq in range(instances):
+            await peers.knowing(seq, [proposer])
+        await cluster.kill(proposer)
     for seq in range(20):
         await peers.propose_everywhere(seq)
     for seq in range(20):
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A2")
+@graded(part="A+", points=1, within=90.0, rules="A2")
 async def test_proposer_sleeps(cluster: Cluster) -> None:
     """A proposer that was paused between two phases does not undo a decision.
 
-    px-0 proposes in ten instances and is paused (SIGSTOP) a moment later. The others decide. Then px-0 resumes, and
-    continues where it stopped. Catches: an acceptor that obeys an old Accept although it has promised or accepted a
-    higher ballot.
+    px-0 proposes in ten instances, and is paused (SIGSTOP) after phase 1. The others decide. Then px-0 resumes, and its
+    Accepts arrive before it hears of the decisions. Catches: an acceptor that obeys an old Accept although it has
+    promised or accepted a higher ballot.
     """
     peers = await Peers.start(cluster, 5)
-    for name in peers.names:
-        cluster.tap(name, Faults(delay=0.02))
+    others = peers.names[1:]
+    for name in others:
+        cluster.hold("px-0", name)
+        cluster.hold(name, "px-0")
     for seq in range(10):
         await peers.propose(0, seq, f"{seq} by px-0")
-    await cluster.sleep(cluster.random.uniform(0.0, 0.1))
+    await pass_round(cluster, "px-0", others)
     cluster.pause("px-0")
     for seq in range(10):
-        await peers.propose(1 + seq % 4, seq, f"{seq} by px-{1 + seq % 4}")
-    for seq in range(10):  # some peers may learn a decision of px-0 only after it resumes
-        await peers.until_decided(seq, among=[f"px-{1 + seq % 4}"])
+        await peers.propose(1, seq, f"{seq} by px-1")
+    for seq in range(10):
+        await peers.until_decided(seq, among=["px-1"])
     cluster.resume("px-0")
+    for name in others:
+        cluster.release("px-0", name)
+    await cluster.sleep(STEP)
+    for name in others:
+        cluster.release(name, "px-0")
     for seq in range(10):
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="B6")
+@graded(part="A+", points=1, within=60.0, rules="B6")
 async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     """A peer that lost its memory does not vote.
 
@@ -345,26 +379,31 @@ async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     await peers.until_decided(0, among=["px-0", "px-1"])
 
 
-@graded(part="A+", points=1, within=90.0, rules="A8")
+@graded(part="A+", points=2, within=90.0, rules="A8")
 async def test_dead_minority(cluster: Cluster) -> None:
     """Four or five peers can decide while three are alive, but not with two.
 
-    Catches: a proposer that waits for more votes than a majority; a proposer that treats half of the peers as a
-    majority; a proposer that needs fewer votes when some peers are dead.
+    There are two separate groups: the four peers px-0 to px-3, and the five peers py-0 to py-4. Catches: a proposer
+    that waits for more votes than a majority; a proposer that treats half of the peers as a majority; a proposer that
+    needs fewer votes when some peers are dead.
     """
-    count = cluster.random.choice([4, 5])
-    peers = await Peers.start(cluster, count)
-    await peers.propose(0, 0, "all")
-    await peers.until_decided(0)
-    for name in ("px-0", "px-3")[: count - 3]:
-        await cluster.kill(name)
-    await peers.propose(1, 1, "three")
-    await peers.until_decided(1)
-    await cluster.kill("px-1")
-    await peers.propose(2, 2, "two")
-    await peers.expect_undecided(2, f"only two peers are alive, and two of {count} are no majority")
-    for seq in (0, 1):
-        await peers.expect_knowing(seq, peers.running, "it was decided before")
+
+    async def shrink(peers: Peers) -> None:
+        names, count = peers.names, len(peers.names)
+        await peers.propose(0, 0, "all")
+        await peers.until_decided(0)
+        for name in (names[0], *names[4:]):
+            await cluster.kill(name)
+        await peers.propose(1, 1, "three")
+        await peers.until_decided(1)
+        await cluster.kill(names[1])
+        await peers.propose(2, 2, "two")
+        await peers.expect_undecided(2, f"only two peers are alive, and two of {count} are no majority")
+        for seq in (0, 1):
+            await peers.expect_knowing(seq, peers.running, "it was decided before")
+
+    groups = [await Peers.start(cluster, 4), await Peers.start(cluster, 5, prefix="py")]
+    await cluster.gather(*map(shrink, groups))
 
 
 @graded(part="A+", points=0.5, within=120.0, rules="A8")
@@ -467,15 +506,15 @@ async def test_one_way_ring(cluster: Cluster) -> None:
 # --- messages in an unfortunate order --------------------------------------------------------------------------------
 
 
-async def slow_peers(cluster: Cluster) -> Peers:
+async def slow_peers(cluster: Cluster, prefix: str = "px") -> Peers:
     """Start five peers. Each request takes `STEP` seconds, and replies take no time."""
-    peers = await Peers.start(cluster, 5)
+    peers = await Peers.start(cluster, 5, prefix=prefix)
     for name in peers.names:
         cluster.tap(name, Faults(delay=STEP))
     return peers
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A8")
+@graded(part="A+", points=1, within=60.0, rules="A8")
 async def test_minority_of_promises(cluster: Cluster) -> None:
     """A minority of promises is not enough.
 
@@ -499,37 +538,46 @@ async def test_minority_of_promises(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
+async def two_accepted_values(peers: Peers, old: int, witness: int) -> None:
+    """Let peer 4 hear of two accepted values in instance 0, first from the peer with the lower number.
+
+    Peer `old` alone has accepted its own value. Peer `witness` has voted for the value that peer 2 got decided later.
+    """
+    cluster = peers.cluster
+    first, last = sorted((old, witness))
+    await peers.propose(old, 0, "old")
+    await cluster.sleep(STEP / 2)
+    peers.part(*"01234")
+    await cluster.sleep(2 * STEP)
+    peers.part(f"{old}", "0123".replace(f"{old}", ""), "4")
+    await peers.propose(2, 0, "")
+    await cluster.sleep(1.5 * STEP)  # the Accepts will still arrive, but no later messages
+    peers.part(*"01234")
+    await cluster.sleep(2 * STEP)
+    await peers.knowing(0)
+    cluster.tap(peers.names[first], NONE)
+    cluster.tap(peers.names[last], Faults(delay=STEP / 2))
+    peers.part(f"{old}{witness}4", *(f"{number}" for number in range(4) if number not in (old, witness)))
+    await peers.propose(4, 0, "newest")
+    await peers.until_decided(0, among=peers.names[4:])
+    peers.part("01234")
+    await peers.propose_everywhere(0, "last")
+    await peers.until_decided(0)
+
+
 @graded(part="A+", points=1, within=90.0, rules="A3")
 async def test_highest_accepted_value_wins(cluster: Cluster) -> None:
     """Of several accepted values, the one with the highest ballot is proposed again.
 
     px-0 is cut off after it has sent its Prepare, so that only px-0 itself accepts its value. Then px-1, px-2 and px-3
-    decide the empty string. After that, px-1 and px-2 are cut off. So px-4 learns about one value from px-0, and about
-    the other from px-3. In instance 1, two peers have an older value, and only one has the newer one that was decided.
-    Catches: a proposer that adopts the first, the last or the most common accepted value, without comparing the
-    ballots; a proposer that treats the empty string as no value.
+    decide the empty string. After that, px-1 and px-2 are cut off. So px-4 learns about the older value from px-0, and
+    then about the newer one from px-3. A second group, py-0 to py-4, does the same in the opposite order: py-0 reports
+    the newer value, and then py-1 the older one. In instance 1, two peers have an older value, and only one has the
+    newer one that was decided. Catches: a proposer that adopts the first, the last or the most common accepted value,
+    without comparing the ballots; a proposer that treats the empty string as no value.
     """
-    peers = await slow_peers(cluster)
-    await peers.propose(0, 0, "old")
-    await cluster.sleep(STEP / 2)
-    part(cluster, "0", "1", "2", "3", "4")
-    await cluster.sleep(2 * STEP)
-    part(cluster, "0", "123", "4")
-    await peers.propose(1, 0, "")
-    await cluster.sleep(1.5 * STEP)  # the Accepts will still arrive, but no later messages
-    part(cluster, "0", "1", "2", "3", "4")
-    await cluster.sleep(2 * STEP)
-    await peers.knowing(0)
-    first, last = cluster.random.sample(["px-0", "px-3"], 2)
-    cluster.tap(first, NONE)
-    cluster.tap(last, Faults(delay=STEP / 2))
-    part(cluster, "034", "1", "2")
-    await peers.propose(4, 0, "newest")
-    await peers.until_decided(0, among=["px-4"])
-    part(cluster, "01234")
-    for number in range(5):
-        await peers.propose(number, 0, "last")
-    await peers.until_decided(0)
+    peers, mirrored = await slow_peers(cluster), await slow_peers(cluster, "py")
+    await cluster.gather(two_accepted_values(peers, 0, 3), two_accepted_values(mirrored, 1, 0))
 
     for name in peers.names:
         cluster.tap(name, Faults(delay=STEP))
@@ -601,7 +649,7 @@ async def hand_over(cluster: Cluster, src: str, *targets: str) -> None:
             cluster.deliver(src, dst, request.number)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A8")
+@graded(part="A+", points=1, within=60.0, rules="A8")
 async def test_late_promise(cluster: Cluster) -> None:
     """A late promise for an earlier ballot does not count for a later one.
 
@@ -632,7 +680,7 @@ async def test_late_promise(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A8")
+@graded(part="A+", points=1, within=60.0, rules="A8")
 async def test_late_vote(cluster: Cluster) -> None:
     """A late vote for an earlier proposal does not count for a later one.
 
@@ -665,7 +713,7 @@ async def test_late_vote(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A1 B6")
+@graded(part="A+", points=1, within=60.0, rules="A1 B6")
 async def test_number_of_a_former_life(cluster: Cluster) -> None:
     """A peer that restarted never uses a ballot again.
 
@@ -695,7 +743,7 @@ async def test_number_of_a_former_life(cluster: Cluster) -> None:
     await peers.until_decided(0, among=["px-1"])
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A2 A8")
+@graded(part="A+", points=1, within=120.0, rules="A2 A8")
 async def test_many_instances_evil(cluster: Cluster) -> None:
     """Many instances; lost, doubled and reordered messages.
 
@@ -716,7 +764,7 @@ async def test_peers_in_a_storm(cluster: Cluster) -> None:
     instance must be decided. Catches: mistakes that no other test looks for.
     """
     peers = await Peers.start(cluster, 5)
-    storm = Storm(cluster, peers.names, deaths=cluster.random.randrange(3))
+    storm = Storm(cluster, peers.names, deaths=2)
     random = cluster.random
     over = asyncio.Event()
 
@@ -766,19 +814,17 @@ async def ask(peers: Peers, number: int, seq: int) -> None:
 # --- changing majorities, and peers that missed a lot ----------------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=90.0, rules="A8 A10")
+@graded(part="A+", points=0.5, within=90.0, rules="A8 A10")
 async def test_any_majority(cluster: Cluster) -> None:
     """Any majority can decide, whoever is in it.
 
-    Six times, one of three peers is cut off, and one of the other two proposes. So a peer may have to vote although it
-    has missed earlier agreements. Catches: a peer that votes only if it knows all earlier decisions; a proposer that
+    Eight times, one of three peers is cut off, and one of the other two proposes. So a peer may have to vote although
+    it has missed earlier agreements. Catches: a peer that votes only if it knows all earlier decisions; a proposer that
     always needs the same majority.
     """
     peers = await Peers.start(cluster, 3)
-    random = cluster.random
     pairs = [(0, 1), (0, 2), (1, 2), (1, 0), (2, 0), (2, 1)]  # in each pair, the first peer proposes
-    first = random.randrange(3)
-    for seq, pair in enumerate([*pairs[first:], *pairs[:first]]):
+    for seq, pair in enumerate([*pairs, *pairs[:2]]):
         proposer, other = pair
         away = 3 - proposer - other
         part(cluster, f"{proposer}{other}", f"{away}")
@@ -786,7 +832,7 @@ async def test_any_majority(cluster: Cluster) -> None:
         await peers.until_decided(seq, among=[f"px-{proposer}"])
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A3 A9")
+@graded(part="A+", points=1, within=120.0, rules="A3 A9")
 async def test_much_was_missed(cluster: Cluster) -> None:
     """A peer that missed twelve megabytes of decisions learns all of them, and changes none.
 

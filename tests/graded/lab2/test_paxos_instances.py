@@ -4,7 +4,7 @@ from common.protocol import Pending
 from labs.cluster import Cluster
 from labs.cluster.faults import Faults
 from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
-from labs.services.paxos import A_WHILE, MEGABYTE, Peers, part, slack
+from labs.services.paxos import A_WHILE, MEGABYTE, Peers, leak_limits, part, slack
 
 SUITE = "paxos"
 
@@ -42,16 +42,17 @@ async def test_max(cluster: Cluster) -> None:
 async def test_forgetting_with_gaps(cluster: Cluster) -> None:
     """Instances are forgotten one by one, with unused ones between them.
 
-    The peers take turns to propose five values of a megabyte, in every seventh instance. After each decision, all call
-    Done(). Only the simulation can measure a leak of this size. Catches: a peer that stops freeing memory, or crashes,
-    at an instance that it has never heard of.
+    The peers take turns to propose five or more values of a megabyte, in every seventh instance. After each decision,
+    all call Done(). In real processes, a leak of this size counts only for Python on Linux. Catches: a peer that stops
+    freeing memory, or crashes, at an instance that it has never heard of.
     """
     peers = await Peers.start(cluster, 3)
+    count, allowed = await leak_limits(cluster, "px-0", 5, slack(cluster))
     before = await live_memory(cluster, peers.names)
-    for seq in range(7, 36, 7):
+    for seq in range(7, 7 * count + 1, 7):
         await peers.propose(seq % 3, seq, random_text(cluster, MEGABYTE))
         await peers.until_decided(seq)
         await peers.finish_everywhere(seq)
-    await peers.forget(35)
-    since = f"5 values of {MEGABYTE:,} bytes were decided"
-    await until_freed(cluster, before, slack(cluster), since, "Done() was called for all of them at every peer")
+    await peers.forget(7 * count)
+    since = f"{count} values of {MEGABYTE:,} bytes were decided"
+    await until_freed(cluster, before, allowed, since, "Done() was called for all of them at every peer")

@@ -24,7 +24,7 @@ SUITE = "paxosrsm"
 # --- one order -------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=2.5, within=60.0, rules="B1 B2")
+@graded(part="B+", points=2, within=60.0, rules="B1 B2")
 async def test_places(cluster: Cluster) -> None:
     """Submit returns the index of the operation, once everything up to it is applied there.
 
@@ -41,7 +41,7 @@ async def test_places(cluster: Cluster) -> None:
     expect_equal("the list", await replicas.flush(), [f"operation {place}" for place in range(15)])
 
 
-@graded(part="B+", points=2, within=60.0, rules="B1 B2")
+@graded(part="B+", points=1.5, within=60.0, rules="B1 B2")
 async def test_many_at_all_replicas(cluster: Cluster) -> None:
     """Many operations at the same time, at one replica and then at all.
 
@@ -56,7 +56,7 @@ async def test_many_at_all_replicas(cluster: Cluster) -> None:
     expect_equal("the number of operations applied", len(await replicas.flush()), 105)
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="B3")
+@graded(part="B+", points=1, within=60.0, rules="B3")
 async def test_equal_operations(cluster: Cluster) -> None:
     """An operation may be any text of any length, and identical ones are all applied.
 
@@ -73,7 +73,7 @@ async def test_equal_operations(cluster: Cluster) -> None:
     expect_equal("the list", await replicas.flush(), 15 * ["same"] + operations)
 
 
-@graded(part="B+", points=1.5, within=90.0, rules="B1 B2")
+@graded(part="B+", points=1, within=90.0, rules="B1 B2")
 async def test_unreliable(cluster: Cluster) -> None:
     """Many operations, unreliable RPC.
 
@@ -127,6 +127,26 @@ async def test_minority_waits(cluster: Cluster) -> None:
     expect_equal("the number of operations applied", len(await replicas.flush()), 6)
 
 
+@graded(part="B+", points=1.5, within=60.0, rules="A8 B9")
+async def test_two_halves_wait(cluster: Cluster) -> None:
+    """Half of the replicas are no majority.
+
+    Four replicas are split into two halves, and each half gets an operation. Both must wait until the partition ends.
+    Catches: a majority that is rounded the wrong way, so that each half makes its own list.
+    """
+    replicas = await Replicas.start(cluster, 4)
+    await replicas.answer(0, "first")
+    replicas.part("01", "23")
+    waiting = [cluster.spawn(replicas.submit(number, f"waiting at rsm-{number}")) for number in (0, 2)]
+    await cluster.sleep(A_WHILE)
+    for task in waiting:
+        await replicas.unanswered(task, "two of four replicas are no majority", within=0.0)
+    replicas.part("0123")
+    for task in waiting:
+        await replicas.finish(task, "an operation that waited in one half, after the partition had ended")
+    expect_equal("the number of operations applied", len(await replicas.flush()), 3)
+
+
 @graded(part="B+", points=0.5, within=90.0, rules="B2")
 async def test_holes_are_filled(cluster: Cluster) -> None:
     """Instances without a decision do not block later ones.
@@ -160,7 +180,7 @@ async def test_holes_are_filled(cluster: Cluster) -> None:
     expect_equal("the number of operations applied", len(await replicas.flush()), total)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B4")
+@graded(part="B+", points=0.5, within=90.0, rules="B4")
 async def test_lagging_replica_catches_up(cluster: Cluster) -> None:
     """A replica that was cut off catches up by itself.
 
@@ -196,25 +216,32 @@ async def test_catches_up_from_whoever_knows(cluster: Cluster) -> None:
         await replicas.until_same([f"rsm-{away}", f"rsm-{source}"])
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B1 B2")
+@graded(part="B+", points=1, within=90.0, rules="B1 B2")
 async def test_submits_during_catch_up(cluster: Cluster) -> None:
     """Operations submitted while a replica catches up are applied once, after the missed ones.
 
-    rsm-2 is cut off while ten operations wait at it, and misses eighty others. When it is connected again, it gets
-    twenty more. Catches: an operation that waits forever because its instance was decided, or even forgotten, before
-    the replica looked at it.
+    rsm-2 is cut off while ten operations wait at it, and misses eighty others. Then only rsm-1 can call it, and
+    proposes two more. So rsm-2 hears of new instances before it can ask for the old ones. When it is connected again,
+    it gets twenty more operations. Catches: an operation that waits forever because its instance was decided, or even
+    forgotten, before the replica looked at it; a replica that calls Done() for instances that it has not applied.
     """
     replicas = await Replicas.start(cluster, 3)
     replicas.part("01", "2")
     waiting = [cluster.spawn(replicas.submit(2, f"early {turn}")) for turn in range(10)]
     for _ in range(8):
-        await replicas.answer_all(0, 1, count=5)
+        await replicas.answer_all(0, count=10)
+    await cluster.cut_off("rsm-0", replicas.names[:2])
+    cluster.join("rsm-1", "rsm-2")
+    for turn in range(2):
+        waiting.append(cluster.spawn(replicas.submit(1, f"between {turn}")))
+        await cluster.finishes(waiting[-1], A_WHILE)
+        await cluster.sleep(0.05)  # rsm-1 announces the decision
     replicas.part("012")
     waiting += [cluster.spawn(replicas.submit(2, f"late {turn}")) for turn in range(20)]
     await replicas.answer_all(0, 1, count=5)
     for task in waiting:
-        await replicas.finish(task, "an operation submitted to rsm-2, after the partition had ended")
-    expect_equal("the number of operations applied", len(await replicas.flush()), 120)
+        await replicas.finish(task, "an operation submitted to rsm-1 or rsm-2, after the partition had ended")
+    expect_equal("the number of operations applied", len(await replicas.flush()), 122)
 
 
 # --- replicas that die, are paused, or lose their memory -------------------------------------------------------------
@@ -276,7 +303,7 @@ async def test_replica_sleeps(cluster: Cluster) -> None:
     expect_equal("the number of operations applied", len(await replicas.flush()), 39)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B6")
+@graded(part="B+", points=1, within=90.0, rules="B6")
 async def test_lost_memory(cluster: Cluster) -> None:
     """A replica that lost its memory does no harm.
 
@@ -303,7 +330,7 @@ async def test_lost_memory(cluster: Cluster) -> None:
     await replicas.applied("rsm-2")
 
 
-@graded(part="B+", points=1, within=150.0, rules="B5")
+@graded(part="B+", points=0.5, within=150.0, rules="B5")
 async def test_memory(cluster: Cluster) -> None:
     """Each replica keeps an applied operation only once.
 
@@ -332,7 +359,7 @@ async def test_memory(cluster: Cluster) -> None:
 # --- long operations, and the number of calls ------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B1 B3")
+@graded(part="B+", points=1, within=120.0, rules="B1 B3")
 async def test_many_long_operations(cluster: Cluster) -> None:
     """Many long operations at the same time are all applied.
 
@@ -394,11 +421,11 @@ async def test_rest(cluster: Cluster) -> None:
 async def test_replicas_in_a_storm(cluster: Cluster) -> None:
     """Whatever happens to five replicas, those that survive apply the same operations.
 
-    All replicas get operations while links, messages and replicas fail in many ways, and up to two replicas die. Then
-    all others recover, and every operation must be applied. Catches: mistakes that no other test looks for.
+    All replicas get operations while links, messages and replicas fail in many ways, and two replicas die. Then all
+    others recover, and every operation must be applied. Catches: mistakes that no other test looks for.
     """
     replicas = await Replicas.start(cluster, 5)
-    storm = Storm(cluster, replicas.names, deaths=cluster.random.randrange(3))
+    storm = Storm(cluster, replicas.names, deaths=2)
     over = asyncio.Event()
 
     async def submit(number: int) -> None:
@@ -416,6 +443,7 @@ async def test_replicas_in_a_storm(cluster: Cluster) -> None:
 
     async def look() -> None:
         while not over.is_set():
+            cluster.check()  # if all replicas have crashed, there are no survivors
             name = cluster.random.choice(storm.survivors)
             try:
                 await replicas.applied(name)

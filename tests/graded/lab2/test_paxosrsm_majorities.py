@@ -7,7 +7,7 @@ from labs.services.paxosrsm import Replicas
 SUITE = "paxosrsm"
 
 
-@graded(part="B+", points=2, within=90.0, rules="B10", essential=True)
+@graded(part="B+", points=1.5, within=90.0, rules="B10", essential=True)
 async def test_list_survives(cluster: Cluster) -> None:
     """The list survives the loss of any one replica.
 
@@ -24,7 +24,7 @@ async def test_list_survives(cluster: Cluster) -> None:
         await cluster.reconnect(name, replicas.names)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A2 B1")
+@graded(part="B+", points=1, within=90.0, rules="A2 B1")
 async def test_overtaken_operation(cluster: Cluster) -> None:
     """An operation that loses its instance at the last moment gets another one.
 
