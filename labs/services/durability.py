@@ -1,12 +1,14 @@
 """The key/value service on Paxos with disks, for the graded tests of the suite `durability`."""
 
-from collections.abc import Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from string import ascii_lowercase
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from labs.cluster import Clerk, Cluster
+from labs.cluster.attack import Attack
 from labs.cluster.disks import DiskFaults
 from labs.cluster.operations import Asking
+from labs.cluster.stored_files import KEPT, LOST, Change, Fate, NameChange
 from labs.services.kvpaxos import Service
 
 RECOVERY: Final = 2.0
@@ -17,6 +19,15 @@ A_MOMENT: Final = 0.2
 """Seconds that are enough for a few messages and syncs."""
 SPACE_WITHIN: Final = 5.0
 """Servers must free the disk space that they no longer need within this many seconds after the last request."""
+SHORT_SYNC: Final = 0.02
+"""Seconds that a sync takes if a test wants to kill the server during it."""
+
+Remains = Literal["nothing", "names", "half", "half and zeros"]
+"""What is left of the unsynced changes after a death.
+
+"names" keeps new, renamed and removed files, but no new data. "half" also keeps the first half of each write, and
+"half and zeros" fills the second half with zero bytes.
+"""
 
 
 class DurableService(Service):
@@ -84,11 +95,22 @@ async def restart_twice(cluster: Cluster, *names: str) -> None:
         await cluster.sleep(A_MOMENT)
 
 
-async def replace_disk(cluster: Cluster, name: str) -> None:
-    """Kill a server, restart it with an empty disk, and give it time to recover."""
+async def replace_disk(cluster: Cluster, name: str, slow: Sequence[str] = ()) -> None:
+    """Kill a server, restart it with an empty disk, and give it time to recover.
+
+    Its first requests to the servers in `slow` are answered well before its next ones.
+    """
+    links = [(name, other) for other in slow if other != name]
     await cluster.kill(name)
     cluster.lose_disk(name)
+    for link in links:
+        cluster.hold(*link)
     await cluster.restart(name)
+    if links:
+        await cluster.sleep(A_MOMENT)
+        await next_requests(cluster, *links)
+    for link in links:
+        cluster.release(*link)
     await cluster.sleep(RECOVERY * cluster.patience)
 
 
@@ -108,6 +130,83 @@ async def next_step(cluster: Cluster, *links: tuple[str, str]) -> None:
         for held in cluster.held(*link):
             cluster.deliver(*link, held.number)
     await wait_for_requests()
+
+
+async def watch(cluster: Cluster, condition: Callable[[], object], seconds: float) -> None:
+    """Wait until the condition is true, but at most for this many seconds. A correct server need not make it true."""
+    end = cluster.now() + seconds
+    while cluster.now() < end and not condition():
+        await cluster.sleep(0.002)
+
+
+async def next_requests(cluster: Cluster, *links: tuple[str, str]) -> None:
+    """Like `next_step`, but wait only until one of the links holds a request."""
+
+    def held() -> list[tuple[str, str, int]]:
+        return [(*link, each.number) for link in links for each in cluster.held(*link)]
+
+    await watch(cluster, held, A_MOMENT)
+    for request in held():
+        cluster.deliver(*request)
+    await cluster.sleep(A_MOMENT / 4)
+    await watch(cluster, held, A_MOMENT)
+
+
+def drop_held(cluster: Cluster, *links: tuple[str, str]) -> None:
+    """Lose the requests that these links hold back."""
+    for link in links:
+        for held in cluster.held(*link):
+            cluster.drop(*link, held.number)
+
+
+async def until_new_file(cluster: Cluster, name: str, syncs: int, seconds: float) -> None:
+    """Wait until a server creates, renames or removes a file, and then for this many syncs, but at most `seconds`."""
+    disk, end = cluster.disks[name], cluster.now() + seconds
+    await watch(cluster, lambda: any(isinstance(each, NameChange) for each in disk.files.unsynced), seconds)
+    last = disk.syncs + syncs
+    await watch(cluster, lambda: disk.syncs >= last, end - cluster.now())
+
+
+async def kill_during_sync(cluster: Cluster, name: str, remains: Remains) -> None:
+    """Kill a server in the middle of its current or next sync, which must take `SHORT_SYNC` seconds."""
+    disk = cluster.disks[name]
+
+    def fate(change: Change) -> Fate:
+        if isinstance(change, NameChange):
+            return LOST if remains == "nothing" else KEPT
+        if remains in ("nothing", "names"):
+            return LOST
+        return ["cut" if remains == "half" else "zeros", len(change.data) // 2]
+
+    await watch(cluster, lambda: disk.files.unsynced, A_MOMENT)
+    await cluster.sleep(SHORT_SYNC / 2)  # so an answer that does not wait for the sync reaches its clerk
+    cluster.check()
+    disk.tell(f"left of {len(disk.files.unsynced)} unsynced changes: {remains}", is_fault=True)
+    disk.files.die(fate)
+    await cluster.kill(name)  # closes the disk before the server can use it again
+
+
+def flip_bit_of(cluster: Cluster, name: str, value: str) -> None:
+    """Flip a bit of this value on the disk of a dead server. If no file contains it as plain text, flip any bit."""
+    disk = cluster.disks[name]
+    for file in disk.files.names():
+        start = disk.files.read(file).rfind(value.encode())
+        if start >= 0:
+            byte = start + len(value) // 2
+            disk.files.flip(file, 8 * byte)
+            disk.tell(f"bit 0 of byte {byte} of {file} is flipped", is_fault=True)
+            return
+    cluster.flip_bit(name)
+
+
+async def rage_with_deaths(attack: Attack, *groups: Sequence[str]) -> None:
+    """Attack for two seconds. In the middle, one server loses its disk, and another one of its group dies."""
+    (unlucky,) = attack.may_lose_disk
+    others = [name for group in groups if unlucky in group for name in group if name != unlucky]
+    await attack.rage(1.0)
+    await attack.strike(["lose disk", A_MOMENT, unlucky])
+    await attack.strike(["kill", 2 * A_MOMENT, attack.random.choice(others)])
+    await attack.rage(1.0)
 
 
 async def expect_sync(cluster: Cluster, slow: Sequence[str], operation: Coroutine[Any, Any, None], what: str) -> None:

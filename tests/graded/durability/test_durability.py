@@ -200,9 +200,9 @@ async def test_concurrent_crash(cluster: Cluster) -> None:
 async def test_simultaneous(cluster: Cluster) -> None:
     """Simultaneous Append and Crash.
 
-    Again and again, a server dies while an Append is on its way, and requests and replies get lost. In half of the
-    cases it also loses its disk. Catches: a server that writes the value, the duplicate table and the log position
-    separately, so that they do not match after a crash.
+    Twelve times, a server dies while an Append is on its way, and requests and replies get lost. Every second time it
+    also loses its disk. (The simulation continues to fifty, which does not count for points.) Catches: a server that
+    writes the value, the duplicate table and the log position separately, so that they do not match after a crash.
     """
     service = await DurableService.start_with_disks(cluster, 3)
     service.tap(UNRELIABLE)
@@ -212,7 +212,7 @@ async def test_simultaneous(cluster: Cluster) -> None:
         ck = await service.clerk(f"ck-{number}")
         append = cluster.spawn(ck.append("k", token(0, number)))
         await cluster.sleep(cluster.random.uniform(0.0, 0.2))
-        and_disk = cluster.random.random() < 0.5
+        and_disk = number % 2 == 1
         await service.kill(number % 3, and_disk=and_disk)
         value = await service.get(reader, "k")
         check_appends('Get("k") by reader', value, [number + (token(0, number) in value)])

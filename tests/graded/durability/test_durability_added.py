@@ -9,7 +9,21 @@ from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.cluster.grading import check_appends, expect_equal, graded, token
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, use_shared_keys
-from labs.services.durability import RECOVERY, DurableService, Notebook, restart_twice
+from labs.services.durability import (
+    A_MOMENT,
+    RECOVERY,
+    SHORT_SYNC,
+    DurableService,
+    Notebook,
+    Remains,
+    flip_bit_of,
+    kill_during_sync,
+    next_requests,
+    next_step,
+    rage_with_deaths,
+    restart_twice,
+    until_new_file,
+)
 from labs.services.paxos import Peers, part
 
 SUITE = "durability"
@@ -18,7 +32,7 @@ SUITE = "durability"
 # --- Paxos -----------------------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=1.5, within=90.0, rules="D1")
+@graded(part="A+", points=1, within=90.0, rules="D1")
 async def test_votes_survive(cluster: Cluster) -> None:
     """A vote survives a restart.
 
@@ -27,7 +41,7 @@ async def test_votes_survive(cluster: Cluster) -> None:
     the disk, or only after the reply; a disk that is never synced.
     """
     peers = await Peers.start(cluster, 3, disks=True)
-    cluster.disturb_disk("px-1", DiskFaults(delay=0.05))  # so it dies before it has synced an early vote
+    cluster.disturb_disk("px-1", DiskFaults(delay=0.05, loses_unsynced=True))  # so it loses a vote that it sent early
     for seq in range(6):
         part(cluster, "01", "2")
         cluster.tap("px-1", Faults(delay=0.1), sources=["px-0"])
@@ -48,10 +62,11 @@ async def test_promises_survive(cluster: Cluster) -> None:
 
     px-0 proposes a value, but its messages to px-1 are late. Meanwhile px-1 and px-2 decide another value. Then px-1
     dies and restarts with its disk, px-2 is cut off, and the old messages arrive. The test repeats this in six
-    instances. Catches: promises that are not written to the disk, so that an older proposal replaces a decided value.
+    instances. In three of them, the first message of px-0 arrives in time. Catches: promises that are not written to
+    the disk, so that an older proposal replaces a decided value.
     """
     peers = await Peers.start(cluster, 3, disks=True)
-    cluster.disturb_disk("px-1", DiskFaults(delay=0.05))  # so it dies before it has synced an early promise
+    cluster.disturb_disk("px-1", DiskFaults(delay=0.05, loses_unsynced=True))  # so it loses an early promise
     for seq in range(0, 12, 2):
         await peers.propose(0, seq, "first")  # px-0 gets promises here, and may use them again for `seq + 1`
         await peers.until_decided(seq)
@@ -59,12 +74,8 @@ async def test_promises_survive(cluster: Cluster) -> None:
         cluster.cut("px-2", "px-0")
         cluster.hold("px-0", "px-1")
         await peers.propose(0, seq + 1, "old")
-        # In half of the runs, deliver the Prepare now. Then the late message is an Accept.
-        for _ in range(cluster.random.randrange(2)):
-            await cluster.sleep(0.02)
-            for held in cluster.held("px-0", "px-1"):
-                cluster.deliver("px-0", "px-1", held.number)
-            await cluster.sleep(0.02)
+        if seq % 4:  # deliver the Prepare now, so the late message is an Accept
+            await next_step(cluster, ("px-0", "px-1"))
         cluster.tap("px-1", Faults(delay=0.1), sources=["px-2"])
         await peers.propose(2, seq + 1, "new")
         await peers.until_decided(seq + 1, ["px-2"])
@@ -77,7 +88,7 @@ async def test_promises_survive(cluster: Cluster) -> None:
         part(cluster, "012")
 
 
-@graded(part="A+", points=1.5, within=60.0, rules="D6 D7")
+@graded(part="A+", points=1, within=60.0, rules="D6 D7")
 async def test_no_second_vote(cluster: Cluster) -> None:
     """Peers that lost their disks do not vote again.
 
@@ -143,7 +154,7 @@ async def test_decisions_are_learned_again(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="D15")
+@graded(part="A+", points=1, within=90.0, rules="D15")
 async def test_vote_on_a_lost_disk(cluster: Cluster) -> None:
     """A vote does not count if its disk was lost before the last vote came.
 
@@ -156,9 +167,7 @@ async def test_vote_on_a_lost_disk(cluster: Cluster) -> None:
     part(cluster, "012", "34")
     cluster.hold("px-0", "px-2")
     await peers.propose(0, 0, "old")
-    await cluster.sleep(0.05)
-    for held in cluster.held("px-0", "px-2"):  # Prepare
-        cluster.deliver("px-0", "px-2", held.number)
+    await next_step(cluster, ("px-0", "px-2"))  # Prepare
     await cluster.sleep(0.05)  # px-1 votes
     await cluster.kill("px-1")
     cluster.lose_disk("px-1")
@@ -209,6 +218,7 @@ class Writers:
             lambda: all(now > then for now, then in zip(self.counts, before, strict=True)),
             ANSWER_WITHIN,
             lambda: f"each of {len(before)} clerks to get an answer (answers so far: {before}, now {self.counts})",
+            every=0.005,
         )
 
     async def stop(self) -> None:
@@ -224,10 +234,11 @@ class Writers:
 async def test_server_alone(cluster: Cluster) -> None:
     """A single server dies again and again.
 
-    A group of one server has nobody else to ask, so it must recover everything from its own disk. The server is killed
-    at random moments under load, sometimes again while it starts. Each sync takes 20 ms, so the server often dies
-    before a sync is complete. Catches: an answer before the sync; a file that is overwritten instead of replaced; an
-    incomplete record at the end of a log; a value that is written without its entry in the duplicate table.
+    A group of one server has nobody else to ask, so it must recover everything from its own disk. It is killed under
+    load, during syncs that take 20 ms: when it adds to a file, at each step of replacing a file, and while it starts.
+    Of its unsynced changes, the disk keeps nothing, only the names of files, or half of the data. Last, the server is
+    killed at random moments. Catches: an answer before the sync; a file that is overwritten instead of replaced, or
+    renamed before its sync; an incomplete record at the end of a log; files that do not match after a crash.
     """
     service = await DurableService.start_with_disks(cluster, 1)
     other = await service.clerk("ck-other")
@@ -241,20 +252,30 @@ async def test_server_alone(cluster: Cluster) -> None:
         with suppress(ServerStopped):
             await cluster.restart("kv-0")
 
-    busy = cluster.spawn(replace_long_values())
-    cluster.disturb_disk("kv-0", DiskFaults(delay=0.02))
-    for _ in range(30 if cluster.world == "sim" else 12):
-        if cluster.random.random() < 0.5:
+    cluster.disturb_disk("kv-0", DiskFaults(delay=SHORT_SYNC))
+    remains: Remains
+    for remains in ("half", "half and zeros", "nothing"):
+        await writers.until_written()
+        await kill_during_sync(cluster, "kv-0", remains)
+        await service.restart(0)
+    busy = cluster.spawn(replace_long_values())  # so the server must shorten its log
+    for syncs in range(4):
+        for remains in ("nothing", "names"):
             await writers.until_written()
-        await cluster.sleep(cluster.random.uniform(0.0, 0.1))
+            await until_new_file(cluster, "kv-0", syncs, A_WHILE)
+            await kill_during_sync(cluster, "kv-0", remains)
+            await service.restart(0)
+        await writers.until_written()
         await service.kill(0)
-        if cluster.world == "sim" and cluster.random.random() < 0.3:  # real processes start too fast for this
-            start = cluster.spawn(restart_in_vain())
-            while not cluster.running("kv-0"):
-                await cluster.sleep(0.001)
-            await cluster.sleep(cluster.random.uniform(0.0, 0.08))
-            await service.kill(0)
-            await start
+        start = cluster.spawn(restart_in_vain())
+        await cluster.until(lambda: cluster.running("kv-0"), ANSWER_WITHIN, "kv-0 to start", every=0.002)
+        await until_new_file(cluster, "kv-0", syncs, A_WHILE)
+        await kill_during_sync(cluster, "kv-0", "names")
+        await start
+        await service.restart(0)
+    for _ in range(3):
+        await cluster.sleep(cluster.random.uniform(0.0, A_MOMENT))
+        await service.kill(0)
         await service.restart(0)
     cluster.cancel(busy)
     await writers.stop()
@@ -265,16 +286,20 @@ async def test_all_die_at_once(cluster: Cluster) -> None:
     """All servers die at once, under load.
 
     Three servers are killed at the same moment, as in a power failure. After the restart, all answered operations must
-    still be there. The first time, this happens before any request. Catches: an answer before a majority has synced;
-    data that is saved only from time to time; a server that mistakes an empty disk for a lost one.
+    still be there. The first time, this happens before any request. Then it happens three times right after an answer,
+    with slow disks that lose all unsynced changes, and three times at a random moment. Catches: an answer before a
+    majority has synced; data that is saved only from time to time; a server that mistakes an empty disk for a lost one.
     """
     service = await DurableService.start(cluster, 3, disks=True)
     await service.kill(0, 1, 2)
     await service.restart(0, 1, 2)
     writers = await Writers.start(service, 4)
-    for _ in range(10 if cluster.world == "sim" else 5):
+    for at_once in (True, False) * 3:
+        for name in service.servers:
+            cluster.disturb_disk(name, DiskFaults(delay=SHORT_SYNC, loses_unsynced=True) if at_once else DiskFaults())
         await writers.until_written()
-        await cluster.sleep(cluster.random.uniform(0.0, 0.05))
+        if not at_once:
+            await cluster.sleep(cluster.random.uniform(0.0, 0.05))
         await service.kill(0, 1, 2)
         await service.restart(0, 1, 2)
     await writers.stop()
@@ -309,13 +334,15 @@ async def test_two_disks_lost_at_once(cluster: Cluster) -> None:
 async def test_stale_server_is_not_enough(cluster: Cluster) -> None:
     """A server that lost its disk does not rely on a single other one.
 
-    kv-0 and kv-1 execute twenty Appends, and kv-2 is cut off. Then kv-1 loses its disk, and can reach only kv-2. A Get
-    must wait until kv-0 is back. Catches: a server that gets its data, or its promises and votes, only from the first
-    server that replies.
+    kv-0 and kv-2 execute one Append. Then kv-2 is cut off, and kv-0 and kv-1 execute twenty more. kv-1 loses its disk,
+    and can reach only kv-2. A Get must wait until kv-0 is back. Catches: a server that gets its data, or its promises
+    and votes, only from the first server that replies; one that votes again as soon as it hears of a decision.
     """
     service = await DurableService.start_with_disks(cluster, 3)
     ck = await service.clerk("ck-1", 0, 1)
-    await service.append(ck, "k", "old ")
+    service.part("02", "1")  # so kv-2 cannot forget this decision: it never hears that kv-1 is done with it
+    await service.append(await service.clerk("ck-at-2", 2), "k", "old ")
+    await cluster.sleep(A_MOMENT)
     service.part("01", "2")
     expected = "old "
     for number in range(20):
@@ -365,8 +392,9 @@ async def test_killed_while_it_recovers(cluster: Cluster) -> None:
     """A server dies while it recovers.
 
     kv-2 is cut off and misses 400,000 bytes, and kv-1 loses its disk. While kv-1 gets data from kv-0, it is killed
-    again and again, but keeps its new disk. Then kv-1 can reach only kv-2, and a Get must wait until kv-0 is back.
-    After the recovery, kv-0 dies. Catches: a restarted server that mistakes a part of the data for all of it.
+    four times, each time one step later, but keeps its new disk. Then kv-1 can reach only kv-2, and a Get must wait
+    until kv-0 is back. After the recovery, kv-0 dies. Catches: a restarted server that mistakes a part of the data for
+    all of it.
     """
     service = await DurableService.start_with_disks(cluster, 3)
     notebook = await Notebook.open(service)
@@ -375,10 +403,17 @@ async def test_killed_while_it_recovers(cluster: Cluster) -> None:
     for number in range(20):
         await notebook.put(f"k{number}", 20_000)
     await service.kill(1, and_disk=True)
-    for _ in range(10 if cluster.world == "sim" else 4):
+    links = [("kv-0", "kv-1"), ("kv-1", "kv-0")]
+    for steps in range(4):
+        for link in links:
+            cluster.hold(*link)
         await service.restart(1)
-        await cluster.sleep(0.001 * 10 ** cluster.random.uniform(0.0, 2.0))
+        for _ in range(steps):
+            await next_requests(cluster, *links)
+        await cluster.sleep(A_MOMENT / 4)  # time to write what it has got
         await service.kill(1)
+        for link in links:
+            cluster.release(*link)
     service.part("0", "12")
     await service.restart(1)
     other = await service.clerk("ck-2", 1, 2)
@@ -425,9 +460,10 @@ async def test_disks_fail(cluster: Cluster) -> None:
 async def test_flipped_bit(cluster: Cluster) -> None:
     """A damaged disk gives no wrong answers.
 
-    Two of three servers execute five Puts. Then one of them dies, and one bit on its disk changes. When it restarts, it
-    first reaches only the server that missed the Puts, and then both others. Catches: a server that uses data from its
-    disk without a checksum; one that ignores everything after the damaged place, although it has voted there.
+    Two of three servers execute five Puts. Then one of them dies, and one bit on its disk changes: three times in the
+    last value, and three times anywhere. When it restarts, it first reaches only the server that missed the Puts, and
+    then both others. Catches: a server that uses data from its disk without a checksum; one that ignores everything
+    after the damaged place, although it has voted there.
     """
     service = await DurableService.start_with_disks(cluster, 3)
     notebook = await Notebook.open(service)
@@ -439,7 +475,10 @@ async def test_flipped_bit(cluster: Cluster) -> None:
             await notebook.put(f"k{number}", 300)
         await service.put(notebook.ck, "end", "")  # A damaged last record could look like an unfinished write.
         await service.kill(damaged)
-        cluster.flip_bit(service.servers[damaged], near=notebook.values["k4"] if turn < 4 else "")
+        if turn < 3:
+            flip_bit_of(cluster, service.servers[damaged], notebook.values["k4"])
+        else:
+            cluster.flip_bit(service.servers[damaged], near=notebook.values["k4"] if turn == 3 else "")
         service.part(f"{damaged}{stale}", f"{other}")
         await service.restart(damaged)
         get = cluster.spawn(at[damaged].get("k4"))
@@ -504,17 +543,18 @@ async def test_space_under_load(cluster: Cluster) -> None:
 async def test_attack_on_disks(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer, or to a loss.
 
-    Servers die, restart and are paused, links fail, and disks are slow, full or cannot sync. Several of these failures
-    happen at the same time. One of the servers may also lose its disk. No answer may contradict an earlier one. After
-    the failures, all requests must be answered. Catches: mistakes that need two failures at the same time.
+    One server loses its disk while another one dies. Before and after that, the seed chooses failures, several at the
+    same time: servers die, restart and are paused, links fail, and disks are slow, full or cannot sync. No answer may
+    contradict an earlier one. After the failures, all requests must be answered. Catches: mistakes that need two
+    failures at the same time.
     """
     random = cluster.random
     service = await DurableService.start_with_disks(cluster, random.choice([3, 3, 5]))
-    attack = Attack(cluster, service.servers, lost_disks=random.choice([0, 1]))
+    attack = Attack(cluster, service.servers, lost_disks=1)
     clerks = [await service.clerk(f"ck-{client}") for client in range(3)]
     over = asyncio.Event()
     busy = [cluster.spawn(use_shared_keys(ck, over)) for ck in clerks]
-    await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
+    await rage_with_deaths(attack, service.servers)
     over.set()
     for ck, task in zip(clerks, busy, strict=True):
         await service.finish(
@@ -523,4 +563,3 @@ async def test_attack_on_disks(cluster: Cluster) -> None:
     at = await service.clerk_each()
     for key in "abc":
         await service.check_same(at, key)
-    cluster.sometimes("a server dies", bool(attack.killed))

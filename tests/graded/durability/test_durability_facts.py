@@ -51,7 +51,7 @@ async def test_promise_without_a_vote(cluster: Cluster) -> None:
         await peers.until_decided(seq, ["px-0", "px-2"])
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="D1")
+@graded(part="A+", points=1, within=60.0, rules="D1")
 async def test_own_promise(cluster: Cluster) -> None:
     """A proposer counts its own promise only when it is on the disk.
 
@@ -104,7 +104,7 @@ async def test_votes_survive_two_restarts(cluster: Cluster) -> None:
         await peers.until_decided(seq, ["px-0"])  # a second decision fails here
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="D6 D7")
+@graded(part="A+", points=1, within=90.0, rules="D6 D7")
 async def test_late_accept_after_recovery(cluster: Cluster) -> None:
     """A peer that lost its disk still refuses an old Accept.
 
@@ -140,8 +140,9 @@ async def test_late_append(cluster: Cluster) -> None:
     """An Append is not executed again after two restarts, or on new disks.
 
     The replies to an Append are lost, and then its clerk is cut off. All servers restart twice, and get the Append
-    again. The test repeats this, but now each server in turn loses its disk before the restarts. Catches: a duplicate
-    table that is missing in a snapshot, or in the state that a recovering server gets.
+    again. The test repeats this, but now each server in turn loses its disk before the restarts, and its first requests
+    after that are slow. Catches: a duplicate table that is missing in a snapshot, or in the state that a recovering
+    server gets; a recovery that counts as complete before the state is on the new disk.
     """
     service = await DurableService.start_with_disks(cluster, 3)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -157,7 +158,7 @@ async def test_late_append(cluster: Cluster) -> None:
         service.corner(ck)
         await service.append(other, key, "y")
         for name in unlucky:
-            await replace_disk(cluster, name)
+            await replace_disk(cluster, name, slow=service.servers)
         await restart_twice(cluster, *service.servers)
         for name in service.servers:
             cluster.untap(name)
