@@ -1,10 +1,31 @@
 """The sharded key/value service with disks, for the graded tests of the suite `sharddurability`."""
 
+from enum import IntEnum
+from itertools import product
+from typing import Final
+
 from common.protocol import DEFAULT_SHARDS, Move
 from labs.cluster import Clerk, Cluster
 from labs.cluster.grading import expect_equal, token
-from labs.services.durability import restart_without_clerks
-from labs.services.shardkv import KEYS, Service
+from labs.cluster.operations import A_WHILE
+from labs.services.durability import next_requests, restart_without_clerks, watch
+from labs.services.shardkv import KEYS, Service, state_of
+
+MOST_STEPS: Final = 20
+"""A test that waits for a stage of a move delivers at most this many rounds of messages."""
+
+
+class Stage(IntEnum):
+    """How far the move of a shard has got."""
+
+    OFFERED = 0
+    """The first request between the two groups is on its way."""
+    PARTLY_THERE = 1
+    """The new group has some keys. If it takes a shard only as a whole, it has all of them."""
+    THERE = 2
+    """The new group serves the shard."""
+    DELETED = 3
+    """The old group has deleted the shard."""
 
 
 class DurableShards(Service):
@@ -35,6 +56,30 @@ class DurableShards(Service):
     async def restart(self, *names: str) -> None:
         """Start dead servers again, at the same time."""
         await self.cluster.gather(*(self.cluster.restart(name) for name in names))
+
+    def links_between(self, one: int, other: int) -> list[tuple[str, str]]:
+        """Return the links between two groups, in both directions."""
+        return [*product(self.groups[one], self.groups[other]), *product(self.groups[other], self.groups[one])]
+
+    async def advance(self, shard: int, source: int, target: int, stage: Stage) -> None:
+        """Deliver the requests between two groups step by step, until a move has reached this stage.
+
+        The test must hold back `links_between` these groups. It is no failure if the move does not get so far.
+        """
+        cluster, links = self.cluster, self.links_between(source, target)
+        await watch(cluster, lambda: any(cluster.held(*link) for link in links), A_WHILE)
+        for _ in range(MOST_STEPS):
+            if await self._stage(shard, source, target) >= stage:
+                return
+            await next_requests(cluster, *links)
+
+    async def _stage(self, shard: int, source: int, target: int) -> Stage:
+        said = await self.look()
+        old, new = ([said[name] for name in self.groups[gid] if name in said] for gid in (source, target))
+        if any(state_of(each, shard) == "serving" for each in new):
+            return Stage.DELETED if any(state_of(each, shard) == "gone" for each in old) else Stage.THERE
+        has_keys = any(has.shard == shard and has.keys for each in new for has in each.shards)
+        return Stage.PARTLY_THERE if has_keys else Stage.OFFERED
 
     async def append_all(self, ck: Clerk) -> None:
         """Append a random number to one key in each shard."""

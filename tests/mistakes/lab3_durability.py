@@ -30,7 +30,7 @@ MISTAKES = [
                 """,
             ),
         ),
-        ("test_old_group_dies_during_a_move", "test_attack_on_shards_and_disks"),
+        ("test_old_group_dies_during_a_move", "test_move_survives_two_restarts"),
     ),
     Mistake(
         "",
@@ -47,7 +47,7 @@ MISTAKES = [
                 """,
             ),
         ),
-        ("test_attack_on_shards_and_disks",),
+        ("test_move_back_after_two_restarts",),
     ),
     Mistake(
         "",

@@ -78,6 +78,6 @@ MISTAKES = [
                 """,
             ),
         ),
-        ("test_old_group_dies_during_a_move",),
+        ("test_new_group_dies_during_a_move",),
     ),
 ]

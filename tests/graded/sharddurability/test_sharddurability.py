@@ -69,7 +69,7 @@ async def test_dead_replicas_return(cluster: Cluster) -> None:
     service = await DurableShards.start(cluster, 3, A)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "b")
-    await service.kill(*(cluster.random.choice(group) for group in service.groups.values()))
+    await service.kill(service.groups[A][1], service.groups[B][0], service.groups[C][2])
     await service.append_all(ck)
     for gid in (B, C):
         await service.join(gid)

@@ -8,9 +8,9 @@ from labs.cluster.attack import Attack
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
 from labs.cluster.grading import check_appends, expect_equal, graded, token
-from labs.cluster.operations import ANSWER_WITHIN, use_shared_keys
-from labs.services.durability import RECOVERY
-from labs.services.sharddurability import DurableShards
+from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, use_shared_keys
+from labs.services.durability import RECOVERY, drop_held, rage_with_deaths
+from labs.services.sharddurability import DurableShards, Stage
 from labs.services.shardkv import KEYS, SETTLE_WITHIN, A, B, change_at_random, state_of
 
 SUITE = "sharddurability"
@@ -30,7 +30,7 @@ async def test_masters_restart(cluster: Cluster) -> None:
         if number % 3 == 0:
             await service.join(B)
         elif number % 3 == 1:
-            await service.move(configs[-1].shards.index(A), B)
+            await service.move(await service.shard_at(A), B)
         else:
             await service.leave(B)
         await service.kill(*service.masters)
@@ -45,38 +45,53 @@ async def test_masters_restart(cluster: Cluster) -> None:
 
 
 async def die_during_moves(cluster: Cluster, *, old: bool = False, new: bool = False) -> None:
-    """Move a large shard back and forth. Each time, its old group, its new group or both die during the move."""
+    """Move a large shard back and forth. Its old group, its new group or both die, each time at a later stage."""
     service = await DurableShards.start(cluster, 2, A, B)
     ck, writer = await service.clerk("ck-1"), await service.clerk("ck-2")
     shard = await service.shard_at(A)
     values = {f"{KEYS[shard]}-{number}": str(number) * 50_000 for number in range(8)}
     for key, value in values.items():
         await service.put(ck, key, value)
-    for one, other in ((A, B), (B, A)):
-        for name in service.groups[one]:
-            cluster.tap(name, Faults(delay=0.02), sources=service.groups[other])
-    rounds = 6 if cluster.world == "sim" else 3
-    for number in range(rounds):
+    key, links = KEYS[shard], service.links_between(A, B)
+    for number, stage in enumerate(Stage):
         source, target = (B, A) if number % 2 else (A, B)
         victims = (service.groups[source] if old else []) + (service.groups[target] if new else [])
-        append = cluster.spawn(writer.append(KEYS[shard], token(0, number)))
+
+        async def executed(text: str = token(0, number)) -> bool:
+            return text in await service.get(ck, key)
+
+        for name in service.servers():
+            cluster.tap(name, Faults(reply_lost=1.0), sources=[writer.name])
+        append = cluster.spawn(writer.append(key, token(0, number)))
+        await cluster.until(executed, ANSWER_WITHIN, f'Append("{key}", …) to be executed, although its reply is lost')
+        service.corner(writer, *service.masters)
+        for link in links:
+            cluster.hold(*link)
         await service.move(shard, target)
-        await cluster.sleep(0.01 * 10 ** cluster.random.uniform(0.0, 1.7))
+        if stage in (Stage.PARTLY_THERE, Stage.DELETED):
+            await service.advance(shard, source, target, Stage.PARTLY_THERE)
+            await cluster.sleep(0.7 * A_WHILE)  # so idle servers write a snapshot in the middle of the move
+        await service.advance(shard, source, target, stage)
         await service.kill(*victims)
-        await cluster.sleep(cluster.random.choice([0.0, 0.5]))
+        drop_held(cluster, *links)
+        for name in service.servers():
+            cluster.untap(name)
         await service.restart(*victims)
-        await service.finish(append, f'Append("{KEYS[shard]}", …) by ck-2, after all servers had restarted,')
         await service.settle()
+        service.free(writer)
+        await service.finish(append, f'Append("{key}", …) by ck-2, after all servers had restarted,')
     await service.check_all(ck, values, "all servers have restarted with their disks")
-    check_appends(f'Get("{KEYS[shard]}") by ck-1', await service.get(ck, KEYS[shard]), [rounds])
+    check_appends(f'Get("{key}") by ck-1', await service.get(ck, key), [len(Stage)])
 
 
 @graded(part="A+", points=1, within=180.0, rules="D2 D3")
 async def test_old_group_dies_during_a_move(cluster: Cluster) -> None:
     """The old group of a shard dies during the move.
 
-    All its servers are killed at a random moment of the move, and restart with their disks. Catches: a group that
-    forgets that it must still send a shard; a group that serves a shard again although it has already sent it.
+    A large shard moves four times, each time after an Append whose reply is lost. All servers of the old group die when
+    the new group has nothing, a part, or all of the shard, and when they have deleted it. They restart with their
+    disks. Catches: a group that forgets that it must still send a shard; a group that serves a shard again although it
+    has already sent it.
     """
     await die_during_moves(cluster, old=True)
 
@@ -85,8 +100,9 @@ async def test_old_group_dies_during_a_move(cluster: Cluster) -> None:
 async def test_new_group_dies_during_a_move(cluster: Cluster) -> None:
     """The new group of a shard dies during the move.
 
-    All its servers are killed at a random moment of the move, and restart with their disks. Catches: a shard of which
-    the new group has only a part; a duplicate table that is not saved with the shard.
+    A large shard moves four times, each time after an Append whose reply is lost. All servers of the new group die when
+    they have nothing, a part, or all of the shard, and when the old group has deleted it. They restart with their
+    disks. Catches: a shard of which the new group has only a part; a duplicate table that is not saved with the shard.
     """
     await die_during_moves(cluster, new=True)
 
@@ -95,8 +111,9 @@ async def test_new_group_dies_during_a_move(cluster: Cluster) -> None:
 async def test_both_groups_die_during_a_move(cluster: Cluster) -> None:
     """Both groups of a shard die during the move.
 
-    All their servers are killed at a random moment of the move, and restart with their disks.
-    Catches: two groups that wait for each other after a restart; a shard that both groups serve, or none.
+    A large shard moves four times, each time after an Append whose reply is lost. All servers of both groups die when
+    the new group has nothing, a part, or all of the shard, and when the old group has deleted it. They restart with
+    their disks. Catches: two groups that wait for each other after a restart; a shard that both groups serve, or none.
     """
     await die_during_moves(cluster, old=True, new=True)
 
@@ -114,7 +131,7 @@ async def test_kept_until_durable(cluster: Cluster) -> None:
     await service.append_all(ck)
     shard = await service.shard_at(A)
     for name in service.groups[B]:
-        cluster.disturb_disk(name, DiskFaults(delay=0.2))
+        cluster.disturb_disk(name, DiskFaults(delay=0.2, loses_unsynced=True))
     await service.move(shard, B)
     await service.until(
         lambda said: any(state_of(said[name], shard) == "gone" for name in service.groups[A] if name in said),
@@ -159,23 +176,23 @@ async def test_lost_disks(cluster: Cluster) -> None:
 async def test_attack_on_shards_and_disks(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer, or to a loss.
 
-    While shards move, masters and servers die, restart and are paused, links fail, and disks are slow, full or cannot
-    sync. Several of these failures happen at the same time. One of the servers may also lose its disk. No answer may
-    contradict an earlier one. After the failures, all requests must be answered, and each shard must be at exactly one
-    group. Catches: mistakes that need two failures at the same time.
+    While shards move, a master or server loses its disk, and another one of its group dies. Before and after that, the
+    seed chooses failures, several at the same time: masters and servers die, restart and are paused, links fail, and
+    disks are slow, full or cannot sync. No answer may contradict an earlier one. After the failures, all requests must
+    be answered, and each shard must be at exactly one group. Catches: mistakes that need two failures at the same time.
     """
     random = cluster.random
     service = DurableShards(cluster, random.choice([2, 2, 3]))
     await service.start_all()
     await service.master_clerk("mck-1")
     await service.join(A)
-    attack = Attack(cluster, service.everybody, lost_disks=random.choice([0, 1]))
+    attack = Attack(cluster, service.everybody, lost_disks=1)
     over = asyncio.Event()
     busy = {name: cluster.spawn(change_at_random(service, name, over)) for name in ("mck", "mck-1")}
     for number in range(3):
         ck = await service.clerk(f"ck-{number}")
         busy[ck.name] = cluster.spawn(use_shared_keys(ck, over, KEYS[:4]))
-    await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
+    await rage_with_deaths(attack, service.masters, *service.groups.values())
     over.set()
     for name, task in busy.items():
         what = f"the last request of {name}, after all failures had ended,"
@@ -184,4 +201,3 @@ async def test_attack_on_shards_and_disks(cluster: Cluster) -> None:
     clerks = [await service.clerk(f"reader-{number}") for number in range(2)]
     for key in KEYS[:4]:
         await service.check_same(clerks, key)
-    cluster.sometimes("a server dies", bool(attack.killed))

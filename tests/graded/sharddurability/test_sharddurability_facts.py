@@ -1,48 +1,46 @@
 """The sharded service with disks: moves and executed requests after two restarts, or after lost disks."""
 
-from itertools import product
-
 from common.protocol import Move, Query
 from labs.cluster import Clerk, Cluster
 from labs.cluster.faults import Faults
 from labs.cluster.grading import expect_equal, graded
 from labs.cluster.operations import ANSWER_WITHIN
-from labs.services.durability import RECOVERY, next_step, replace_disk, restart_twice
-from labs.services.sharddurability import DurableShards
+from labs.services.durability import RECOVERY, drop_held, replace_disk, restart_twice
+from labs.services.sharddurability import DurableShards, Stage
 from labs.services.shardkv import KEYS, A, B
 
 SUITE = "sharddurability"
 
 
 async def interrupt_moves(cluster: Cluster, *, back: bool) -> None:
-    """Stop each move of a large shard one step later, and restart both groups twice. With `back`, undo the move."""
+    """Stop each move of a large shard one stage later, and restart both groups twice. With `back`, undo the move."""
     service = await DurableShards.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     shard = await service.shard_at(A)
     values = {f"{KEYS[shard]}-{number}": str(number) * 50_000 for number in range(7)}
     for key, value in values.items():
         await service.put(ck, key, value)
-    links = [*product(service.groups[A], service.groups[B]), *product(service.groups[B], service.groups[A])]
+    links = service.links_between(A, B)
     source, target = A, B
-    for steps in range(5) if cluster.world == "sim" else (0, 3):
+    for stage in (Stage.OFFERED, Stage.PARTLY_THERE, Stage.THERE):
         for link in links:
             cluster.hold(*link)
         await service.move(shard, target)
         await service.until_leaving(shard, source)
-        for _ in range(steps):
-            await next_step(cluster, *links)
+        await service.advance(shard, source, target, stage)
         await restart_twice(cluster, *service.servers())
         if back:
             await service.move(shard, source)
         else:
+            drop_held(cluster, *links)  # or requests from before the restarts could complete the move
             source, target = target, source
         await cluster.sleep(0.5)
         for link in links:
             cluster.release(*link)
         await service.settle()
         await service.check_all(ck, values, "all servers have restarted with their disks")
-        values[KEYS[shard]] = str(steps)
-        await service.put(ck, KEYS[shard], str(steps))
+        values[KEYS[shard]] = stage.name
+        await service.put(ck, KEYS[shard], stage.name)
 
 
 @graded(part="A+", points=1, within=180.0, rules="D3 D8")
@@ -50,8 +48,9 @@ async def test_move_survives_two_restarts(cluster: Cluster) -> None:
     """A move continues after two restarts.
 
     While a large shard moves, its two groups are cut off from each other, and restart twice. When they are connected
-    again, the move must end without any request. Each round interrupts the move at a later step. Catches: a snapshot
-    without the shards that are leaving or arriving; a transfer that starts only when its log entry is applied.
+    again, the move must end without any request. This happens three times: when the new group has nothing, a part, or
+    all of the shard. Catches: a snapshot without the shards that are leaving or arriving; a transfer that starts only
+    when its log entry is applied.
     """
     await interrupt_moves(cluster, back=False)
 
@@ -61,8 +60,8 @@ async def test_move_back_after_two_restarts(cluster: Cluster) -> None:
     """A shard can move back after two restarts.
 
     While a large shard moves, its two groups are cut off from each other, and restart twice. The shard is moved back
-    before they are connected again. Each round interrupts the move at a later step. Catches: a group that forgets that
-    it has sent a shard, and serves its old copy again.
+    before they are connected again. This happens three times: when the new group has nothing, a part, or all of the
+    shard. Catches: a group that forgets that it has sent a shard, and serves its old copy again.
     """
     await interrupt_moves(cluster, back=True)
 

@@ -29,7 +29,8 @@ async def test_only_disks_are_needed(cluster: Cluster) -> None:
     expect_equal(f"counting the shards of group {B}", len(moved), len(KEYS) // 2)
 
     def arrived(said: dict[str, Shards]) -> bool:
-        return all(any(state_of(said[name], shard) == "serving" for name in service.groups[B]) for shard in moved)
+        new = [said[name] for name in service.groups[B] if name in said]
+        return all(any(state_of(each, shard) == "serving" for each in new) for shard in moved)
 
     await service.until(arrived, f"group {B} to serve the shards {moved}")
     await cluster.sleep(A_WHILE)
@@ -98,16 +99,17 @@ async def test_missed_moves(cluster: Cluster) -> None:
 async def test_groups_die_under_load(cluster: Cluster) -> None:
     """Whole groups die while clients append and move shards.
 
-    Four clients append to their own keys, read them, and move random shards. Requests and replies get lost, and the
-    masters or a group die and restart four times. Catches: operations that are lost or executed again; a shard that no
-    group has, or two groups have, because a group died before it got the reply to a transfer.
+    Four clients append to their own keys, read them, and move random shards. Requests and replies get lost. The masters
+    die and restart once, and so does each group, and then one of the three again. Catches: operations that are lost or
+    executed again; a shard that no group has, or two groups have, because a group died before it got the reply to a
+    transfer.
     """
     service = await DurableShards.start(cluster, 2, A, B)
     service.tap(UNRELIABLE)
     busy = [cluster.spawn(service.append_and_move(client, 5)) for client in range(4)]
-    for _ in range(4):
+    groups = [service.masters, *service.groups.values()]
+    for group in (*cluster.random.sample(groups, 3), cluster.random.choice(groups)):
         await cluster.sleep(cluster.random.uniform(0.0, 0.3))
-        group = cluster.random.choice([service.masters, *service.groups.values()])
         await service.kill(*group)
         await service.restart(*group)
     for client, task in enumerate(busy):
