@@ -6,6 +6,7 @@ a < b < c, group A coordinates every operation on a.
 
 import asyncio
 from collections.abc import Callable, Sequence
+from functools import partial
 from itertools import count, permutations
 from typing import Any, Final, NamedTuple
 
@@ -61,7 +62,9 @@ class Store(Service):
     async def key_at(self, gid: int, letters: str) -> str:
         """Return the first of these letters that belongs to the group."""
         config = await self.config()
-        return next(key for key in letters if config.shards[shard(key)] == gid)
+        keys = [key for key in letters if config.shards[shard(key)] == gid]
+        assert keys, f"group {gid} has no shard, although the master must divide them: {config}"
+        return keys[0]
 
     async def write(self, values: dict[str, str]) -> None:
         """Do a MultiPut."""
@@ -773,8 +776,9 @@ async def disturb(store: Store, kind: str, name: str, key: str) -> None:
 async def test_attack(cluster: Cluster) -> None:
     """An attack without rules.
 
-    Four clients share eight keys. Messages to the groups are lost, late and doubled. Shards move, groups leave and
-    join, and servers are killed, paused and cut off. When the faults end, everything must finish.
+    Four clients share eight keys. Messages to the groups are lost, late and doubled. In random order, and each at least
+    once, shards move, a group leaves, a group is cut off, and servers are killed, paused and cut off. A group may also
+    join again. When the faults end, everything must finish.
 
     Catches: mistakes that need several faults at once.
     """
@@ -786,13 +790,17 @@ async def test_attack(cluster: Cluster) -> None:
         cluster.tap(name, EVIL, sources=[*outsiders, *(ck.name for ck in clerks)])
     clients = cluster.spawn(cluster.gather(*(use_at_random(ck, keys, over) for ck in clerks)))
 
-    def draw() -> list[str]:
-        kind = random.choice(["move", "move", "move", "leave or join", "kill", "pause", "cut server", "cut group"])
-        return [kind, random.choice(store.servers()), random.choice(keys)]
+    kinds = ["move", "move", "move", "leave or join", "kill", "pause", "cut server", "cut group"]
+    kinds += random.sample(kinds, 2)
+    random.shuffle(kinds)
 
-    for _step in range(8):
+    def draw(kind: str) -> list[str]:
+        servers = store.servers(*store.groups[A]) if kind == "leave or join" else store.servers()
+        return [kind, random.choice([name for name in servers if cluster.running(name)]), random.choice(keys)]
+
+    for kind in kinds:
         await cluster.sleep(A_MOMENT)
-        await disturb(store, *cluster.choose("faults", draw, ["nothing", store.groups[A][0], ""]))
+        await disturb(store, *cluster.choose("faults", partial(draw, kind), ["nothing", store.groups[A][0], ""]))
     over.set()
     store.tap(NONE)
     await store.finish(clients, "an operation, after the faults had ended,", 30)
