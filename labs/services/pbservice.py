@@ -9,6 +9,7 @@ from labs.cluster import Clerk, Cluster, NotInTime
 from labs.cluster.faults import UNRELIABLE
 from labs.cluster.grading import NO_START, check_appends, expect_equal, random_text
 from labs.cluster.operations import Asking, append_tokens
+from labs.services.viewservice import check_number
 
 VIEW_WITHIN: Final = 5.0
 """Seconds within which the view must change after a server starts or dies. The original tests allowed 1 to 1.5."""
@@ -77,12 +78,19 @@ class Service(Asking):
     # --- views -------------------------------------------------------------------------------------------------------
 
     async def view(self) -> View:
-        """Return the current view of the view server."""
-        return await self.cluster.call("vs", GetView())
+        """Return the current view of the view server. Raises `AssertionError` if such a view is impossible."""
+        view = await self.cluster.call("vs", GetView())
+        check_number("GetView()", view)
+        for name in filter(None, (view.primary, view.backup)):
+            if name == "vs" or name not in self.cluster.names or not self.cluster.may_call("vs", name):
+                raise AssertionError(f"GetView() gave {view}, but there is no key/value server named {name!r}")
+        if view.backup and view.primary in ("", view.backup):
+            raise AssertionError(f"GetView() gave {view}, but a view with a backup needs another server as primary")
+        return view
 
     async def situation(self) -> str:
         """Return the current view as text."""
-        return str(await self.view())
+        return str(await self.cluster.call("vs", GetView()))
 
     async def until(self, condition: Callable[[View], bool], what: str) -> View:
         """Wait for a view that meets the condition, and return it. `what` describes the condition in error messages."""
@@ -102,6 +110,14 @@ class Service(Asking):
             lambda view: (view.primary, view.backup) == (primary, backup),
             f"{primary} to be primary with {backup or 'no server'} as backup",
         )
+
+    async def until_backup(self) -> View:
+        """Wait for a view that has both a primary and a backup."""
+        return await self.until(lambda view: bool(view.backup), "a view with a primary and a backup")
+
+    def idle_in(self, view: View) -> str:
+        """Return the first server that is not in this view. The service must have at least three servers."""
+        return next(name for name in self.servers if name not in (view.primary, view.backup))
 
     async def until_replaced(self, before: View, when: str) -> View:
         """Wait for a view after `before` that has both a primary and a backup."""
@@ -123,7 +139,7 @@ class Service(Asking):
         A test cannot see the end of a transfer. So it puts a value, which the primary answers only when its backup has
         the data. It uses a new clerk, because an old clerk might first ask a server that is no longer primary.
         """
-        view = await self.view()
+        view = await self.until(lambda view: bool(view.primary), "a view with a primary")
         await self._until_pinged(view.primary)
         self._probes += 1
         probe = await self.clerk(f"probe-{self._probes}")
@@ -171,7 +187,7 @@ class Service(Asking):
 
     async def expect_no_answer_alone(self, ck: Clerk, seconds: float = A_WHILE) -> None:
         """Check that a Put is answered only after a time in which primary and backup hear nothing from each other."""
-        view = await self.view()
+        view = await self.until_backup()
         pair = [view.primary, view.backup]
         for name in pair:
             self.cluster.tap(name, sources=pair)
@@ -261,10 +277,10 @@ async def crash_and_restart(service: Service, over: asyncio.Event, at_once: bool
     cluster = service.cluster
     parts = ["primary", "primary", "backup", "backup", "idle"]
     cluster.random.shuffle(parts)
+    await service.settle()  # if the primary is the first to crash, its backup must have the data by then
     for part in parts:
-        before = await service.view()
-        players = {"primary": before.primary, "backup": before.backup}
-        players["idle"] = next(name for name in service.servers if name not in players.values())
+        before = await service.until_backup()
+        players = {"primary": before.primary, "backup": before.backup, "idle": service.idle_in(before)}
         await service.crash(players[part], before, at_once)
     over.set()
 

@@ -58,6 +58,7 @@ class Players:
         return view
 
     def _seen(self, view: View) -> View:
+        check_number("The view service", view)
         if not self.views or self.views[-1] != view:
             self.views.append(view)
         return view
@@ -140,6 +141,12 @@ async def play(cluster: Cluster, scenario: Scenario, exact: bool = False) -> Non
             if attempt == attempts:
                 raise
         await cluster.kill(players.viewserver)
+
+
+def check_number(what: str, view: View) -> None:
+    """Raise `AssertionError` if the number of this view is negative, or if no test could cause so many views."""
+    if not 0 <= view.viewnum < 2**62:
+        raise AssertionError(f"{what} gave {view}, but views are numbered 0, 1, 2 and so on")
 
 
 def differs(view: View) -> Callable[[View], bool]:

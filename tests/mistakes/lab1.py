@@ -263,6 +263,26 @@ VIEW_SERVICE = [
         ("test_death_after_five_intervals",),
     ),
     Mistake(
+        "VS10",
+        "dead at the fifth tick",
+        "The first tick can come right after the Ping, so only four intervals are complete.",
+        (
+            Edit(VIEWS, "TICKS_PER_PING = 4", "TICKS_PER_PING = 1"),
+            Edit(VIEWS, "DEAD_TICKS = DEAD_PINGS * TICKS_PER_PING + 1", "DEAD_TICKS = DEAD_PINGS"),
+        ),
+        ("test_death_after_five_intervals",),
+    ),
+    Mistake(
+        "VS10",
+        "dead at the seventh tick",
+        "Clerks wait up to seven intervals.",
+        (
+            Edit(VIEWS, "TICKS_PER_PING = 4", "TICKS_PER_PING = 1"),
+            Edit(VIEWS, "DEAD_TICKS = DEAD_PINGS * TICKS_PER_PING + 1", "DEAD_TICKS = DEAD_PINGS + 2"),
+        ),
+        ("test_death_after_five_intervals",),
+    ),
+    Mistake(
         "VS11",
         "an idle server is promoted when both are dead",
         "It never had the data.",
@@ -783,7 +803,7 @@ TRANSFER = [
         "a transfer in several parts is over after the first",
         "The backup lacks the data of the other parts.",
         (Edit(REPLICA, "if len(self._parts) == request.parts:", "if self._parts:"),),
-        ("test_appends_during_transfer",),
+        ("test_appends_during_transfer", "test_primary_dies_around_transfer"),
     ),
     Mistake(
         "PB25",
@@ -1263,6 +1283,13 @@ LATE_AND_COSTLY = [
                 """,
             ),
         ),
+        ("test_lost_pings",),
+    ),
+    Mistake(
+        "",
+        "a server waits a second for the reply to a Ping",
+        "If one Ping is lost without an error, the server counts as dead.",
+        (Edit(SERVER, "PING_TIMEOUT: Final = 2 * PING_INTERVAL", "PING_TIMEOUT: Final = 1.0"),),
         ("test_lost_pings",),
     ),
     Mistake(

@@ -9,7 +9,7 @@ from labs.simulation.sim_cluster import SimCluster
 from tests.graded.lab1 import test_pbservice_faults
 
 
-@pytest.mark.parametrize(("late", "status"), [(0.0, "failed"), (0.01, "inconclusive")])
+@pytest.mark.parametrize(("late", "status"), [(0.0, "failed"), (0.02, "inconclusive")])
 def test_a_server_that_seems_dead_is_blamed_only_on_a_calm_machine(
     monkeypatch: pytest.MonkeyPatch, late: float, status: str
 ) -> None:

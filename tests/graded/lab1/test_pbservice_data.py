@@ -4,10 +4,10 @@ The starting state is the same as in `test_pbservice.py`.
 """
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Final
 
-from common.protocol import PING_INTERVAL, Ping
+from common.protocol import DEAD_PINGS, PING_INTERVAL, Ping, View
 from labs.cluster import Clerk, Cluster, NotInTime
 from labs.cluster.faults import Faults
 from labs.cluster.grading import check_appends, expect_equal, graded, token
@@ -27,6 +27,9 @@ GUESTS: Final = 100
 """While a copy of a request is delayed, this many other clerks write."""
 BOTH_WAYS: Final = (("pb-1", "pb-2"), ("pb-2", "pb-1"))
 """The links between primary and backup. A primary may send its data to the backup, or the backup may ask for it."""
+
+HeldRequest = tuple[str, str, int]
+"""The sender, the receiver and the number of a held request."""
 
 # --- duplicates ------------------------------------------------------------------------------------------------------
 
@@ -218,6 +221,20 @@ async def test_lost_reply_of_backup(cluster: Cluster) -> None:
 # --- transfer --------------------------------------------------------------------------------------------------------
 
 
+def held_requests(cluster: Cluster) -> list[HeldRequest]:
+    """Return the held requests from pb-1 to pb-2, and then those from pb-2 to pb-1, each oldest first."""
+    return [(src, dst, held.number) for src, dst in BOTH_WAYS for held in cluster.held(src, dst)]
+
+
+def deliver_oldest(cluster: Cluster, besides: Collection[HeldRequest] = ()) -> bool:
+    """Deliver the first of `held_requests` that is not in `besides`. Return False if there is none."""
+    for request in held_requests(cluster):
+        if request not in besides:
+            cluster.deliver(*request)
+            return True
+    return False
+
+
 @graded(part="B+", points=1, within=60.0, rules="B5")
 async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     """A backup that did not get the data never serves.
@@ -244,25 +261,32 @@ async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
 async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
     """A backup that becomes primary has all the data.
 
-    pb-1 sends its data to a new backup over a link that loses most requests, and dies at a random moment. If pb-2
-    becomes primary, it must have everything. Catches: a backup that pings with the number of the new view before it has
-    all the data.
+    pb-1 is cut off from the view service before its new backup pb-2 has any data. So pb-2 becomes primary as soon as it
+    reports that it has the data. The first requests between the two arrive one by one, with time for Pings in between.
+    Then pb-1 dies. If pb-2 has become primary, it must have everything. Catches: a backup that pings with the number of
+    the new view before it has all the data.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
-    keys = [f"key-{number}" for number in range(50)]
-    for key in keys:
-        await ck.put(key, key)
+    values = {f"key-{number}": str(number % 10) * 30_000 for number in range(50)}
+    for key, value in values.items():
+        await ck.put(key, value)
     await service.add_server()
-    for src, dst in BOTH_WAYS:
-        cluster.tap(dst, Faults(request_lost=0.85), sources=[src])
+    for link in BOTH_WAYS:
+        cluster.hold(*link)
     await service.until_view("pb-1", "pb-2")
-    await cluster.sleep(cluster.random.uniform(0.0, 4 * PING_INTERVAL))
+    await cluster.until_sent("pb-1", "vs", 3, VIEW_WITHIN)  # pb-1 acknowledges the view
+    cluster.cut("pb-1", "vs")
+    await cluster.sleep((DEAD_PINGS + 2) * PING_INTERVAL)
+    for _ in range(6):
+        if (await service.view()).primary == "pb-2" or not deliver_oldest(cluster):
+            break
+        await cluster.sleep(3 * PING_INTERVAL)
     await cluster.kill("pb-1")
-    await cluster.sleep(A_WHILE)
+    await cluster.sleep(3 * PING_INTERVAL)
     if (await service.view()).primary == "pb-2":
-        for key in keys:
-            await service.check(ck, key, key, "pb-2 became primary, so pb-1 should have sent it all the data first")
+        for key, value in values.items():
+            await service.check(ck, key, value, "pb-2 became primary, so pb-1 should have sent it all the data first")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B9")
@@ -411,22 +435,21 @@ async def test_transfer_without_operations(cluster: Cluster) -> None:
     await service.check(other, "k", "D", "pb-1 had executed it before pb-2 started")
 
 
-async def deliver_some(cluster: Cluster) -> None:
-    """Deliver a few of the requests between pb-1 and pb-2, one after the other. A transfer may need only one."""
-    for delivered in range(cluster.random.randint(2, 4)):
+async def deliver_some(cluster: Cluster, count: int, besides: Collection[HeldRequest] = ()) -> None:
+    """Deliver this many requests between pb-1 and pb-2, one after the other, or fewer if no more come."""
+    for _ in range(count):
         try:
-            await cluster.until(
-                lambda: any(cluster.held(*link) for link in BOTH_WAYS),
-                A_WHILE if delivered else VIEW_WITHIN,
-                "pb-1 and pb-2 to send each other data",
-            )
+            await cluster.until(lambda: deliver_oldest(cluster, besides), A_WHILE, "a request between pb-1 and pb-2")
         except NotInTime:
-            if delivered:
-                return
-            raise
-        link = next(link for link in BOTH_WAYS if cluster.held(*link))
-        cluster.deliver(*link, cluster.held(*link)[0].number)
+            return
         await cluster.sleep(PING_INTERVAL / 4)
+
+
+async def begin_transfer(cluster: Cluster) -> None:
+    """Deliver the first two requests of a transfer. The first may have no data, or may already have all of it."""
+    await cluster.until(lambda: held_requests(cluster), VIEW_WITHIN, "pb-1 and pb-2 to send each other data")
+    await cluster.until_sent("pb-2", "vs", 2, VIEW_WITHIN)  # pb-2 learns that it is backup
+    await deliver_some(cluster, 2)
 
 
 @graded(part="B+", points=1, within=90.0, rules="B5 B9")
@@ -434,9 +457,9 @@ async def test_transfer_begins_again(cluster: Cluster) -> None:
     """A backup that leaves the view or restarts during a transfer gets all data again.
 
     First pb-2 restarts when it has only some of the data. When pb-2 has some of the data again, it is cut off from the
-    view server and leaves the view. Before its return, all values change. Only after all of this do the older messages
-    arrive. Then pb-1 dies. Catches: a backup that stores or counts parts from another view; a primary that does not
-    send a part again after its backup has lost it.
+    view server and leaves the view. Before its return, all values change. The older messages arrive only when the third
+    transfer has begun. Then pb-1 dies. Catches: a backup that stores or counts parts from another view; a primary that
+    does not send a part again after its backup has lost it.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
@@ -447,17 +470,26 @@ async def test_transfer_begins_again(cluster: Cluster) -> None:
     for link in BOTH_WAYS:
         cluster.hold(*link)
     await service.until_view("pb-1", "pb-2")
-    await deliver_some(cluster)
+    await begin_transfer(cluster)
     await cluster.kill("pb-2")
     await cluster.restart("pb-2")
-    await deliver_some(cluster)
+    await cluster.until_sent("pb-2", "vs", 2, VIEW_WITHIN)  # both servers learn of the new view
+    await cluster.sleep(PING_INTERVAL)
+    for request in held_requests(cluster):
+        cluster.deliver(*request)
+    await deliver_some(cluster, 2)
     cluster.cut("pb-2", "vs")
     await service.until_view("pb-1", "")
     for key in values:
         await service.append(ck, key, "!")
+    old = held_requests(cluster)
     cluster.join("pb-2", "vs")
     await service.until_view("pb-1", "pb-2")
     await cluster.sleep(2 * PING_INTERVAL)
+    await deliver_some(cluster, 3, besides=old)  # one more than before, so that an old part follows its new version
+    for request in old:
+        cluster.deliver(*request)
+    await cluster.sleep(PING_INTERVAL)
     for link in BOTH_WAYS:
         cluster.release(*link)
     await until_settled_by_itself(service)
@@ -529,8 +561,10 @@ async def test_backup_without_data(cluster: Cluster) -> None:
 
     pb-1 cannot reach its new backup pb-2. Then, for a second, pb-1 cannot reach the view service either. pb-2 is alive
     all the time but has no data. Later pb-2 gets the data, but it can report this to the view service only after pb-1
-    has restarted. Catches: a backup that becomes primary without the data; a view service that removes the only server
-    with the data from the view; a restarted primary whose Pings look as if it still had the data.
+    has restarted, and after pb-2 itself has seemed dead. Then the next primary restarts, while only old Pings of its
+    backup arrive, so that this backup never seems dead. Catches: a backup that becomes primary without the data; a view
+    service that removes the only server with the data from the view; a restarted primary whose Pings look as if it
+    still had the data.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
@@ -544,27 +578,46 @@ async def test_backup_without_data(cluster: Cluster) -> None:
     await cluster.sleep(10 * PING_INTERVAL)
     cluster.join("pb-1", "vs")
     await cluster.sleep(3 * PING_INTERVAL)
-
-    async def old_pings(seconds: float) -> None:
-        """Let Pings arrive that pb-2 could have sent before it had the data."""
-        end = cluster.now() + seconds
-        while cluster.now() < end:
-            await cluster.call("vs", Ping("pb-2", view.viewnum - 1))
-            await cluster.sleep(PING_INTERVAL)
-
     cluster.cut("pb-2", "vs")
     for link in BOTH_WAYS:
         cluster.join(*link)
-    await old_pings(TRANSFER_WITHIN)
-    cluster.cut("pb-1", "vs")
-    await old_pings(10 * PING_INTERVAL)
-    if await service.view() == view:  # on a busy machine, the view service may have removed pb-2
-        await cluster.kill("pb-1")
-        await cluster.restart("pb-1")
-        cluster.join("pb-1", "vs")
-        await cluster.sleep(cluster.random.choice([3, 10]) * PING_INTERVAL)  # after 10 intervals, pb-2 looks dead
+    hint = "a server that had this value was alive at every moment"
+    await restart_primary(service, view, TRANSFER_WITHIN, backup_seems_dead=True)
+    ck = await service.clerk("ck-2")
+    await service.check(ck, "a", "1", hint)
+    view = await service.until_backup()
+    await service.settle()
+    await restart_primary(service, view, 0.0, backup_seems_dead=False)
+    await service.check(ck, "a", "1", hint)
+
+
+async def restart_primary(service: Service, view: View, after: float, backup_seems_dead: bool) -> None:
+    """Restart the primary while the view service believes that the backup has no data. Then repair all links.
+
+    The backup is cut off from the view service. Instead, Pings arrive that it could have sent before it had the data.
+    The primary has `after` seconds to send the data.
+    """
+    cluster = service.cluster
+
+    async def send_old_pings() -> None:
+        while True:
+            await cluster.call("vs", Ping(view.backup, view.viewnum - 1))
+            await cluster.sleep(PING_INTERVAL)
+
+    cluster.cut(view.backup, "vs")
+    old_pings = cluster.spawn(send_old_pings())
+    await cluster.sleep(after + PING_INTERVAL)
+    cluster.cut(view.primary, "vs")
+    await cluster.sleep((DEAD_PINGS + 2) * PING_INTERVAL)
+    if await service.view() == view:  # on a busy machine, the view service may have removed the backup
+        await cluster.kill(view.primary)
+        await cluster.restart(view.primary)
+        cluster.join(view.primary, "vs")
+        await cluster.sleep(3 * PING_INTERVAL)
+    cluster.cancel(old_pings)
+    if backup_seems_dead:
+        await cluster.sleep((DEAD_PINGS + 2) * PING_INTERVAL)
     cluster.heal()
-    await service.check(await service.clerk("ck-2"), "a", "1", "a server that had this value was alive at every moment")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B5")
@@ -583,7 +636,7 @@ async def test_next_backup(cluster: Cluster) -> None:
     for link in BOTH_WAYS:
         cluster.hold(*link)
     await service.until_view("pb-1", "pb-2")
-    await deliver_some(cluster)
+    await begin_transfer(cluster)
     await cluster.kill("pb-2")
     for link in BOTH_WAYS:
         cluster.release(*link)
@@ -662,7 +715,7 @@ async def test_long_keys(cluster: Cluster) -> None:
         await service.finish(put, f"Put by {ck.name}, whose key has a million characters,", 3 * ANSWER_WITHIN)
     # On a busy machine, a server can miss its Pings while it handles these keys. So the roles may have changed.
     await service.settle()
-    view = await service.until(lambda view: bool(view.backup), "a view with a backup")
+    view = await service.until_backup()
     await service.add_server()
     await cluster.kill(view.backup)
     await service.until(lambda view: "pb-3" in (view.primary, view.backup), "pb-3 to replace the backup")
@@ -680,9 +733,10 @@ async def test_late_duplicate(cluster: Cluster) -> None:
     """A late copy of a request that was already answered is not executed.
 
     A clerk sends two Appends and two Puts. The first copy of each request is delayed, so the clerk sends it again and
-    gets an answer. In the simulation, a hundred other clerks then write as well. After that, the delayed copies arrive.
-    Then pb-1 is killed, to see what pb-2 has. Catches: a server that recognises repeated requests only if they are the
-    clerk's newest, if they are Appends, or if the clerk has written recently.
+    gets an answer. Another clerk overwrites the value of the Puts. After that, the delayed copies arrive. Then pb-1 is
+    killed, to see what pb-2 has. In the simulation, a hundred more clerks write before the copies arrive. That part
+    does not count for points. Catches: a server that recognises repeated requests only if they are the clerk's newest,
+    if they are Appends, or (in the simulation) if the clerk has written recently.
     """
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -701,6 +755,7 @@ async def test_late_duplicate(cluster: Cluster) -> None:
             if held.number not in late:
                 cluster.deliver("ck-1", "pb-1", held.number)
         await service.finish(task, f"write number {number + 1} by ck-1, which had sent it again,")
+    await service.put(other, "p", "newest")
     for number in range(GUESTS if cluster.world == "sim" else 0):  # real processes would take too long
         guest = await service.clerk(f"guest-{number}")
         await service.put(guest, "guest", guest.name)
@@ -709,6 +764,6 @@ async def test_late_duplicate(cluster: Cluster) -> None:
     await cluster.sleep(3 * PING_INTERVAL)
     for _ in range(2):
         await service.check(other, "k", "AB", "ck-1 appended A and B once each, and each must be executed exactly once")
-        await service.check(other, "p", "new", "ck-1 put that value last")
+        await service.check(other, "p", "newest", "ck-2 put that value after both Puts of ck-1 were answered")
         if cluster.running("pb-1"):
             await service.kill_primary("pb-1")

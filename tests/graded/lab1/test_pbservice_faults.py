@@ -23,6 +23,7 @@ from labs.services.pbservice import (
     not_stale,
     two_clerks,
 )
+from labs.services.viewservice import ATTEMPTS
 
 SUITE = "pbservice"
 
@@ -408,10 +409,15 @@ async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     await service.add_server()
     cluster.hold("pb-1", "vs")
     cluster.tap("vs")
-    await cluster.until(lambda: bool(cluster.held("pb-1", "vs")), VIEW_WITHIN, "pb-1 to send a Ping")
-    while not (await service.view()).primary:
-        cluster.deliver("pb-1", "vs", cluster.held("pb-1", "vs")[-1].number)
-        await cluster.sleep(PING_INTERVAL)
+
+    async def has_primary() -> bool:
+        if (await service.view()).primary:
+            return True
+        for ping in cluster.held("pb-1", "vs")[-1:]:
+            cluster.deliver("pb-1", "vs", ping.number)
+        return False
+
+    await cluster.until(has_primary, VIEW_WITHIN, "pb-1 to send a Ping and become primary", PING_INTERVAL)
     put = cluster.spawn(ck.put("a", "1"))
     answered = await cluster.finishes(put, A_WHILE)
     await cluster.kill("pb-1")
@@ -431,44 +437,70 @@ async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     await service.check_new_service()
 
 
+async def lose_pings(cluster: Cluster, name: str, silent: bool) -> float:
+    """Lose the next Ping of a server, and those of the next 1.5 intervals. Wait until it could seem dead.
+
+    Returns how many seconds too long the waits took because the machine was busy.
+    """
+    cluster.tap("vs", Faults(request_lost=1.0, silent=silent), sources=[name])
+    before = cluster.calls("vs", name)
+    await cluster.until(lambda: cluster.calls("vs", name) > before, VIEW_WITHIN, f"{name} to send a Ping", 0.01)
+    late = await cluster.timed_sleep(1.5 * PING_INTERVAL)
+    cluster.tap("vs", sources=[name])
+    return late + await cluster.timed_sleep(4 * PING_INTERVAL)
+
+
+async def expect_to_stay(service: Service, part: str, silent: bool) -> None:
+    """Check that the view stays the same when one or two Pings of the primary or the backup are lost.
+
+    A correct server may have only one interval to spare, and a busy machine can delay its process for longer than that.
+    So with real processes, the server has several attempts. A server that pings too rarely fails each of them.
+    """
+    cluster = service.cluster
+    lateness = []
+    for attempt in range(ATTEMPTS if cluster.world == "process" else 1):
+        before = await (settled_view(service) if attempt else service.until_backup())
+        name = before.primary if part == "primary" else before.backup
+        lateness.append(await lose_pings(cluster, name, silent))
+        after = await service.view()
+        if after == before:
+            return
+    if min(lateness) > PING_INTERVAL / 10:
+        raise Inconclusive(
+            f"{name} seemed dead, but the machine was busy: the test's own waits were {min(lateness):.3f} s too long"
+        )
+    expect_equal("GetView()", after, before, f"at most two Pings of {name} were lost, so no server should seem dead")
+
+
 @graded(part="B+", points=0.5, within=60.0, rules="A1 B9")
 async def test_lost_pings(cluster: Cluster) -> None:
     """One or two lost Pings do not count as a death.
 
-    Again and again, the Pings of both servers are lost for two intervals. If a server pings once per interval, the view
-    server never misses five of its Pings in a row. Then the replies to the Pings of pb-1 are delayed and reordered,
-    while its backup dies and comes back. In the end pb-1 dies. Catches: servers that ping less than once per interval,
-    or that wait long for the reply to a lost Ping; a server that returns to an older view because of a late reply.
+    The Pings of the primary are lost for less than two intervals, and then those of the backup. First the lost Pings
+    fail at once, and then they just get no reply. If a server pings once per interval, the view server never misses
+    five of its Pings in a row. Then the replies to the Pings of the primary are delayed and reordered, while its backup
+    dies and comes back. In the end the primary dies. Catches: servers that ping less than once per interval, or that
+    wait long for the reply to a lost Ping; a server that returns to an older view because of a late reply.
     """
     service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "1")
-    before = await service.view()
-    late = 0.0
-    for turn in range(6):
-        cluster.tap("vs", Faults(request_lost=1.0, silent=turn % 2 == 0))
-        late += await cluster.timed_sleep(2 * PING_INTERVAL)
-        cluster.untap("vs")
-        late += await cluster.timed_sleep(cluster.random.uniform(3, 5) * PING_INTERVAL)
-    after = await service.view()
-    if after != before and late > PING_INTERVAL / 10:  # a correct server may have only one interval to spare
-        raise Inconclusive(
-            f"a server seemed dead, but the machine was busy: the test's own waits were {late:.3f} s too long in total"
-        )
-    expect_equal(
-        "GetView()", after, before, "never more than two Pings in a row were lost, so no server should seem dead"
-    )
-    cluster.tap("vs", Faults(reorder=1.0), sources=["pb-1"])
+    for silent in (False, True):
+        for part in ("primary", "backup"):
+            await expect_to_stay(service, part, silent)
+    view = await service.until_backup()
+    primary, backup = view.primary, view.backup
+    cluster.tap("vs", Faults(reorder=1.0), sources=[primary])
     for _ in range(3):
-        await cluster.kill("pb-2")
-        await service.until_view("pb-1", "")
+        await cluster.kill(backup)
+        await service.until_view(primary, "")
         await cluster.sleep(3 * PING_INTERVAL)
-        await service.check(ck, "a", "1", "pb-1 has that value, and never died")
-        await cluster.restart("pb-2")
-        await service.until_view("pb-1", "pb-2")
+        await service.check(ck, "a", "1", f"{primary} has that value, and never died")
+        await cluster.restart(backup)
+        await service.until_view(primary, backup)
         await service.settle()
-    await service.kill_primary("pb-1")
-    await service.check(ck, "a", "1", "pb-1 should have sent it to pb-2 when pb-2 came back")
+    await service.kill_primary(primary)
+    await service.check(ck, "a", "1", f"{primary} should have sent it to {backup} when {backup} came back")
 
 
 # --- number of calls -------------------------------------------------------------------------------------------------
@@ -561,8 +593,7 @@ async def test_long_outage(cluster: Cluster) -> None:
     await service.put(ck, "k", "1")
     cluster.pause("pb-1")
     # The view changes after half a second, and the clerk must ask again within three seconds.
-    within = 4.5 if cluster.world == "sim" else ANSWER_WITHIN
-    await service.finish(cluster.spawn(ck.put("k", "2")), 'Put("k", …) by ck-1, whose primary hangs,', within)
+    await service.finish(cluster.spawn(ck.put("k", "2")), 'Put("k", …) by ck-1, whose primary hangs,', 4.5)
     cluster.resume("pb-1")
     names = ("vs", "pb-1", "pb-2")
     for name in names:
@@ -605,17 +636,16 @@ async def settled_view(service: Service) -> View:
 async def test_servers_in_a_storm(cluster: Cluster) -> None:
     """The service stays linearizable through any failures while a server with the data is alive.
 
-    Clerks that share keys continue while links, messages and servers fail in many ways. Some clerks read and write.
-    Some clerks only read, to catch an old primary that asks its backup only about writes. Other clerks are new, and ask
-    the view service first. Twice, a server is killed. As soon as the view service has replaced it, a storm of failures
-    begins. In this storm, the other servers may be paused, but they lose no data. Then all servers recover, and every
-    request must be answered. Finally the primary is killed, and its backup must have the same values. Catches: mistakes
-    that no other test looks for.
+    Clerks that share keys continue while links, messages and servers fail in many ways. Some clerks only read, to catch
+    an old primary that asks its backup only about writes. Other clerks are new, ask the view service first, and append.
+    Twice, a server is killed. As soon as the view service has replaced it, a storm of failures begins. In this storm,
+    the other servers may be paused, but they lose no data. After the first storm, one more clerk reads and writes. In
+    the end all servers recover, and every request must be answered. Finally the primary is killed, and its backup must
+    have the same values. Catches: mistakes that no other test looks for.
     """
     service = await Service.start(cluster, 5)
     storm = Storm(cluster, ["vs"], service.servers, slowness=cluster.random.choice([1.0, 4.0]))
     readers = [await service.clerk(f"reader-{number}") for number in range(2)]
-    clerks = [await service.clerk(f"ck-{number}") for number in range(cluster.random.randrange(2))]
     over, changes_under_load = asyncio.Event(), 0
 
     async def watch() -> None:
@@ -628,12 +658,12 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
                 changes_under_load += 1
 
     busy = [cluster.spawn(read_shared_keys(ck, over)) for ck in readers]
-    busy += [cluster.spawn(use_shared_keys(ck, over)) for ck in clerks]
     busy += [cluster.spawn(receive_guests(service, line, over)) for line in range(2)]
     watching = cluster.spawn(watch())
-    for _ in range(2):
-        view = await settled_view(service)
-        await lose_one_and_rage(service, storm, view)
+    await lose_one_and_rage(service, storm, await settled_view(service))
+    view = await settled_view(service)
+    busy.append(cluster.spawn(use_shared_keys(await service.clerk("ck-0"), over)))
+    await lose_one_and_rage(service, storm, view)
     await settled_view(service)
     over.set()
     await watching
@@ -685,7 +715,7 @@ async def lose_one_and_rage(service: Service, storm: Storm, view: View) -> None:
     dead, and the service could not continue. The killed server restarts at once, or after the storm.
     """
     cluster = service.cluster
-    idle = next(name for name in service.servers if name not in (view.primary, view.backup))
+    idle = service.idle_in(view)
     candidates = [view.primary, view.primary, view.backup, idle]
     victim: list[str] = cluster.choose(
         "victim", lambda: [cluster.random.choice(candidates), cluster.random.choice(["at once", "later"])], []
@@ -721,9 +751,12 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     await cluster.gather(*(service.add_server() for _ in names))
     over = asyncio.Event()
     busy = [cluster.spawn(use_shared_keys(ck, over)) for ck in clerks]
-    if random.random() < 0.5:
-        over.set()  # in half of the runs, each clerk sends only one request
-    await attack.rage(2.0 * 10 ** random.uniform(-1.5, 0.0))
+    seconds = 2.0
+    if cluster.world == "sim":  # Many seeds can try gentle attacks, too. A single run needs the full attack.
+        if random.random() < 0.5:
+            over.set()  # each clerk sends only one request
+        seconds *= 10 ** random.uniform(-1.5, 0.0)
+    await attack.rage(seconds)
     over.set()
     await cluster.sleep(10 * PING_INTERVAL)
     reader = await service.clerk("reader")

@@ -58,10 +58,11 @@ async def test_death_after_five_intervals(cluster: Cluster) -> None:
     """A silent server is dead after five intervals, no earlier and no later.
 
     The test measures the time from the primary's last Ping until the view changes. It must be 0.5 s at least. It must
-    be 0.65 s at most, because the view server may check only once per interval. Then an idle server dies just after the
+    be 0.65 s at most, because the view server may check only once per interval. The test repeats this for a backup
+    whose last Ping comes shortly before such a check, and shortly after one. Then an idle server dies just after the
     primary, so that it becomes backup before its death is noticed. This server must also leave the view in time. If the
     machine is too busy to measure these times, the result is inconclusive. Catches: a view server that counts only four
-    complete intervals, or eight; a view server that counts a new backup as alive without a Ping.
+    complete intervals, or six, or more; a view server that counts a new backup as alive without a Ping.
     """
     earliest, latest = DEAD_PINGS * PING_INTERVAL, (DEAD_PINGS + 1) * PING_INTERVAL + PING_INTERVAL / 2
 
@@ -69,6 +70,11 @@ async def test_death_after_five_intervals(cluster: Cluster) -> None:
         before = await players.pair()
         await players.wait(PING_INTERVAL * cluster.random.random())  # The last Ping may come at any time.
         await expect_death(players, "ck1", before.viewnum, differs(before), earliest, latest)
+        for offset in (0.7 * PING_INTERVAL, 0.1 * PING_INTERVAL):
+            checked = cluster.now()  # The view server has just noticed a death, so it has just checked its servers.
+            before = await players.reach({"ck2": NEWEST, "ck1": NEWEST}, "ck2", "ck1")
+            await players.wait((checked + offset - cluster.now()) % PING_INTERVAL)
+            await expect_death(players, "ck1", before.viewnum, differs(before), earliest, latest)
 
     async def next_backup_dies(players: Players) -> None:
         before = await players.pair()
