@@ -10,7 +10,7 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Collection, Coroutine, Iterable
 from contextlib import suppress
-from itertools import chain
+from itertools import chain, product
 from typing import Any, Final, Self
 
 from common.protocol import DEFAULT_SHARDS, NOBODY, Config, GetShards, Join, Leave, Move, Query, Shards, shard_of
@@ -27,6 +27,8 @@ A, B, C = 100, 101, 102
 KEYS: Final = sorted("0123456789", key=lambda key: shard_of(key, DEFAULT_SHARDS))
 """One key for each shard, in the order of the shards."""
 MEGABYTE: Final = 1_000_000
+LARGE: Final = 100_000
+"""If a group has sent this many bytes to another group, it has begun to send the data of a shard."""
 
 Change = Join | Leave | Move
 
@@ -57,6 +59,8 @@ class Service(Asking):
         super().__init__(cluster)
         self.masters = [f"sm-{number}" for number in range(3)]
         self.groups = {gid: [f"kv-{gid}-{number}" for number in range(3)] for gid in range(A, A + groups)}
+        self.mck = "mck"
+        """The name of the master clerk that changes and reads the configuration."""
         self._shards = DEFAULT_SHARDS
         self._sent: list[Change] = []
         """All changes so far, in the order in which they were sent."""
@@ -83,7 +87,7 @@ class Service(Asking):
         for gid in self.groups:
             if gid not in asleep:
                 await self.start_group(gid)
-        await self.master_clerk("mck")
+        await self.master_clerk(self.mck)
 
     async def start_group(self, gid: int) -> None:
         """Start the servers of a group."""
@@ -107,8 +111,8 @@ class Service(Asking):
 
     # --- configurations ----------------------------------------------------------------------------------------------
 
-    async def change(self, change: Change, by: str = "mck") -> None:
-        """Ask the masters for a change, and wait for the answer without a time limit.
+    async def change(self, change: Change, by: str = "") -> None:
+        """Ask the masters for a change, by default with mck, and wait for the answer without a time limit.
 
         Send all changes of a test in this way, because `config` compares the newest configuration with them.
         """
@@ -117,7 +121,7 @@ class Service(Asking):
         self._unanswered.append(change)
         self._sent.append(change)
         sent = len(self._sent)
-        await self.cluster.call(by, change, timeout=None)
+        await self.cluster.call(by or self.mck, change, timeout=None)
         self._unanswered.remove(change)
         overlapping += self._sent[sent:]
         if not any(_may_undo(other, change) for other in overlapping):  # the master may execute them in any order
@@ -126,21 +130,21 @@ class Service(Asking):
     async def join(self, *gids: int) -> None:
         """Let groups join, one after the other."""
         for gid in gids:
-            await self.answer(self.change(Join(gid, self.groups[gid])), f"Join({gid}, …) by mck")
+            await self.answer(self.change(Join(gid, self.groups[gid])), f"Join({gid}, …) by {self.mck}")
 
     async def leave(self, *gids: int) -> None:
         """Let groups leave, one after the other."""
         for gid in gids:
-            await self.answer(self.change(Leave(gid)), f"Leave({gid}) by mck")
+            await self.answer(self.change(Leave(gid)), f"Leave({gid}) by {self.mck}")
 
     async def move(self, shard: int, gid: int) -> None:
         """Move a shard to a group."""
-        await self.answer(self.change(Move(shard, gid)), f"Move({shard}, {gid}) by mck")
+        await self.answer(self.change(Move(shard, gid)), f"Move({shard}, {gid}) by {self.mck}")
 
     async def config(self) -> Config:
         """Return the newest configuration. It must show the earlier changes, or else no shard might ever move."""
         expected, sent = [*self._in_effect], len(self._sent)
-        config = await self.answer(self.cluster.call("mck", Query(-1), timeout=None), "Query(-1) by mck")
+        config = await self.answer(self.cluster.call(self.mck, Query(-1), timeout=None), f"Query(-1) by {self.mck}")
         self._check_possible(config)
         for change in expected:
             if len(self._sent) == sent and not _shows(config, change):
@@ -161,7 +165,7 @@ class Service(Asking):
 
     async def shard_at(self, gid: int) -> int:
         """Return the first shard that belongs to this group in the newest configuration."""
-        return (await self.config()).shards.index(gid)
+        return shards_of(await self.config(), gid)[0]
 
     # --- the shards at the servers -----------------------------------------------------------------------------------
 
@@ -281,10 +285,11 @@ class Service(Asking):
     async def expect_keys(self, counts: list[int]) -> None:
         """Wait until the newest configuration is carried out, and shard i has `counts[i]` keys and no other copies."""
         config = await self.settle()
+        expected = {(gid, shard): counts[shard] for shard, gid in enumerate(config.shards)}
 
         def as_expected(said: dict[str, Shards]) -> bool:
             return all(
-                has.keys == (counts[has.shard] if config.shards[has.shard] == self.group_of(name) else 0)
+                has.keys == expected.get((self.group_of(name), has.shard), 0)
                 for name, shards in said.items()
                 for has in shards.shards
             )
@@ -292,6 +297,37 @@ class Service(Asking):
         await self.until(
             as_expected, f"the shards to have {counts} keys, with {owners(config)}, and no copies in other groups"
         )
+
+    # --- moves that are under way ------------------------------------------------------------------------------------
+
+    async def start_slow_move(self, giver: int, taker: int, delay: float) -> dict[int, str]:
+        """Connect two groups with a delay, and return when the data of a large shard is on its way between them.
+
+        The data is on its way when the giver has sent `LARGE` bytes, or the taker has sent a second request. Some
+        solutions do neither, so wait two seconds at most. Returns the server of each group that has done the most.
+        """
+        cluster, givers, takers = self.cluster, self.groups[giver], self.groups[taker]
+        there, back = list(product(givers, takers)), list(product(takers, givers))
+        self.tap_between(giver, taker, Faults(delay=delay))
+
+        def sent() -> Counter[tuple[str, str]]:
+            return Counter({(src, dst): cluster.bytes_to(dst, src) for src, dst in (*there, *back)})
+
+        def asked() -> int:
+            return sum(cluster.calls(dst, src) for src, dst in back)
+
+        sent_before, asked_before, end = sent(), asked(), cluster.now() + 2 * A_WHILE
+        self.part([*givers, *takers])
+        while True:
+            await cluster.sleep(0.02)
+            new = sent() - sent_before
+            if sum(new[link] for link in there) >= LARGE or asked() >= asked_before + 2 or cluster.now() >= end:
+                break
+
+        def traffic(name: str) -> int:
+            return sum(size for link, size in new.items() if name in link)
+
+        return {giver: max(givers, key=traffic), taker: max(takers, key=traffic)}
 
     # --- faults ------------------------------------------------------------------------------------------------------
 
@@ -411,6 +447,17 @@ async def change_at_random(service: Service, by: str, over: asyncio.Event) -> No
         else:
             await service.change(Join(B, service.groups[B]), by)
         await service.cluster.sleep(random.uniform(0.0, 0.3))
+
+
+def shards_of(config: Config, gid: int, at_least: int = 1) -> list[int]:
+    """Return the shards of a group. Raises `AssertionError` if it has fewer than the test needs."""
+    shards = [shard for shard, owner in enumerate(config.shards) if owner == gid]
+    if len(shards) < at_least:
+        raise AssertionError(
+            f"group {gid} has {len(shards)} shards, expected at least {at_least}, because the master must divide them "
+            f"evenly: {config}"
+        )
+    return shards
 
 
 def state_of(said: Shards, shard: int) -> str:

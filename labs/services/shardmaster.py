@@ -7,7 +7,8 @@ same history.
 """
 
 import asyncio
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager
 from itertools import count, pairwise
 from typing import Any, Final, NamedTuple
 
@@ -24,6 +25,11 @@ BUSY_LOOP: Final = 300
 
 A loop with a pause of 10 ms sends fewer than 100. A busy loop sends about 380 in the simulation. If it took turns among
 three servers, the two would look alike. So the tests of pauses give each loop only one server to ask.
+"""
+LONGEST_SILENCE: Final = 2.5
+"""A clerk whose calls fail at once sends its next request within this many seconds.
+
+One pause may take a second. The rest allows for two loops that each pause, and for a busy machine.
 """
 
 Change = Join | Leave | Move
@@ -123,6 +129,7 @@ def explain(before: Config, after: Config) -> Change:
 
 def check_history(configs: Sequence[Config]) -> None:
     """Check that configuration 0 is empty, and that each later one follows from the one before by a single change."""
+    assert configs, "there is no configuration 0"
     first = configs[0]
     expect_equal("Query(0)", (first.num, first.groups, set(first.shards)), (0, {}, {NOBODY}))
     for before, after in pairwise(configs):
@@ -170,6 +177,9 @@ class Clerk:
             raise NotInTime(f"{asked} was not answered" + (f" within {within:g} s" if within else "")) from None
         asked.end = self.cluster.now()
         if isinstance(reply, Config):
+            if reply.num < 0:
+                raise AssertionError(f"{asked} gave {shown(reply)}, but configurations are numbered from 0")
+            expect_equal(f"the number of shards in the answer to {asked}", len(reply.shards), self.masters.shards)
             asked.config = reply
         return asked.config
 
@@ -227,6 +237,8 @@ class Masters(Waiting):
     def __init__(self, cluster: Cluster, count: int, prefix: str = "sm") -> None:
         super().__init__(cluster)
         self.names = [f"{prefix}-{number}" for number in range(count)]
+        self.shards = DEFAULT_SHARDS
+        """The number of shards that each configuration must have."""
         self.asked: list[Asked] = []
         self._at: list[Clerk] = []
         self._scenario_groups: list[int] = []
@@ -235,6 +247,7 @@ class Masters(Waiting):
     async def start(cls, cluster: Cluster, count: int = 3, shards: int | None = None, prefix: str = "sm") -> "Masters":
         """Start `count` masters. `shards` is the number of shards, or None for the default."""
         masters = cls(cluster, count, prefix)
+        masters.shards = shards or DEFAULT_SHARDS
         arguments: dict[str, Any] = {} if shards is None else {"shards": shards}
         for name in masters.names:
             await cluster.start("shardmaster", name, servers=masters.names, **arguments)
@@ -270,6 +283,16 @@ class Masters(Waiting):
                 self.cluster.join(ck.name, name)
             else:
                 self.cluster.cut(ck.name, name)
+
+    @contextmanager
+    def left_behind(self, number: int) -> Iterator[None]:
+        """Let no other master call this one until the end of the `with` block. It can still call them."""
+        others = [name for name in self.names if name != self.names[number]]
+        for name in others:
+            self.cluster.cut(name, self.names[number])
+        yield
+        for name in others:
+            self.cluster.join(name, self.names[number])
 
     # --- waiting -----------------------------------------------------------------------------------------------------
 
@@ -334,9 +357,10 @@ class Masters(Waiting):
         clerks = dict(zip(self.names, await self.clerk_each(), strict=True))
         at = [ck for name, ck in clerks.items() if self.cluster.running(name) and name not in restarted]
         newest = await at[0].query()
-        configs = [await at[0].query(num) for num in range(newest.num + 1)]
-        for num, config in enumerate(configs):
-            expect_equal(f"the number of the answer to Query({num}) by {at[0].name}", config.num, num)
+        configs = []
+        for num in range(newest.num + 1):
+            configs.append(await at[0].query(num))
+            expect_equal(f"the number of the answer to Query({num}) by {at[0].name}", configs[-1].num, num)
         check_history(configs)
         expect_equal(f"Query(-1) by {at[0].name}", newest, configs[-1], f"that is what Query({newest.num}) returned")
         for ck in at[1:]:
@@ -351,6 +375,20 @@ class Masters(Waiting):
         for name in sorted(restarted):
             await self._check_restarted(name, configs)
         return configs
+
+    async def agreed_without_each(self) -> None:
+        """Like `agreed`. Then cut off each master in turn, and check that the next one has the same history.
+
+        Masters may pass all Queries on to a leader. Another replica then answers only while the leader is away.
+        """
+        configs, at = await self.agreed(), await self.clerk_each()
+        for number, away in enumerate(self.names):
+            await self.cluster.cut_off(away, self.names)
+            ck = at[(number + 1) % len(at)]
+            hint = f"that was the answer before {away} was cut off. Do all replicas break ties in the same way?"
+            for config in configs:
+                expect_equal(f"Query({config.num}) by {ck.name}", await ck.query(config.num), config, hint)
+            self.cluster.partition(self.names)
 
     async def _check_restarted(self, name: str, configs: Sequence[Config]) -> None:
         """Check that a restarted master returns these configurations, as long as it answers."""
@@ -421,7 +459,7 @@ def _place(configs: Sequence[Config], made: dict[str, int], placed: Sequence[Pla
     if isinstance(request, Query):
         if one.config is None:
             return None
-        later = configs[one.config.num] if one.config.num < len(configs) else None
+        later = configs[one.config.num] if 0 <= one.config.num < len(configs) else None
         expect_equal(str(one), one.config, later, "that is now the configuration with this number at all masters")
         return Placed(one, one.config.num, one.config.num)
     num = made.get(said(request))
@@ -464,6 +502,25 @@ class Turns:
         while not over.is_set():
             await self.take(ck)
             await self.masters.cluster.sleep(self.masters.cluster.random.uniform(0.0, 0.3))
+
+
+async def expect_retries(cluster: Cluster, name: str, servers: Collection[str], seconds: float) -> None:
+    """Check for `seconds` seconds that a clerk keeps calling these servers. Taps must lose all its requests.
+
+    The silence is counted in steps, so a moment in which the whole machine stands still counts as one step.
+    """
+    step, end = 0.1, cluster.now() + seconds
+    sent, silence = 0, 0.0
+    while cluster.now() < end:
+        await cluster.sleep(step)
+        before, sent = sent, sum(cluster.calls(server, name) for server in servers)
+        silence = silence + step if sent == before else 0.0
+        if silence >= LONGEST_SILENCE * max(1.0, cluster.patience):
+            cluster.check()
+            raise AssertionError(
+                f"{name} sent no request for {silence:.1f} s, although its operation was not answered: it may pause "
+                f"for one second at most, and must not give up"
+            )
 
 
 async def five_clerks(masters: Masters) -> list[Clerk]:

@@ -18,7 +18,7 @@ SHARING = [
                 "groups = sorted(gids, key=lambda gid: (-had[gid], id(gids[gid])))",
             ),
         ),
-        ("test_concurrent", "test_fewest_moves", "test_many_clerks"),
+        ("test_concurrent", "test_fewest_moves", "test_more_groups_than_shards", "test_many_clerks"),
     ),
     Mistake(
         "SM2",
@@ -482,7 +482,7 @@ REPLICAS = [
                 """,
             ),
         ),
-        ("test_masters_die",),
+        ("test_masters_die", "test_fewest_moves"),
     ),
     Mistake(
         "",
@@ -559,6 +559,13 @@ REPLICAS = [
                 """,
             ),
         ),
+        ("test_long_outage",),
+    ),
+    Mistake(
+        "",
+        "the pauses of a clerk of the masters double for ever",
+        "After an outage of a minute it waits for another minute.",
+        (Edit(CLERK, "pause = min(2 * pause, LAST_PAUSE)", "pause = 2 * pause"),),
         ("test_long_outage",),
     ),
     Mistake(

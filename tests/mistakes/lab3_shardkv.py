@@ -296,6 +296,22 @@ CONFIGURATIONS = [
         ),
         ("test_no_master_is_needed",),
     ),
+    Mistake(
+        "",
+        "a clerk waits for the masters after a failed try",
+        "If the masters are down, one lost message stops the clerk, although it knows the right group.",
+        (
+            Edit(
+                CLERK,
+                "config = await self._masters.get(-1)",
+                """
+                while (config := await self._masters.get(-1)) is None:
+                    await self.host.sleep(LAST_PAUSE)
+                """,
+            ),
+        ),
+        ("test_clerk_retries_without_masters",),
+    ),
 ]
 
 HANDOVERS = [
@@ -481,7 +497,7 @@ HANDOVERS = [
                 'if self.holdings[part.shard].state not in ("arriving", "serving"):',
             ),
         ),
-        ("test_shared_keys_evil",),
+        ("test_late_data_of_a_shard",),
     ),
     Mistake(
         "SK25",

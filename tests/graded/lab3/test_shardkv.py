@@ -85,7 +85,7 @@ async def test_shards_really_move(cluster: Cluster) -> None:
 async def test_dead_replicas(cluster: Cluster) -> None:
     """Reconfiguration with some dead replicas.
 
-    In each of three groups, one server is dead. Groups join and leave again. When a group has handed over all its
+    In each of three groups, the first server is dead. Groups join and leave again. When a group has handed over all its
     shards, it is killed. Catches: a group that needs answers from all servers of another group; a group that is still
     needed after it has left.
     """
@@ -95,7 +95,7 @@ async def test_dead_replicas(cluster: Cluster) -> None:
     await service.put(ck, "a", "b")
     await service.check(ck, "a", "b")
     for group in service.groups.values():
-        await cluster.kill(cluster.random.choice(group))
+        await cluster.kill(group[0])
     values = {"a": "b"} | await put_random(service, ck, 10)
     for gid in (B, C):
         await service.join(gid)

@@ -10,8 +10,20 @@ from labs.cluster.faults import EVIL, Faults
 from labs.cluster.grading import expect_equal, graded
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, use_shared_keys
 from labs.cluster.storm import Storm
-from labs.services.shardkv import KEYS, SETTLE_WITHIN, A, B, C, Service, change_at_random, expect_rest, state_of
-from labs.services.shardmaster import BUSY_LOOP
+from labs.services.shardkv import (
+    KEYS,
+    LARGE,
+    SETTLE_WITHIN,
+    A,
+    B,
+    C,
+    Service,
+    change_at_random,
+    expect_rest,
+    shards_of,
+    state_of,
+)
+from labs.services.shardmaster import BUSY_LOOP, expect_retries
 
 SUITE = "shardkv"
 
@@ -73,7 +85,7 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     expect_equal(f'Get("{key}") by ck-old', value, "2", f"the Get started after group {B} had answered Put 2")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B2")
+@graded(part="B+", points=1, within=90.0, rules="B2")
 async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     """A server that was paused while its shard moved returns no old values.
 
@@ -192,12 +204,9 @@ async def move_without_one(cluster: Cluster, gid: int) -> None:
         await service.settle()
     await service.check_all(ck, values)
     await begin()
-    for one, other in ((A, B), (B, A)):
-        for name in service.groups[one]:
-            cluster.tap(name, Faults(delay=0.02), sources=service.groups[other])
-    service.part()
-    await cluster.sleep(cluster.random.uniform(0.0, 0.4))
-    await cluster.kill(cluster.random.choice(service.groups[gid]))
+    busiest = await service.start_slow_move(A, B, delay=0.05)
+    await cluster.sleep(0.07)  # the first part arrives
+    await cluster.kill(busiest[gid])
     await service.settle()
     await service.check_all(ck, values)
 
@@ -206,9 +215,9 @@ async def move_without_one(cluster: Cluster, gid: int) -> None:
 async def test_giver_without_one(cluster: Cluster) -> None:
     """A group hands a shard over while one of its servers is paused or dies.
 
-    A large shard moves back and forth. Each server of the old group is paused during one move, and one dies during the
-    last move. Catches: a move that never ends because the server that sent the shard has stopped; a shard that arrives
-    only in part.
+    A large shard moves back and forth. Each server of the old group is paused during one move. In the middle of the
+    last move, the server that sends the shard dies. Catches: a move that never ends because the server that sent the
+    shard has stopped; a shard that arrives only in part.
     """
     await move_without_one(cluster, A)
 
@@ -217,14 +226,14 @@ async def test_giver_without_one(cluster: Cluster) -> None:
 async def test_receiver_without_one(cluster: Cluster) -> None:
     """A group takes a shard over while one of its servers is paused or dies.
 
-    A large shard moves back and forth. Each server of the new group is paused during one move, and one dies during the
-    last move. Catches: a group that loses data because only the dead server had it; a group that keeps calling the same
-    server of the other group.
+    A large shard moves back and forth. Each server of the new group is paused during one move. In the middle of the
+    last move, the server that receives the shard dies. Catches: a group that loses data because only the dead server
+    had it; a group that keeps calling the same server of the other group.
     """
     await move_without_one(cluster, B)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B11")
+@graded(part="B+", points=1, within=120.0, rules="B11")
 async def test_server_without_memory(cluster: Cluster) -> None:
     """A server that lost its memory gives no wrong answer.
 
@@ -238,13 +247,13 @@ async def test_server_without_memory(cluster: Cluster) -> None:
     ck, unheard = await service.clerk("ck-1"), await service.clerk("ck-unheard")
     await service.put_all(ck)
     config = await service.config()
-    (shard, stays, *_), restarted = [each for each, gid in enumerate(config.shards) if gid == A], service.groups[A][0]
+    (shard, stays, *_), restarted = shards_of(config, A, 2), service.groups[A][0]
     key = f"{KEYS[stays]}-too"
     append = await service.write_unheard(unheard, A, key, Clerk.append)
     service.corner(unheard)
     await cluster.kill(restarted)
     for gid, other in ((A, B), (B, A)):
-        await service.move(config.shards.index(gid), other)
+        await service.move(shards_of(config, gid)[0], other)
     await service.settle()
     await cluster.restart(restarted)
     await cluster.sleep(A_WHILE)  # time to fetch the state, for a server that does so
@@ -272,7 +281,7 @@ async def test_server_without_memory(cluster: Cluster) -> None:
     await service.check(ck, key, "D", f"there was one Append, and {restarted} may have handed the shard over")
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B3 B8")
+@graded(part="B+", points=1, within=120.0, rules="B3 B8")
 async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     """A server that was cut off during many changes catches up.
 
@@ -404,6 +413,26 @@ async def test_no_master_is_needed(cluster: Cluster) -> None:
     await service.check_all(ck, {key: f"{key}+" for key in KEYS})
 
 
+@graded(part="B+", points=0.5, within=60.0, rules="B10")
+async def test_clerk_retries_without_masters(cluster: Cluster) -> None:
+    """A clerk that cannot reach the masters survives a short outage of its group.
+
+    A clerk knows the configuration. It sends an Append while it can reach no server. A second later it can reach the
+    group again, but still no master. Catches: a clerk that waits for an answer from the masters, or forgets the
+    configuration, when no server of the group has answered.
+    """
+    service = await Service.start(cluster, 1)
+    await service.join(A)
+    ck = await service.clerk("ck-1")
+    await service.put(ck, "a", "1")
+    service.corner(ck)
+    append = cluster.spawn(ck.append("a", "2"))
+    await service.unanswered(append, 'Append("a", "2") by ck-1', "it can reach no server")
+    service.corner(ck, *service.groups[A])
+    await service.finish(append, f'Append("a", "2") by ck-1, which could reach group {A} again, but no master,')
+    await service.check(ck, "a", "12")
+
+
 # --- number of calls -------------------------------------------------------------------------------------------------
 
 
@@ -413,21 +442,23 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
 
     There is one master, and each group has one server. The test counts requests in several situations. At first,
     nothing changes. Then a shard should move, but its new group cannot reach the master. Then no group can reach
-    another group or the master, and one clerk can reach no server at all. In the simulation, this lasts a minute. After
-    that, all must work again. Then a group waits for a shard that it cannot get, although there is a newer
-    configuration. Then a group dies while it gets a shard. Finally, all groups leave, and a new clerk waits for the
-    next one. Catches: servers or clerks that call again without a pause, that make longer and longer pauses, or that
-    give up.
+    another group or the master, and one clerk can reach no server at all. After that, all must work again. Then a group
+    waits for a shard that it cannot get, although there is a newer configuration. Then a group dies while it gets a
+    shard. Finally, all groups leave, and a new clerk waits for the next one. All this time, another clerk reaches no
+    server, and must keep trying. Catches: servers or clerks that call again without a pause, or that give up; a clerk
+    that makes longer and longer pauses. In the simulation, the outage lasts a minute, which also shows growing pauses
+    of servers. That check does not count for points.
     """
     service = Service(cluster, 2)
     service.masters, service.groups = ["sm-0"], {A: ["kv-100-0"], B: ["kv-101-0"]}
     await service.start_all()
     await service.join(A, B)
     await service.settle()
-    ck, waiting, lost = [await service.clerk(name) for name in ("ck-1", "ck-waiting", "ck-lost")]
+    ck, waiting, lost, outside = [await service.clerk(f"ck-{name}") for name in ("1", "waiting", "lost", "outside")]
     await service.put_all(ck)
     shard = await service.shard_at(A)
-    for each in (waiting, lost):
+    await service.put(ck, f"{KEYS[shard]}-long", "x" * LARGE)
+    for each in (waiting, lost, outside):
         await service.check(each, KEYS[shard], KEYS[shard])
     servers, everybody = service.servers(), [*service.masters, *service.servers()]
     to_masters = [(name, master) for name in servers for master in service.masters]
@@ -438,6 +469,9 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
 
     for name in everybody:
         cluster.tap(name)
+        cluster.tap(name, Faults(request_lost=1.0), sources=[outside.name])
+    cluster.spawn(outside.get(KEYS[shard]))
+    retrying = cluster.spawn(expect_retries(cluster, outside.name, everybody, 10 * A_WHILE))
     await expect_pauses(*to_masters, *between)
 
     for src, dst in to_masters:
@@ -456,14 +490,12 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     if cluster.world == "sim":
         await cluster.sleep(60.0)
     for name in everybody:
-        cluster.untap(name)
+        cluster.tap(name, sources=[*everybody, waiting.name, lost.name])
     for each, append in zip((waiting, lost), appends, strict=True):
         await service.finish(append, f'Append("{KEYS[shard]}", "+") by {each.name}, after all links were repaired,')
     await service.settle()
     await service.check(ck, KEYS[shard], f"{KEYS[shard]}++")
 
-    for name in service.masters:
-        cluster.tap(name)
     service.part_groups(A, B)
     await service.move(shard, A)
     await service.move(shard, B)
@@ -471,9 +503,9 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     await expect_pauses(*to_masters)
     service.part()
     await service.settle()
-    service.tap_between(A, B, Faults(delay=0.2))
+    service.part_groups(A, B)
     await service.move(shard, A)
-    await cluster.sleep(cluster.random.uniform(0.3, 1.2))
+    await service.start_slow_move(B, A, delay=0.2)
     for name in service.groups[A]:
         await cluster.kill(name)
     await expect_pauses(*between)
@@ -481,13 +513,14 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     new = await service.clerk("ck-new")
     cluster.spawn(new.get(KEYS[shard]))
     await expect_pauses((new.name, "sm-0"))
+    await retrying
 
 
 # --- late messages ---------------------------------------------------------------------------------------------------
 
 
 class Courier:
-    """Delivers the requests from group A to group B one by one, except one that it holds back.
+    """Delivers the requests from group A to group B one by one, except the first two with data.
 
     It assumes that the very first request contains no data. The same is true for all other requests with the method of
     the first one. Requests with another method may contain data.
@@ -497,12 +530,10 @@ class Courier:
         self.cluster = service.cluster
         self.links = [(src, dst) for src in service.groups[A] for dst in service.groups[B]]
         self.first = ""
-        self.kept: tuple[str, str, int] | None = None
-        """The request that is held back: its sender, receiver and number. None if no request is held back yet."""
-        self.passing = self.cluster.random.choice([0, 1, 1])
-        """How many data requests are delivered before one is held back.
+        self.kept: list[tuple[str, str, int]] = []
+        """The sender, receiver and number of each request that is held back.
 
-        The first may reach a server that refuses it.
+        One would not be enough, because it may be on its way to a server that refuses it.
         """
         self.loses_data = False
         for src, dst in self.links:
@@ -522,25 +553,25 @@ class Courier:
 
     def _carry(self, src: str, dst: str, number: int, method: str) -> None:
         self.first = self.first or method
-        if method != self.first and self.kept is None:
-            self.passing -= 1
-            if self.passing < 0:
-                self.kept = src, dst, number
-        if (src, dst, number) != self.kept:
+        if (src, dst, number) in self.kept:
+            return
+        if method != self.first and len(self.kept) < 2:
+            self.kept.append((src, dst, number))
+        else:
             lost = self.loses_data and method != self.first
             (self.cluster.drop if lost else self.cluster.deliver)(src, dst, number)
 
     def deliver_kept(self) -> None:
-        """Deliver the request that was held back."""
-        if self.kept is not None:
-            self.cluster.deliver(*self.kept)
+        """Deliver the requests that were held back."""
+        for request in self.kept:
+            self.cluster.deliver(*request)
 
 
 @graded(part="B+", points=1, within=150.0, rules="B4 B6")
 async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     """A late message from an earlier move has no effect.
 
-    A shard moves from group 100 to group 101. One message with its data is delayed, so it is sent again. The last
+    A shard moves from group 100 to group 101. Two messages with its data are delayed, so it is sent again. The last
     messages of this move are also delayed, such as the request to delete the shard. The shard moves back, and a clerk
     writes to it. Then it must move to group 101 again. The delayed messages arrive there before any new data. Catches:
     a group that deletes a shard because of a message from an earlier move; a group that mistakes old data for new data.
@@ -559,7 +590,7 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
 
     await service.move(shard, B)
     cluster.sometimes("a shard arrives although its data was sent twice", await courier.carry(8 * A_WHILE, arrived))
-    giver = courier.kept[0] if courier.kept else cluster.random.choice(service.groups[A])
+    giver = courier.kept[0][0] if courier.kept else service.groups[A][0]
     near = [name for name in service.groups[A] if name != giver]
     service.part([giver], near)
     service.part_one_way(others, service.groups[A], up=True)
@@ -594,19 +625,64 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     )
 
 
+@graded(part="B+", points=1, within=90.0, rules="B1 B4")
+async def test_late_data_of_a_shard(cluster: Cluster) -> None:
+    """A second copy of a shard's data replaces no newer value.
+
+    A shard moves to group 101. At first only kv-101-0 can get the data, and it is cut off from its group. Then the
+    other two servers get the data, and execute a Put. Then kv-101-0 is connected again, and may still propose its copy.
+    Catches: a group that checks whether it needs a shard's data when the data arrives, but not when it is applied.
+    """
+    service = await Service.start(cluster, 2)
+    await service.join(A, B)
+    await service.give_time(SETTLE_WITHIN)
+    ck = await service.clerk("ck-1")
+    shard = await service.shard_at(A)
+    key, (first, *others) = KEYS[shard], service.groups[B]
+    await service.put(ck, key, "old")
+    service.part_groups(A, B)
+    await service.move(shard, B)
+    await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
+    service.part([first, *service.groups[A]], others)
+    await cluster.sleep(1.5 * A_WHILE)
+    service.part([first], service.servers(first))
+    await service.put(ck, key, "new")
+    service.part()
+    service.corner(ck, first, *service.masters)
+    hint = f"that was put after the shard had arrived, while {first} was cut off"
+    await service.check(ck, key, "new", hint)
+    await cluster.sleep(A_WHILE / 2)
+    await service.check(ck, key, "new", hint)
+
+
 @graded(part="B+", points=0.5, within=120.0, rules="B8")
 async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
     """A clerk does not keep asking a server that cannot help it.
 
     Three shards move to group 101. For each move, a different server of this group is cut off from the other servers,
-    but not from the clerks. Then one server of each group hangs, and so does one master. Catches: a clerk that gives up
-    when one server refuses; a clerk that waits for a hanging server.
+    but not from the clerks. One clerk has just used this server. Then the first server of each group hangs, and so does
+    the first master. Catches: a clerk that gives up when one server refuses, or that keeps asking this server; a clerk
+    that waits for a hanging server.
     """
     service = await Service.start(cluster, 2, A, B)
     old = await service.clerk("ck-old")
     await service.put_all(old)
-    shards = [shard for shard, gid in enumerate((await service.config()).shards) if gid == A]
+    config = await service.config()
+    shards = shards_of(config, A, 4)
+    stays = {A: KEYS[shards[3]], B: KEYS[shards_of(config, B)[0]]}
+
+    async def use(name: str) -> None:
+        key = stays[service.group_of(name)]
+        service.corner(old, name, *service.masters)
+        await service.check(old, key, key, f"ck-old reaches {name}, which reaches a majority of its group")
+        service.free(old)
+
     for number, away in enumerate(service.groups[B]):
+        for other in service.groups[B]:  # if the group has a leader, `away` must take over
+            if other != away:
+                service.part([away], [other])
+                await use(away)
+                service.part()
         service.part([away], service.servers(away))
         await service.move(shards[number], B)
         await service.settle(away)
@@ -616,7 +692,9 @@ async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
                 ck, key, key, f"{away} is cut off, but the other two servers of group {B} have the shard"
             )
         service.part()
-    hanging = [cluster.random.choice(group) for group in (service.masters, *service.groups.values())]
+    for group in service.groups.values():
+        await use(group[0])
+    hanging = [group[0] for group in (service.masters, *service.groups.values())]
     for name in hanging:
         cluster.pause(name)
     for ck in (old, await service.clerk("ck-new")):
@@ -652,7 +730,7 @@ async def share_keys(
     return clerks
 
 
-@graded(part="B+", points=1.5, within=120.0, rules="B1 B4")
+@graded(part="B+", points=1, within=120.0, rules="B1 B4")
 async def test_shared_keys(cluster: Cluster) -> None:
     """Clients that share keys while shards move.
 
@@ -679,18 +757,18 @@ async def test_shared_keys_evil(cluster: Cluster) -> None:
 async def test_storm(cluster: Cluster) -> None:
     """Whatever happens to masters and groups, the service stays linearizable.
 
-    Clerks that share keys continue while shards move, and links, messages and servers fail in many ways. Then all
-    surviving servers recover. Every request must be answered, and each shard must be at exactly one group. Catches:
-    mistakes that no other test looks for.
+    Clerks that share keys continue while shards move, and links, messages and servers fail in many ways. One master
+    and one server of each group die. Then all others recover. Every request must be answered, and each shard must be at
+    exactly one group. Catches: mistakes that no other test looks for.
     """
     service = await Service.start(cluster, 2, A, B)
-    storm = Storm(cluster, service.masters, *service.groups.values(), deaths=cluster.random.randrange(4))
+    storm = Storm(cluster, service.masters, *service.groups.values(), deaths=3)
     clerks = await share_keys(service, 2, lambda: storm.rage(6.0), patience=2)
     for key in KEYS[:4]:
         await service.check_same([*clerks[:2], await service.clerk(f"ck-after-{key}")], key)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B1 B8 B11")
+@graded(part="B+", points=1, within=120.0, rules="B1 B8 B11")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer.
 

@@ -8,7 +8,7 @@ from labs.services.shardkv import KEYS, SETTLE_WITHIN, A, B, C, Service
 SUITE = "shardkv"
 
 
-@graded(part="B+", points=3, within=90.0, rules="B1 B3")
+@graded(part="B+", points=1, within=90.0, rules="B1 B3")
 async def test_one_group(cluster: Cluster) -> None:
     """One group serves all shards.
 
@@ -25,7 +25,7 @@ async def test_one_group(cluster: Cluster) -> None:
     await service.check_all(reader, {key: f"{key}+" for key in KEYS})
 
 
-@graded(part="B+", points=2, within=90.0, rules="B8", essential=True)
+@graded(part="B+", points=1.5, within=90.0, rules="B8", essential=True)
 async def test_any_server_may_die(cluster: Cluster) -> None:
     """The data survives the death of any one server of a group.
 
@@ -55,7 +55,7 @@ async def test_server_is_cut_off_after_answering(cluster: Cluster) -> None:
     await scenarios.leader_is_cut_off()
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B1 B8")
+@graded(part="B+", points=1, within=90.0, rules="B1 B8")
 async def test_server_returns_with_an_older_request(cluster: Cluster) -> None:
     """An Append that waited in a minority replaces no answered Append.
 

@@ -7,7 +7,7 @@ from labs.cluster import Clerk, Cluster
 from labs.cluster.faults import Faults
 from labs.cluster.grading import check_appends, expect_equal, graded, live_memory, random_text, token, until_freed
 from labs.cluster.operations import A_WHILE, ANSWER_WITHIN
-from labs.services.shardkv import KEYS, MEGABYTE, SETTLE_WITHIN, A, B, C, Service
+from labs.services.shardkv import KEYS, MEGABYTE, SETTLE_WITHIN, A, B, C, Service, shards_of
 
 SUITE = "shardkv"
 
@@ -31,7 +31,7 @@ async def test_nobody_serves_at_first(cluster: Cluster) -> None:
     await service.check(ck, "a", "1")
 
 
-@graded(part="B+", points=1.5, within=90.0, rules="B6 B9")
+@graded(part="B+", points=0.5, within=90.0, rules="B6 B9")
 async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
     """A shard that has moved is deleted from its old group.
 
@@ -128,7 +128,7 @@ async def test_group_comes_back(cluster: Cluster) -> None:
             await service.check_all(ck, values)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B7")
+@graded(part="B+", points=1, within=90.0, rules="B7")
 async def test_last_group_leaves(cluster: Cluster) -> None:
     """When the last group leaves, the data waits for the next group that joins.
 
@@ -157,16 +157,16 @@ async def test_group_starts_late(cluster: Cluster) -> None:
     """A group whose servers start late gets its shards then.
 
     The group joins, but its servers start two seconds later. In the meantime, another group joins and must get its
-    shards. The late group may also leave and join again. Catches: a group that tries only once to send a shard; a group
-    that stops serving, or hands over no other shards, because another group does not answer; a group that waits forever
-    for a shard that now belongs to another group.
+    shards. The late group also leaves and joins again, twice. Catches: a group that tries only once to send a shard; a
+    group that stops serving, or hands over no other shards, because another group does not answer; a group that waits
+    forever for a shard that now belongs to another group.
     """
     service = await Service.start(cluster, 3, A, asleep=(B,))
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.put_all(ck)
     await service.join(B)
     config = await service.config()
-    shard = config.shards.index(B)
+    shard = shards_of(config, B)[0]
     await service.until_leaving(shard, A)
     get = cluster.spawn(other.get(KEYS[shard]))
     for key in (key for key, gid in zip(KEYS, config.shards, strict=True) if gid == A):
@@ -175,14 +175,17 @@ async def test_group_starts_late(cluster: Cluster) -> None:
         get, f'Get("{KEYS[shard]}") by ck-2', f"its shard belongs to group {B}, whose servers have not started"
     )
     await service.join(C)
-    owners = zip(config.shards, (await service.config()).shards, strict=True)
-    moved = KEYS[list(owners).index((A, C))]
+    after = await service.config()
+    given = [each for each in shards_of(after, C) if config.shards[each] == A]
+    assert given, f"expected group {C} to get a shard from group {A}, but {config.shards} changed to {after.shards}"
+    moved = KEYS[given[0]]
     await service.check(
         await service.clerk("ck-3"), moved, f"{moved}+", f"group {A} had its shard, and can reach group {C}"
     )
-    for _ in range(cluster.random.randrange(3)):
+    for _ in range(2):
         await service.leave(B)
         await service.join(B)
+    await cluster.sleep(A_WHILE / 2)  # time for a first try, which fails
     await service.start_group(B)
     expect_equal(f'Get("{KEYS[shard]}") by ck-2', await service.finish(get, f"Get at group {B}"), KEYS[shard])
     await service.settle()
@@ -194,7 +197,7 @@ async def test_group_starts_late(cluster: Cluster) -> None:
 # --- moves that take long --------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1.5, within=120.0, rules="B4")
+@graded(part="B+", points=1, within=120.0, rules="B4")
 async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     """Shards that do not move are served while another cannot move.
 
@@ -269,26 +272,25 @@ async def test_group_is_switched_off(cluster: Cluster) -> None:
 
     Group 100 leaves and must send some megabytes to two other groups. In the middle of the transfer, it can no longer
     reach one of them, but the other group must still get its shards. Then messages are lost, delayed and duplicated. As
-    soon as one server of group 100 reports that all its shards are gone, the whole group is killed, together with one
-    server of each other group. Catches: a transfer that blocks another transfer; a part of a shard that is lost or
-    counted twice; a group that deletes a shard before a majority of the new group has it.
+    soon as one server of group 100 reports that all its shards are gone, the whole group is killed, together with the
+    server of each other group that got the first data. Catches: a transfer that blocks another transfer; a part of a
+    shard that is lost or counted twice; a group that deletes a shard before a majority of the new group has it.
     """
     service = await Service.start(cluster, 3, A, B, C)
     ck = await service.clerk("ck-1")
-    before = (await service.config()).shards
-    mine = [shard for shard, gid in enumerate(before) if gid == A]
+    mine = shards_of(await service.config(), A, 2)
     values = {f"{KEYS[shard]}-{number}": str(number) * 150_000 for shard in mine for number in range(6)}
     values |= {KEYS[mine[0]]: "x" * MEGABYTE, KEYS[mine[1]]: ""}
     for key, value in values.items():
         await service.put(ck, key, value)
-    service.part_groups(A, C)
-    service.tap_between(A, B, Faults(delay=0.2))
+    service.part(*service.groups.values())
     await service.leave(A)
     after = (await service.config()).shards
     await service.until_leaving(mine[0], A)
-    await cluster.sleep(cluster.random.uniform(0.0, 0.6))
+    busiest = await service.start_slow_move(A, B, delay=0.2)
     service.part_groups(A, B)
-    service.part(service.groups[A] + service.groups[C])
+    await cluster.sleep(1.5 * A_WHILE)  # time for the other servers of group A to take over, and get stuck as well
+    busiest |= await service.start_slow_move(A, C, delay=0.0)
     for key, value in values.items():
         if after[shard_of(key, DEFAULT_SHARDS)] == C:
             await service.check(ck, key, value, f"group {A} can reach group {C}, although it cannot reach group {B}")
@@ -303,7 +305,7 @@ async def test_group_is_switched_off(cluster: Cluster) -> None:
         )
 
     await service.until(gone, f"a server of group {A} to report that all its shards are gone", within=2 * SETTLE_WITHIN)
-    for name in (*service.groups[A], *(cluster.random.choice(service.groups[gid]) for gid in (B, C))):
+    for name in (*service.groups[A], busiest[B], busiest[C]):
         await cluster.kill(name)
     for key, value in values.items():
         await service.check(
@@ -314,41 +316,53 @@ async def test_group_is_switched_off(cluster: Cluster) -> None:
         )
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B13")
-async def test_groups_of_any_size(cluster: Cluster) -> None:
-    """There may be any number of shards, masters, and servers in a group.
-
-    Each Join lists the servers in a different order than their command lines do. The first group has only one server,
-    which starts last. Later a server of the largest group dies, and shards move although no clerk sends a request. The
-    first group is shut down after it has left. Catches: code that assumes a fixed number of shards, masters or servers;
-    a shard that moves only while clerks write.
-    """
-    random = cluster.random
-    shards = random.choice([1, 3, 16, 40])
+async def use_odd_sizes(cluster: Cluster, name: str, shards: int, masters: int, dies: int) -> None:
+    """Use a service with groups of one, five and three servers. `dies` is the index of a server of the largest."""
     service = Service(cluster, 3)
-    service.masters = [f"master.{number}" for number in range(random.choice([1, 5]))]
-    service.groups = {7: ["solo"], 2**40: [f"east-{n}" for n in range(5)], 8: [f"west-{n}" for n in range(3)]}
+    service.mck, service.masters = f"{name}-mck", [f"{name}-master.{number}" for number in range(masters)]
+    service.groups = {
+        7: [f"{name}-solo"],
+        2**40: [f"{name}-east-{number}" for number in range(5)],
+        8: [f"{name}-west-{number}" for number in range(3)],
+    }
     first, large, last = service.groups
     await service.start_all(shards, asleep=(first,))
     for gid, servers in service.groups.items():
-        await service.answer(service.change(Join(gid, servers[::-1])), f"Join({gid}, …) by mck")
-    ck = await service.clerk("ck-1")
-    keys = "".join(map(chr, range(48, 48 + min(2 * shards, 40))))
-    writes = cluster.spawn(ck.append(keys[0], "0"))
+        await service.answer(service.change(Join(gid, servers[::-1])), f"Join({gid}, …) by {service.mck}")
+    ck = await service.clerk(f"{name}-ck")
+    keys = [f"{chr(48 + number)} {name}" for number in range(2 * shards)]
+    writes = cluster.spawn(ck.append(keys[0], keys[0]))
     await service.start_group(first)
-    await service.finish(writes, f'Append("{keys[0]}", "0") by ck-1, after the first group had started,')
+    await service.finish(writes, f'Append("{keys[0]}", …) by {ck.name}, after the first group had started,')
     for key in keys[1:]:
         await service.append(ck, key, key)
     await service.settle()
     await cluster.sleep(A_WHILE / 2)
-    await cluster.kill(random.choice(service.groups[large]))
+    await cluster.kill(service.groups[large][dies])
     await service.leave(last)
     await service.settle()
     await service.leave(first)
     config = await service.settle()
     expect_equal("the shards", config.shards, [large] * shards, f"group {large} is the only one left")
-    await cluster.kill("solo")
+    await cluster.kill(f"{name}-solo")
     await service.check_all(ck, {key: key for key in keys})
+    for server in (*service.masters, *service.groups[large], *service.groups[last]):
+        if cluster.running(server):
+            await cluster.kill(server)
+
+
+@graded(part="B+", points=0.5, within=120.0, rules="B13")
+async def test_groups_of_any_size(cluster: Cluster) -> None:
+    """There may be any number of shards, masters, and servers in a group.
+
+    One service has three shards and one master, and a second has sixteen shards and five masters. Each Join lists the
+    servers in a different order than their command lines do. The first group has only one server, which starts last.
+    Later a server of the largest group dies, and shards move although no clerk sends a request. The first group is shut
+    down after it has left. Catches: code that assumes a fixed number of shards, masters or servers; a shard that moves
+    only while clerks write.
+    """
+    await use_odd_sizes(cluster, "few", shards=3, masters=1, dies=0)
+    await use_odd_sizes(cluster, "many", shards=16, masters=5, dies=-1)
 
 
 @graded(part="B+", points=1, within=120.0, rules="B3 B8")
@@ -362,7 +376,7 @@ async def test_changes_pile_up(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     clerks = [await service.clerk(f"ck-{client}") for client in range(4)]
     config = await service.config()
-    shards = [config.shards.index(A), config.shards.index(B)]
+    shards = [shards_of(config, A)[0], shards_of(config, B)[0]]
     keys = [KEYS[shards[client % 2]] for client in range(4)]
     for client, ck in enumerate(clerks):
         await service.append(ck, keys[client], token(client, 0))
@@ -387,7 +401,7 @@ async def test_changes_pile_up(cluster: Cluster) -> None:
         check_appends(f'Get("{keys[first]}") by ck-0', value, counts)
 
 
-@graded(part="B+", points=1.5, within=120.0, rules="B4 B8")
+@graded(part="B+", points=1, within=120.0, rules="B4 B8")
 async def test_groups_give_to_each_other(cluster: Cluster) -> None:
     """Two groups give shards to each other at the same time.
 
@@ -398,7 +412,7 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
     clerks = [await service.clerk(f"ck-{client}") for client in range(4)]
     await service.master_clerk("mck-1")
     config = await service.config()
-    one, other = config.shards.index(A), config.shards.index(B)
+    one, other = shards_of(config, A)[0], shards_of(config, B)[0]
     over = asyncio.Event()
     counts = [0] * 4
 
@@ -501,7 +515,7 @@ async def test_changes_without_a_pause(cluster: Cluster) -> None:
 # --- at most once ----------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=2, within=60.0, rules="B2 B5")
+@graded(part="B+", points=1.5, within=60.0, rules="B2 B5")
 async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     """A retry that comes to the shard's new group is still a duplicate.
 
@@ -529,31 +543,31 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
 async def test_retry_after_several_moves(cluster: Cluster) -> None:
     """A retry is a duplicate, however often the shard has moved since.
 
-    A Put and an Append are executed, but their replies are lost. Another clerk writes to the same shard, which also
-    holds a value of a megabyte. Then the shard moves two or three times, and the first two clerks retry. At the end one
-    of them restarts, and is then a new client. Catches: a duplicate table that gets lost in the second move, or in a
-    move with several parts; a duplicate table with only one entry for all clients of a shard; a restarted clerk that
-    keeps its old name, but numbers its requests from 1 again.
+    A Put and two Appends are executed, but their replies are lost. Another clerk writes to the same shard, which also
+    holds a value of a megabyte. The shard moves twice, and two clerks retry. It returns to its first group, and the
+    third clerk retries. At the end a clerk restarts, and is then a new client. Catches: a duplicate table that gets
+    lost in the second move, when the shard returns, or in a move with several parts; a duplicate table with only one
+    entry for all clients of a shard; a restarted clerk that keeps its old name, but numbers its requests from 1 again.
     """
     service = await Service.start(cluster, 3, A, B, C)
-    clerks, other = [await service.clerk("ck-put"), await service.clerk("ck-append")], await service.clerk("ck-1")
+    other, *clerks = [await service.clerk(name) for name in ("ck-1", "ck-put", "ck-append", "ck-last")]
     shard = await service.shard_at(A)
-    keys = [KEYS[shard], f"{KEYS[shard]}-too"]
+    keys = [KEYS[shard], f"{KEYS[shard]}-too", f"{KEYS[shard]}-last"]
     await service.put(other, f"{KEYS[shard]}-long", "x" * MEGABYTE)
     writes = [
         await service.write_unheard(ck, A, key, write)
-        for ck, key, write in zip(clerks, keys, (Clerk.put, Clerk.append), strict=True)
+        for ck, key, write in zip(clerks, keys, (Clerk.put, Clerk.append, Clerk.append), strict=True)
     ]
     for ck in clerks:
         service.corner(ck)
     for key in keys:
         await service.append(other, key, "+")
-    for gid in (B, C, *cluster.random.choice([[], [A], [B]])):
-        await service.move(shard, gid)
-        await service.settle()
     for name in service.groups[A]:
         cluster.untap(name)
-    for ck, key, write in zip(clerks, keys, writes, strict=True):
+    for ck, key, write, moves in zip(clerks, keys, writes, ([B, C], [], [A]), strict=True):
+        for gid in moves:
+            await service.move(shard, gid)
+            await service.settle()
         service.free(ck)
         await service.finish(write, f'the write to "{key}" by {ck.name}')
         await service.check(other, key, "D+", f"{ck.name} had written D before the +, and only retried that")
@@ -563,7 +577,7 @@ async def test_retry_after_several_moves(cluster: Cluster) -> None:
     await service.check(other, keys[1], "D+!", "ck-append has restarted, so its first request is a new one")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B5")
+@graded(part="B+", points=1, within=60.0, rules="B5")
 async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     """A duplicate table that arrives with a shard does not replace newer entries.
 
@@ -574,7 +588,7 @@ async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     config = await service.config()
-    here, there = config.shards.index(A), config.shards.index(B)
+    here, there = shards_of(config, A)[0], shards_of(config, B)[0]
     await service.put(ck, KEYS[there], "first")
     append = await service.write_unheard(ck, A, KEYS[here], Clerk.append)
     await service.move(there, A)
@@ -619,7 +633,7 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     check_appends(f'Get("{key}") by ck-0', await service.get(clerks[0], key), [3] * 3)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B5")
+@graded(part="B+", points=1, within=90.0, rules="B5")
 async def test_late_request_after_return(cluster: Cluster) -> None:
     """A late copy of an executed request does nothing, even after its shard has moved away and back.
 

@@ -8,7 +8,7 @@ from labs.services.shardmaster import Masters, shown
 SUITE = "shardmaster"
 
 
-@graded(part="A", points=2, within=60.0, rules="A1 A3")
+@graded(part="A", points=1.5, within=60.0, rules="A1 A3")
 async def test_basic(cluster: Cluster) -> None:
     """Basic leave/join.
 
@@ -30,7 +30,7 @@ async def test_basic(cluster: Cluster) -> None:
     await ck.check(2)
 
 
-@graded(part="A", points=1.5, within=60.0, rules="A2")
+@graded(part="A", points=1, within=60.0, rules="A2")
 async def test_historical_queries(cluster: Cluster) -> None:
     """Historical queries.
 
@@ -53,7 +53,7 @@ async def test_historical_queries(cluster: Cluster) -> None:
         )
 
 
-@graded(part="A", points=1.5, within=60.0, rules="A4")
+@graded(part="A", points=1, within=60.0, rules="A4")
 async def test_move(cluster: Cluster) -> None:
     """Move.
 
@@ -109,7 +109,7 @@ async def test_concurrent(cluster: Cluster) -> None:
     await ck.check(*range(1, 11))
 
 
-@graded(part="A", points=1, within=90.0, rules="A8")
+@graded(part="A", points=0.5, within=90.0, rules="A8")
 async def test_min(cluster: Cluster) -> None:
     """Min advances after joins.
 
@@ -171,7 +171,7 @@ async def test_minimal_after_leaves(cluster: Cluster) -> None:
             )
 
 
-@graded(part="A", points=1.5, within=120.0, rules="A3 A10")
+@graded(part="A", points=1, within=120.0, rules="A3 A10")
 async def test_concurrent_and_failure(cluster: Cluster) -> None:
     """Concurrent leave/join, failure.
 
@@ -191,7 +191,7 @@ async def test_concurrent_and_failure(cluster: Cluster) -> None:
     await (await masters.clerk("mck")).check(*range(1, 21))
 
 
-@graded(part="A", points=2, within=60.0, rules="A5")
+@graded(part="A", points=1.5, within=60.0, rules="A5")
 async def test_fresh_query(cluster: Cluster) -> None:
     """Query() returns latest configuration.
 

@@ -1,5 +1,7 @@
 """The shard master: which configurations it makes when clerks ask for changes, one by one or at the same time."""
 
+from contextlib import nullcontext
+
 from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Join, Leave, Move
 from labs.cluster import Cluster
 from labs.cluster.faults import EVIL, UNRELIABLE
@@ -13,7 +15,7 @@ SUITE = "shardmaster"
 # --- one change at a time ---------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=60.0, rules="A2")
+@graded(part="A+", points=0.5, within=60.0, rules="A2")
 async def test_configuration_0(cluster: Cluster) -> None:
     """Configuration 0 has no groups.
 
@@ -29,19 +31,22 @@ async def test_configuration_0(cluster: Cluster) -> None:
         expect_equal(f"Query(0) by {ck.name}", await ck.query(0), nothing, "a configuration never changes")
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A1 A5")
+@graded(part="A+", points=1, within=60.0, rules="A1 A5")
 async def test_query_beyond_the_newest(cluster: Cluster) -> None:
     """Query beyond the newest configuration gives the newest.
 
-    After each change, a clerk asks another master for a number that does not exist yet. Catches: a master that returns
-    an empty configuration; a master that returns an old configuration without an agreement.
+    After each change, a clerk asks another master for a number that does not exist yet. In the last three turns, the
+    others cannot call this master, but it can call them. Catches: a master that returns an empty configuration; a
+    master that returns an old configuration without an agreement.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
     for turn in range(9):
-        await at[turn % 3].join(turn + 1)
-        ck = at[(turn + cluster.random.randrange(1, 3)) % 3]
-        newest = await ck.query(turn + cluster.random.choice([2, 3, 1000, 2**31]))
+        asked = (turn + 1) % 3
+        ck = at[asked]
+        with masters.left_behind(asked) if turn >= 6 else nullcontext():
+            await at[turn % 3].join(turn + 1)
+            newest = await ck.query(turn + (2, 3, 1000, 2**31)[turn % 4])
         what = f"the number of the newest configuration by {ck.name}"
         expect_equal(what, newest.num, turn + 1, f"that many groups have joined, one after the other: {shown(newest)}")
         check_shared_out(newest, range(1, turn + 2))
@@ -51,20 +56,22 @@ async def test_query_beyond_the_newest(cluster: Cluster) -> None:
 async def test_every_master_has_what_another_answered(cluster: Cluster) -> None:
     """After one master has answered a change, every other knows it.
 
-    Each change is sent to a random master. Then each master gets a Query. In the end, all masters must have the same
-    history. Catches: a master that answers a Query from its own data without an agreement.
+    The masters take turns to get a change. Then each master gets a Query. During the last change, the others cannot
+    call sm-4, but it can call them. In the end, all masters must have the same history. Catches: a master that answers
+    a Query from its own data without an agreement.
     """
     masters = await Masters.start(cluster, 5)
     at = await masters.clerk_each()
     for gid in range(1, 13):
-        await cluster.random.choice(at).join(gid)
-        for ck in cluster.random.sample(at, 5):
-            config = await ck.query()
-            expect_equal(f"the number of Query(-1) by {ck.name}", config.num, gid, f"Join({gid}) had been answered")
+        with masters.left_behind(4) if gid == 12 else nullcontext():
+            await at[gid % 5].join(gid)
+            for ck in reversed(at):
+                config = await ck.query()
+                expect_equal(f"the number of Query(-1) by {ck.name}", config.num, gid, f"Join({gid}) had been answered")
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=60.0, rules="A7")
+@graded(part="A+", points=0.5, within=60.0, rules="A7")
 async def test_repeated_join_and_leave(cluster: Cluster) -> None:
     """A Join of a group that is there, or a Leave of one that is not, changes nothing.
 
@@ -100,13 +107,14 @@ async def test_no_group_is_left(cluster: Cluster) -> None:
         expect_equal("the shards without any group", config.shards, [NOBODY] * DEFAULT_SHARDS)
 
 
-@graded(part="A+", points=2, within=90.0, rules="A3 A6")
+@graded(part="A+", points=1, within=90.0, rules="A3 A6")
 async def test_fewest_moves(cluster: Cluster) -> None:
     """Joins and Leaves divide the shards evenly, with the fewest moves.
 
     Groups with random numbers join and leave. After each change, the test counts the shards that have moved. In the
-    end, all masters must have the same history. Catches: a master that divides all shards anew after each change, or
-    that takes more shards from a group than necessary; masters that compute different results.
+    end, all masters must have the same history, also while each of them in turn is cut off. Catches: a master that
+    divides all shards anew after each change, or that takes more shards from a group than necessary; masters that
+    compute different results.
     """
     masters = await Masters.start(cluster)
     ck, random = await masters.clerk("mck"), cluster.random
@@ -116,10 +124,10 @@ async def test_fewest_moves(cluster: Cluster) -> None:
         gid = random.choice(gids)
         await ck.change(Leave(gid) if gid in present and random.random() < 0.6 else Join(gid, [f"kv-{gid}"]))
         present = set((await ck.query()).groups)
-    await masters.agreed()
+    await masters.agreed_without_each()
 
 
-@graded(part="A+", points=1, within=90.0, rules="A3 A4")
+@graded(part="A+", points=0.5, within=90.0, rules="A3 A4")
 async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
     """A Join or Leave after Moves makes the shares even again, with the fewest moves.
 
@@ -129,14 +137,19 @@ async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
     """
     masters = await Masters.start(cluster)
     ck, random = await masters.clerk("mck"), cluster.random
-    for gid in (7, 3, 5):
+    gids = [7, 3, 5]
+    for gid in gids:
         await ck.change(Join(gid, [f"kv-{gid}"]))
     for turn in range(8):
-        gids = sorted((await ck.query()).groups)
+        await ck.check(*gids)
         favourite = random.choice(gids)
         for shard in random.sample(range(DEFAULT_SHARDS), random.choice([2, 5, 8])):
             await ck.change(Move(shard, favourite if random.random() < 0.7 else random.choice(gids)))
-        await ck.change(Leave(random.choice(gids)) if len(gids) > 4 else Join(100 - turn, [f"kv-{100 - turn}"]))
+        if len(gids) > 4:
+            await ck.change(Leave(gids.pop(random.randrange(len(gids)))))
+        else:
+            gids.append(100 - turn)
+            await ck.change(Join(gids[-1], [f"kv-{gids[-1]}"]))
     await masters.agreed()
 
 
@@ -164,8 +177,9 @@ async def test_more_groups_than_shards(cluster: Cluster) -> None:
     """With more groups than shards, a group without a shard gets the next free one.
 
     Fourteen groups join for ten shards. Then groups leave one by one, mostly those that have a shard, until there are
-    none. In the end, all masters must have the same history. Catches: a master that forgets groups without shards; a
-    master that moves shards between groups without need.
+    none. In the end, all masters must have the same history, also while each of them in turn is cut off. Catches: a
+    master that forgets groups without shards; a master that moves shards between groups without need; masters that
+    choose different groups.
     """
     masters = await Masters.start(cluster)
     ck, random = await masters.clerk("mck"), cluster.random
@@ -174,7 +188,7 @@ async def test_more_groups_than_shards(cluster: Cluster) -> None:
     while config.groups:
         have, idle = sorted(set(config.shards)), sorted(config.groups.keys() - set(config.shards))
         config = await ck.change(Leave(random.choice(idle if idle and random.random() < 0.2 else have)))
-    await masters.agreed()
+    await masters.agreed_without_each()
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A7")
@@ -258,7 +272,7 @@ async def test_many_clerks_unreliable(cluster: Cluster) -> None:
     await many_clerks(cluster, masters)
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A9")
+@graded(part="A+", points=1, within=120.0, rules="A9")
 async def test_many_clerks_evil(cluster: Cluster) -> None:
     """Many clerks; lost, doubled and reordered messages.
 

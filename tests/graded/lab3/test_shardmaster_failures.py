@@ -18,6 +18,7 @@ from labs.services.shardmaster import (
     Masters,
     Turns,
     check_shared_out,
+    expect_retries,
     five_clerks,
     said,
 )
@@ -72,7 +73,7 @@ async def test_late_retry_of_a_move(cluster: Cluster) -> None:
     await masters.agreed()
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A9")
+@graded(part="A+", points=1, within=60.0, rules="A9")
 async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
     """A late retry of a Join or Leave does not undo a newer change.
 
@@ -109,7 +110,7 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
     await masters.agreed()
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A9")
+@graded(part="A+", points=1, within=90.0, rules="A9")
 async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
     """A Move that two masters propose is executed once.
 
@@ -142,7 +143,7 @@ async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
     await masters.agreed()
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A9")
+@graded(part="A+", points=1, within=60.0, rules="A9")
 async def test_doubled_moves(cluster: Cluster) -> None:
     """A duplicate of a Move made by the network does not undo a newer one.
 
@@ -165,7 +166,7 @@ async def test_doubled_moves(cluster: Cluster) -> None:
     )
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A9")
+@graded(part="A+", points=1, within=60.0, rules="A9")
 async def test_clerk_restarts(cluster: Cluster) -> None:
     """A clerk that restarts is a new clerk.
 
@@ -184,8 +185,8 @@ async def test_clerk_restarts(cluster: Cluster) -> None:
 async def test_long_outage(cluster: Cluster) -> None:
     """A clerk that gets no answer retries with pauses, and does not give up.
 
-    The clerk knows only sm-0, and cannot reach it for two seconds, and in the simulation for another minute. Catches: a
-    clerk that retries without a pause, or with pauses that keep growing.
+    The clerk knows only sm-0, and cannot reach it for six seconds. Catches: a clerk that retries without a pause, or
+    with pauses that keep growing. In the simulation, the outage lasts another minute, which does not count for points.
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck", 0)
@@ -193,6 +194,7 @@ async def test_long_outage(cluster: Cluster) -> None:
     cluster.tap("sm-0", Faults(request_lost=1.0), sources=[ck.name])
     start = cluster.now()
     join = cluster.spawn(ck.ask(Join(2, ["x"])))
+    retrying = cluster.spawn(expect_retries(cluster, ck.name, ["sm-0"], 6 * A_WHILE))
     await cluster.sleep(2 * A_WHILE)
     sent, passed = cluster.calls("sm-0", ck.name), cluster.now() - start
     if sent > BUSY_LOOP * passed:
@@ -200,6 +202,7 @@ async def test_long_outage(cluster: Cluster) -> None:
             f"mck sent {sent} requests in {passed:.1f} s for one Join, expected {BUSY_LOOP} a second at most: it has "
             f"to pause before it tries again"
         )
+    await retrying
     if cluster.world == "sim":
         await cluster.sleep(60.0)
     cluster.untap("sm-0")
@@ -240,7 +243,7 @@ async def test_minority_waits(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A5")
+@graded(part="A+", points=1, within=60.0, rules="A5")
 async def test_fresh_query_after_a_partition(cluster: Cluster) -> None:
     """A master that was cut off returns the newest configuration, as soon as it answers again.
 
@@ -265,7 +268,7 @@ async def test_fresh_query_after_a_partition(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A5")
+@graded(part="A+", points=1, within=60.0, rules="A5")
 async def test_master_that_slept(cluster: Cluster) -> None:
     """A master that was paused returns no old configuration.
 
@@ -322,15 +325,19 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
 async def test_masters_die(cluster: Cluster) -> None:
     """Two of five masters die, and clerks find the others.
 
-    A third master hangs (SIGSTOP) for a while. In the end, all living masters must have the same history. Catches: a
-    clerk or master that waits for a dead master; changes that are lost when a master dies.
+    The first request after the first death comes from a clerk that knows only sm-1. A third master hangs (SIGSTOP) for
+    a while. In the end, all living masters must have the same history. Catches: a clerk or master that waits for a dead
+    master; changes that are lost when a master dies.
     """
     masters = await Masters.start(cluster, 5)
     ck = await masters.clerk("mck-1", 0, 1, 2, 3, 4)
     await ck.join(1)
-    for each in await masters.clerk_each():
+    at = await masters.clerk_each()
+    for each in at:
         await each.check(1)
+    await cluster.sleep(A_WHILE / 2)  # an open instance would make the others take over without a request
     await cluster.kill("sm-0")
+    await at[1].check(1)
     await ck.join(2)
     cluster.pause("sm-1")
     new = await masters.clerk("mck-2", 0, 1, 2, 3, 4)
@@ -365,7 +372,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(join, query)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A11")
+@graded(part="A+", points=1, within=60.0, rules="A11")
 async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
     """A master that lost its memory does not count towards a majority, and gives no wrong answer.
 
@@ -403,7 +410,8 @@ async def test_memory(cluster: Cluster) -> None:
     """The memory of a master grows only with the number of configurations.
 
     Four clerks send six hundred requests that make no new configuration: Queries and repeated Joins. Catches: a master
-    that stores all requests forever; instances that are never forgotten.
+    that stores all requests forever; instances that are never forgotten. Only the simulation can see a leak of a few
+    bytes for each request, such as its number. That check does not count for points.
     """
     masters = await Masters.start(cluster)
     clerks = [await masters.clerk(f"mck-{number}", number % 3) for number in range(4)]
@@ -438,12 +446,12 @@ async def test_memory(cluster: Cluster) -> None:
 async def test_masters_in_a_storm(cluster: Cluster) -> None:
     """Whatever happens to five masters, those that survive have one common history.
 
-    Clerks continue while links, messages and masters fail in many ways, and up to two masters die. Then all others
+    Clerks continue while links, messages and masters fail in many ways, and two masters die. Then all others
     recover, and every request must be answered. Each change must have been made exactly once, between its request and
     its answer. Catches: mistakes that no other test looks for.
     """
     masters = await Masters.start(cluster, 5)
-    storm = Storm(cluster, masters.names, deaths=cluster.random.randrange(3))
+    storm = Storm(cluster, masters.names, deaths=2)
     clerks = await five_clerks(masters)
     turns, over = Turns(masters), asyncio.Event()
     busy = [cluster.spawn(turns.go_on(ck, over)) for ck in clerks]
@@ -455,7 +463,7 @@ async def test_masters_in_a_storm(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A6 A10 A11")
+@graded(part="A+", points=1, within=90.0, rules="A6 A10 A11")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment makes two masters disagree about a configuration.
 

@@ -10,7 +10,7 @@ from labs.services.shardmaster import Masters
 SUITE = "shardmaster"
 
 
-@graded(part="A+", points=2, within=90.0, rules="A10", essential=True)
+@graded(part="A+", points=1, within=90.0, rules="A10", essential=True)
 async def test_any_master_may_die(cluster: Cluster) -> None:
     """The configurations survive the death of any one master.
 
@@ -41,7 +41,7 @@ async def test_master_is_cut_off_after_answering(cluster: Cluster) -> None:
     await scenarios.leader_is_cut_off()
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A5 A10")
+@graded(part="A+", points=1, within=90.0, rules="A5 A10")
 async def test_master_returns_with_an_older_request(cluster: Cluster) -> None:
     """A Join that waited in a minority replaces no answered Join.
 
@@ -54,7 +54,7 @@ async def test_master_returns_with_an_older_request(cluster: Cluster) -> None:
     await scenarios.minority_missed_a_change()
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A5 A10")
+@graded(part="A+", points=1, within=90.0, rules="A5 A10")
 async def test_masters_hear_nothing(cluster: Cluster) -> None:
     """A master that hears nothing from the others answers no Join.
 
@@ -87,7 +87,7 @@ async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
     expect_equal("Min() at sm-0 after ten more Joins", found[1], found[0], "sm-2 is dead, and did not apply them")
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A9 A11")
+@graded(part="A+", points=1, within=90.0, rules="A9 A11")
 async def test_retry_at_a_restarted_master(cluster: Cluster) -> None:
     """A master that lost its memory does not execute a retry again.
 
