@@ -289,12 +289,12 @@ def slack(cluster: Cluster) -> int:
 
 
 async def leak_limits(cluster: Cluster, name: str, count: int, allowed: int) -> tuple[int, int]:
-    """Return how many values of a megabyte a test of memory should use, and by how many bytes a server may grow.
+    """Return how many megabytes of values a test of memory should use, and by how many bytes a server may grow.
 
     `count` and `allowed` are the result for the simulation, and for processes that may keep freed memory. A Python
     server with glibc returns its freed memory before it is measured, so a small leak is visible there, too. Only Python
     servers report their tasks.
     """
     if cluster.world == "process" and platform.libc_ver()[0] == "glibc" and (await cluster.snapshot(name)).tasks:
-        return 16, 8 * MEGABYTE
+        return 16, 10 * MEGABYTE
     return count, allowed

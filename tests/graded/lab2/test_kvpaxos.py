@@ -22,7 +22,7 @@ from labs.services.kvpaxos import MEGABYTE, Service, slack
 SUITE = "kvpaxos"
 
 
-@graded(part="B", points=1.5, within=60.0, rules="B2 B7")
+@graded(part="B", points=2, within=60.0, rules="B2 B7")
 async def test_basic(cluster: Cluster) -> None:
     """Basic put/append/get.
 

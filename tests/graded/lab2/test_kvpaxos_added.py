@@ -151,7 +151,7 @@ async def test_any_server_may_hang(cluster: Cluster) -> None:
         await service.check(at[hanging], "k", value, f"kv-{hanging} has resumed")
 
 
-@graded(part="B+", points=2, within=60.0, rules="B7 B9")
+@graded(part="B+", points=1.5, within=60.0, rules="B7 B9")
 async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     """A server that was cut off returns no old values.
 
@@ -181,7 +181,7 @@ async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     await service.finish(first, 'Get("a") by ck-earlier')
 
 
-@graded(part="B+", points=2, within=60.0, rules="B7")
+@graded(part="B+", points=1.5, within=60.0, rules="B7")
 async def test_server_that_slept(cluster: Cluster) -> None:
     """A server that was paused returns no old values.
 

@@ -42,17 +42,18 @@ async def test_max(cluster: Cluster) -> None:
 async def test_forgetting_with_gaps(cluster: Cluster) -> None:
     """Instances are forgotten one by one, with unused ones between them.
 
-    The peers take turns to propose five or more values of a megabyte, in every seventh instance. After each decision,
-    all call Done(). In real processes, a leak of this size counts only for Python on Linux. Catches: a peer that stops
-    freeing memory, or crashes, at an instance that it has never heard of.
+    The peers take turns to propose values of five or more megabytes in all, in every seventh instance. After each
+    decision, all call Done(). In real processes, a leak of this size counts only for Python on Linux. Catches: a peer
+    that stops freeing memory, or crashes, at an instance that it has never heard of.
     """
     peers = await Peers.start(cluster, 3)
-    count, allowed = await leak_limits(cluster, "px-0", 5, slack(cluster))
+    megabytes, allowed = await leak_limits(cluster, "px-0", 5, slack(cluster))
+    count, size = 4 * megabytes, MEGABYTE // 4  # each connection may keep a buffer of the size of one value
     before = await live_memory(cluster, peers.names)
     for seq in range(7, 7 * count + 1, 7):
-        await peers.propose(seq % 3, seq, random_text(cluster, MEGABYTE))
+        await peers.propose(seq % 3, seq, random_text(cluster, size))
         await peers.until_decided(seq)
         await peers.finish_everywhere(seq)
     await peers.forget(7 * count)
-    since = f"{count} values of {MEGABYTE:,} bytes were decided"
+    since = f"{count} values of {size:,} bytes were decided"
     await until_freed(cluster, before, allowed, since, "Done() was called for all of them at every peer")
