@@ -58,6 +58,7 @@ class Storm:
         end = self.cluster.now() + seconds
         self._deaths = sorted(end - self.random.uniform(0.0, seconds) for _ in range(self.deaths))
         while self.cluster.now() < end:
+            self.cluster.check()  # after a crash, there may be no server left that the storm may kill
             self._wake(until=self.cluster.now())
             blow: Fault = self.cluster.choose("storm", self._draw, [])
             if blow:

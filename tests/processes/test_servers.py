@@ -16,6 +16,7 @@ from common import links
 from common.host import CallFailed
 from labs.cluster import NotInTime, ServerStopped
 from labs.cluster.grading import live_memory, until_freed
+from labs.cluster.storm import Storm
 from labs.processes import process_cluster
 from labs.processes.leftovers import belonging
 from labs.processes.process_cluster import ProcessCluster
@@ -444,3 +445,12 @@ async def test_the_elements_of_a_reply_count_towards_its_size(cluster):
     await cluster.call("a", Echo("x" * 10_000), SOON)
     with pytest.raises(ServerStopped, match="sent too much"):
         await cluster.call("a", Numbers(), SOON)
+
+
+async def test_a_storm_reports_a_crash_although_it_has_nobody_left_to_kill(cluster):
+    for name in "abc":
+        await cluster.start("adder", name)
+    with pytest.raises(ServerStopped):
+        await cluster.call("a", Crash(), SOON)
+    with pytest.raises(ServerStopped, match="ended by itself"):
+        await Storm(cluster, ["a", "b", "c"], deaths=1).rage(0.5)
