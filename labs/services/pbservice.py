@@ -23,6 +23,7 @@ class Service(Asking):
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self.servers: list[str] = []
+        self._clerks: set[str] = set()
         self._probes = 0
         self._settled: View | None = None
         """The last view that the test has waited for until its servers were ready."""
@@ -62,6 +63,7 @@ class Service(Asking):
 
     async def clerk(self, name: str) -> Clerk:
         """Start a clerk."""
+        self._clerks.add(name)
         return await self.cluster.clerk(name, viewserver="vs")
 
     async def check_new_service(self) -> None:
@@ -82,7 +84,7 @@ class Service(Asking):
         view = await self.cluster.call("vs", GetView())
         check_number("GetView()", view)
         for name in filter(None, (view.primary, view.backup)):
-            if name == "vs" or name not in self.cluster.names or not self.cluster.may_call("vs", name):
+            if name == "vs" or name in self._clerks or name not in self.cluster.names:
                 raise AssertionError(f"GetView() gave {view}, but there is no key/value server named {name!r}")
         if view.backup and view.primary in ("", view.backup):
             raise AssertionError(f"GetView() gave {view}, but a view with a backup needs another server as primary")

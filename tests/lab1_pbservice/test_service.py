@@ -61,7 +61,7 @@ def test_a_primary_may_fall_silent_after_one_message_to_its_backup(monkeypatch):
         await service.add_server()
         for link in test_pbservice_data.BOTH_WAYS:
             cluster.hold(*link)
-        await test_pbservice_data.deliver_some(cluster)
+        await test_pbservice_data.begin_transfer(cluster)
         assert cluster.calls("pb-2", "pb-1") == 1
 
     monkeypatch.setattr(PBServer, "forward", send_once)

@@ -360,7 +360,7 @@ FORWARDING = [
         "Gets do not ask the backup",
         "A primary that was replaced, and does not know it, returns old values.",
         FORWARDS_WRITES_ONLY,
-        ("test_old_primary_serves_no_gets", "test_get_after_put", "test_pings_that_hang", "test_late_ping_reply"),
+        ("test_old_primary_serves_no_gets", "test_get_after_put", "test_pings_that_hang", "test_ping_confirms_no_get"),
     ),
     Mistake(
         "PB2",
@@ -382,7 +382,7 @@ FORWARDING = [
                 """,
             ),
         ),
-        ("test_pings_that_hang", "test_primary_that_slept", "test_late_ping_reply"),
+        ("test_pings_that_hang", "test_primary_that_slept", "test_ping_confirms_no_get"),
     ),
     Mistake(
         "PB2",
@@ -424,7 +424,7 @@ FORWARDING = [
                 """,
             ),
         ),
-        ("test_late_ping_reply",),
+        ("test_ping_confirms_no_get",),
     ),
     Mistake(
         "PB3",
@@ -441,7 +441,7 @@ FORWARDING = [
                 """,
             ),
         ),
-        ("test_partitioned_old_primary_completes_no_gets", "test_late_ping_reply"),
+        ("test_partitioned_old_primary_completes_no_gets", "test_ping_confirms_no_get"),
     ),
     Mistake(
         "PB4",

@@ -229,15 +229,23 @@ async def test_primary_that_slept(cluster: Cluster) -> None:
 
 
 @graded(part="B+", points=5, within=60.0, rules="B1 B3")
-async def test_late_ping_reply(cluster: Cluster) -> None:
-    """A late reply to a Ping confirms no Get.
+async def test_ping_confirms_no_get(cluster: Cluster) -> None:
+    """The reply to a Ping confirms no Get, whether it is fresh or late.
 
-    pb-1 is paused while it waits for the reply to a Ping. This reply still names pb-1 as primary. Then pb-2 takes over,
-    and a=111 is written there. When pb-1 resumes, it finds the old reply and a new Get, and can reach no other server.
-    Catches: a primary that trusts its last Ping instead of asking its backup, even if it holds a lock during each Ping
-    and stops serving when a Ping fails; a primary that answers a Get when it cannot reach its backup.
+    First, pb-1 and pb-2 hear nothing from each other for half a second, but both keep pinging. A Get must wait. Then
+    pb-1 is paused while it waits for the reply to a Ping, which still names it as primary. pb-2 takes over, and a=111
+    is written there. When pb-1 resumes, it finds the old reply and a new Get, and can reach no other server. Catches: a
+    primary that trusts its last Ping instead of asking its backup, even if it holds a lock during each Ping and stops
+    serving when a Ping fails; a primary that answers a Get when it cannot reach its backup.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
+    for name in service.servers:
+        cluster.tap(name, sources=service.servers)
+    await cluster.sleep(PING_INTERVAL)  # until calls that do not pass these taps have ended
+    with cluster.silence(service.servers):
+        get = cluster.spawn(ck_old.get("a"))
+        await service.unanswered(get, 'Get("a") by ck-old', "pb-2, the backup, could not confirm it", 0.5)
+    await service.finish(get, 'Get("a") by ck-old, when pb-1 could reach pb-2 again,')
     cluster.hold("pb-1", "vs")
     await cluster.until(lambda: cluster.held("pb-1", "vs"), VIEW_WITHIN, "pb-1 to send a Ping", PING_INTERVAL / 20)
     cluster.pause("pb-1")
