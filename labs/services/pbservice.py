@@ -44,7 +44,7 @@ class Service(Asking):
                     await service.until_view("pb-1", "pb-2" if len(service.servers) == 2 else "")
                 if len(service.servers) == 2 and second_backup:
                     await service.replace_backup(await service.clerk("probe-0"))
-            view = service._settled = await service.view()
+            view = service._settled = service.real(await service.view())
             await cluster.gather(*(service._until_pinged(name) for name in (view.primary, view.backup) if name))
         except NotInTime as error:
             raise NotInTime(f"{NO_START}: {error}") from None
@@ -83,11 +83,15 @@ class Service(Asking):
         """Return the current view of the view server. Raises `AssertionError` if such a view is impossible."""
         view = await self.cluster.call("vs", GetView())
         check_number("GetView()", view)
+        if view.backup and view.primary in ("", view.backup):
+            raise AssertionError(f"GetView() gave {view}, but a view with a backup needs another server as primary")
+        return view
+
+    def real(self, view: View) -> View:
+        """Return the view, so that a test can act on its servers. Raises `AssertionError` if they do not exist."""
         for name in filter(None, (view.primary, view.backup)):
             if name == "vs" or name in self._clerks or name not in self.cluster.names:
                 raise AssertionError(f"GetView() gave {view}, but there is no key/value server named {name!r}")
-        if view.backup and view.primary in ("", view.backup):
-            raise AssertionError(f"GetView() gave {view}, but a view with a backup needs another server as primary")
         return view
 
     async def situation(self) -> str:
@@ -115,7 +119,7 @@ class Service(Asking):
 
     async def until_backup(self) -> View:
         """Wait for a view that has both a primary and a backup."""
-        return await self.until(lambda view: bool(view.backup), "a view with a primary and a backup")
+        return self.real(await self.until(lambda view: bool(view.backup), "a view with a primary and a backup"))
 
     def idle_in(self, view: View) -> str:
         """Return the first server that is not in this view. The service must have at least three servers."""
@@ -123,9 +127,8 @@ class Service(Asking):
 
     async def until_replaced(self, before: View, when: str) -> View:
         """Wait for a view after `before` that has both a primary and a backup."""
-        return await self.until(
-            lambda view: view.viewnum > before.viewnum and bool(view.backup), f"a new primary and backup {when}"
-        )
+        what = f"a new primary and backup {when}"
+        return self.real(await self.until(lambda view: view.viewnum > before.viewnum and bool(view.backup), what))
 
     async def _until_pinged(self, name: str) -> None:
         """Wait until a server has had the time to learn of the current view, and to acknowledge it.
@@ -141,7 +144,7 @@ class Service(Asking):
         A test cannot see the end of a transfer. So it puts a value, which the primary answers only when its backup has
         the data. It uses a new clerk, because an old clerk might first ask a server that is no longer primary.
         """
-        view = await self.until(lambda view: bool(view.primary), "a view with a primary")
+        view = self.real(await self.until(lambda view: bool(view.primary), "a view with a primary"))
         await self._until_pinged(view.primary)
         self._probes += 1
         probe = await self.clerk(f"probe-{self._probes}")
@@ -218,7 +221,7 @@ class Service(Asking):
         )
         if after_put and before != self._settled:
             await self.settle()
-        await self.cluster.kill(before.primary)
+        await self.cluster.kill(self.real(before).primary)
         return await self.until(
             lambda view: view.primary == before.backup,
             f"{before.backup}, the backup, to become primary after {before.primary} was killed",

@@ -179,7 +179,8 @@ class Clerk:
         if isinstance(reply, Config):
             if reply.num < 0:
                 raise AssertionError(f"{asked} gave {shown(reply)}, but configurations are numbered from 0")
-            expect_equal(f"the number of shards in the answer to {asked}", len(reply.shards), self.masters.shards)
+            if self.masters.shards is not None:
+                expect_equal(f"the number of shards in the answer to {asked}", len(reply.shards), self.masters.shards)
             asked.config = reply
         return asked.config
 
@@ -237,8 +238,8 @@ class Masters(Waiting):
     def __init__(self, cluster: Cluster, count: int, prefix: str = "sm") -> None:
         super().__init__(cluster)
         self.names = [f"{prefix}-{number}" for number in range(count)]
-        self.shards = DEFAULT_SHARDS
-        """The number of shards that each configuration must have."""
+        self.shards: int | None = None
+        """The number of shards that each configuration must have. None if the test starts the masters itself."""
         self.asked: list[Asked] = []
         self._at: list[Clerk] = []
         self._scenario_groups: list[int] = []

@@ -5,10 +5,11 @@ from random import Random
 import pytest
 
 from common.host import CallFailed
-from common.protocol import View
+from common.protocol import Ping, View
 from lab1_pbservice.viewservice.server import ViewServer
 from labs.cluster.grading import Inconclusive
 from labs.runner.discovery import graded_items
+from labs.services.pbservice import Service
 from labs.simulation.one_run import run
 from labs.support.suites import find_suites
 
@@ -62,3 +63,12 @@ def test_a_senseless_view_crashes_no_test(monkeypatch, name, effort):
 def test_a_view_without_a_real_primary_gets_a_verdict_at_any_moment(monkeypatch, lie):
     for honest_replies in range(12):
         assert not crash_of(monkeypatch, "test_primary_failure", lie, honest_replies)
+
+
+def test_a_test_may_still_play_a_server_of_its_own():
+    async def scenario(cluster):
+        service = await Service.start(cluster, 1)
+        await cluster.call("vs", Ping("played", 0))
+        await service.until_view("pb-1", "played")
+
+    assert run(scenario, "lab1_pbservice", 1).status == "passed"

@@ -634,7 +634,7 @@ async def settled_view(service: Service) -> View:
         )
         await service.settle()
         if await service.view() == view:
-            return view
+            return service.real(view)
     raise NotInTime(
         f"the view kept changing (now {await service.view()}), although all servers were alive and all links were up"
     )
@@ -794,7 +794,7 @@ async def quiet_view(service: Service) -> View:
         )
         await service.cluster.sleep(20 * PING_INTERVAL)
         if await service.view() == view:
-            return view
+            return service.real(view)
     raise NotInTime(
         f"the view kept changing (now {await service.view()}), although all servers were alive and all links were up"
     )
