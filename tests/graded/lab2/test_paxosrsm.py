@@ -13,7 +13,7 @@ from typing import Final
 
 from labs.cluster import CallFailed, Cluster, NotInTime
 from labs.cluster.attack import Attack
-from labs.cluster.faults import EVIL, UNRELIABLE, Faults
+from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
 from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
 from labs.cluster.storm import Storm, expect_dead
 from labs.services.paxosrsm import A_WHILE, ANSWER_WITHIN, MEGABYTE, Replicas
@@ -151,20 +151,34 @@ async def test_two_halves_wait(cluster: Cluster) -> None:
 async def test_holes_are_filled(cluster: Cluster) -> None:
     """Instances without a decision do not block later ones.
 
-    Four times, while many messages get lost, rsm-0 and rsm-1 get many operations, and are cut off before all of these
-    are decided. Some instances may then stay undecided, and the other three replicas must decide them. Catches: a
-    replica that waits for an instance in which nobody proposes any more.
+    rsm-0 gets two operations. Its messages about the first are lost, those about the second arrive, and then it is cut
+    off. After that, three times, while many messages get lost, rsm-0 and rsm-1 get many operations, and are cut off
+    before all of these are decided. Each time, some instances may stay undecided, and the other three replicas must
+    decide them. Catches: a replica that waits for an instance in which nobody proposes any more.
     """
     replicas = await Replicas.start(cluster, 5)
+    replicas.part("023", "1", "4")  # so that rsm-0 needs the vote of rsm-2
+    await replicas.answer(0, "first")
+    waiting = []
+    for operation, faults in (("unheard", Faults(request_lost=1.0, silent=True)), ("heard", NONE)):
+        for name in replicas.names:
+            cluster.tap(name, faults, sources=["rsm-0"])
+        waiting.append(cluster.spawn(replicas.submit(0, operation)))
+        await cluster.sleep(A_WHILE / 10)
+    replicas.part("01", "234")
+    await replicas.answer(2, "after the hole")
+    replicas.part("01234")
+    for task in waiting:
+        await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
+    total = 4
     for name in replicas.names:
         cluster.tap(name, Faults(request_lost=0.5, reply_lost=0.2))
-    total = 0
 
     async def submit_soon(number: int, operation: str) -> int:
         await cluster.sleep(cluster.random.uniform(0.0, 0.1))
         return await replicas.submit(number, operation)
 
-    for _ in range(4):
+    for _ in range(3):
         waiting = [
             cluster.spawn(submit_soon(number, f"{turn} at rsm-{number} after {total}"))
             for turn in range(10)
