@@ -513,7 +513,7 @@ LEARNERS = [
         "who hears of a decision takes what it accepted itself for its value",
         "It may have accepted another proposer's value.",
         (Edit(CORE, "if accepted_under == ballot:", "if accepted_under != NO_BALLOT:"),),
-        ("test_many_instances_evil",),
+        ("test_decision_is_told_again",),
     ),
     Mistake(
         "PX23",
@@ -1100,7 +1100,7 @@ SERVICE = [
                 "if op.seq == abs(newest):",
             ),
         ),
-        ("test_shared_keys_evil",),
+        ("test_two_servers_propose_one_operation",),
     ),
     Mistake(
         "KV20",
@@ -1317,7 +1317,7 @@ SITUATIONS = [
                 """,
             ),
         ),
-        ("test_rpc_count",),
+        ("test_nothing_to_agree_on",),
     ),
     Mistake(
         "",

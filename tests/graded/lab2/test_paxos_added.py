@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from itertools import islice
 from typing import Final
 
@@ -128,15 +129,29 @@ async def test_calls_while_cut_off(cluster: Cluster) -> None:
 async def test_decision_is_told_again(cluster: Cluster) -> None:
     """A decision reaches every peer, although messages are lost.
 
-    Only px-0 proposes, thirty times, while requests and replies get lost. The sender notices a lost message and can
-    send it again. Catches: a decision that is announced only once, even if the message is lost.
+    px-2 accepts its own value and is cut off, and px-0 gets another value decided. Then px-0 can call px-2 again. After
+    that, only px-0 proposes, thirty times, while requests and replies get lost. The sender notices a lost message and
+    can send it again. Catches: a decision that is announced only once, even if the message is lost; a peer that hears
+    of a decision and takes the value that it has accepted itself.
     """
     peers = await Peers.start(cluster, 3)
+    cluster.cut("px-2", "px-1")
+    cluster.hold("px-2", "px-0")
+    await peers.propose(2, 0, "lost")
+    await pass_round(cluster, "px-2", ["px-0"])
+    part(cluster, "01", "2")
+    await peers.propose(0, 0, "won")
+    await peers.until_decided(0, among=["px-0"])
+    await cluster.sleep(2 * ROUND)  # the last Accepts of px-0 are lost, too
+    cluster.join("px-0", "px-2")
+    await peers.until_decided(0, among=["px-2"])
+    part(cluster, "012")
+    cluster.release("px-2", "px-0")
     for name in peers.names:
         cluster.tap(name, UNRELIABLE)
-    for seq in range(30):
+    for seq in range(1, 31):
         await peers.propose(0, seq, f"{seq}")
-    for seq in range(30):
+    for seq in range(31):
         await peers.until_decided(seq)
 
 
@@ -836,10 +851,10 @@ async def test_any_majority(cluster: Cluster) -> None:
 async def test_much_was_missed(cluster: Cluster) -> None:
     """A peer that missed twelve megabytes of decisions learns all of them, and changes none.
 
-    px-3 and px-4 are cut off while the other three peers decide twelve values, each of one megabyte. Then px-3 can
-    reach only px-0, and must learn the decisions from it. Meanwhile px-4 can reach px-1 and px-2, and proposes other
-    values in the same twelve instances. Catches: a peer that leaves out decisions because they do not fit into one
-    message.
+    px-3 and px-4 are cut off while the other three peers decide twelve values, each of one megabyte. Then px-4
+    proposes other values in the same twelve instances. After that, px-4 can reach px-1 and px-2. px-3 can reach only
+    px-0, and must learn the decisions from it. Catches: a peer that leaves out decisions because they do not fit into
+    one message.
     """
     peers = await Peers.start(cluster, 5)
     part(cluster, "012", "3", "4")
@@ -847,9 +862,9 @@ async def test_much_was_missed(cluster: Cluster) -> None:
         await peers.propose(0, seq, f"{seq}" + "x" * MEGABYTE)
     for seq in range(12):
         await peers.until_decided(seq, among=["px-0", "px-1", "px-2"])
-    part(cluster, "03", "124")
     for seq in reversed(range(12)):
         await peers.propose(4, seq, "other")
+    part(cluster, "03", "124")  # only now, so that px-4 needs all twelve values at once
     for seq in range(12):
         await peers.until_decided(seq, among=["px-3", "px-4"])
 
@@ -858,25 +873,29 @@ async def test_much_was_missed(cluster: Cluster) -> None:
 async def test_beside_a_busy_proposer(cluster: Cluster) -> None:
     """A proposal is decided although another peer proposes all the time.
 
-    px-0 proposes in a new instance every 20 ms, while px-1 proposes in a single other instance. Catches: a proposer
-    that waits until no other peer proposes.
+    px-0 proposes in a new instance every 20 ms, while px-1 proposes in a single other instance. This must be decided
+    within ten seconds. The test does this four times. Catches: a proposer that waits until no other peer proposes.
     """
     peers = await Peers.start(cluster, 3)
     await peers.propose(0, 0, "x")
     await peers.until_decided(0)
     over = asyncio.Event()
+    seq = 0
 
     async def keep_busy() -> None:
-        seq = 0
+        nonlocal seq
         while not over.is_set():
             seq += 1
             await peers.propose(0, seq, "x")
             await cluster.sleep(0.02)
 
     busy = cluster.spawn(keep_busy())
-    await cluster.sleep(A_WHILE / 2)
-    await peers.propose(1, 1_000_000, "mine")
-    await peers.until_decided(1_000_000, among=["px-1"])
+    for mine in range(1_000_000, 1_000_004):  # px-0 may stall by chance, but hardly each time
+        await cluster.sleep(ROUND)
+        await peers.until_decided(seq, among=["px-0"])
+        await peers.propose(1, mine, "mine")
+        what = f"px-1 to report instance {mine} as decided, while px-0 proposes in other instances"
+        await cluster.until(partial(peers.knowing, mine, ["px-1"]), 10 * A_WHILE, what)
     over.set()
     await busy
 
