@@ -7,8 +7,7 @@ same history.
 """
 
 import asyncio
-from collections.abc import Collection, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Awaitable, Collection, Sequence
 from itertools import count, pairwise
 from typing import Any, Final, NamedTuple
 
@@ -285,15 +284,21 @@ class Masters(Waiting):
             else:
                 self.cluster.cut(ck.name, name)
 
-    @contextmanager
-    def left_behind(self, number: int) -> Iterator[None]:
-        """Let no other master call this one until the end of the `with` block. It can still call them."""
-        others = [name for name in self.names if name != self.names[number]]
-        for name in others:
-            self.cluster.cut(name, self.names[number])
-        yield
-        for name in others:
-            self.cluster.join(name, self.names[number])
+    async def query_after_missing(self, number: int, change: Awaitable[object], num: int = -1) -> Config:
+        """Make a change while no other master can call this one, and return its answer to a Query that comes after it.
+
+        It can still call the others. If it does not answer soon, they can call it again.
+        """
+        cluster, name, ck = self.cluster, self.names[number], (await self.clerk_each())[number]
+        others = [other for other in self.names if other != name]
+        for other in others:
+            cluster.cut(other, name)
+        await change
+        query = cluster.spawn(ck.query(num))
+        await cluster.finishes(query, A_WHILE / 2)
+        for other in others:
+            cluster.join(other, name)
+        return await query
 
     # --- waiting -----------------------------------------------------------------------------------------------------
 

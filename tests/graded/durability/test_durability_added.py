@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import suppress
+from itertools import count
 
 from labs.cluster import Clerk, Cluster, ServerStopped
 from labs.cluster.attack import Attack
@@ -241,12 +242,24 @@ async def test_server_alone(cluster: Cluster) -> None:
     renamed before its sync; an incomplete record at the end of a log; files that do not match after a crash.
     """
     service = await DurableService.start_with_disks(cluster, 1)
-    other = await service.clerk("ck-other")
+    other, reader = await service.clerk("ck-other"), await service.clerk("ck-reader")
     writers = await Writers.start(service, 3)
 
+    answered = ""
+
     async def replace_long_values() -> None:
-        while True:
-            await other.put("long", "x" * 20_000)
+        nonlocal answered
+        for number in count():
+            await other.put("long", f"{number:06}".ljust(20_000, "x"))
+            answered = f"{number:06}"
+
+    async def restart_and_read() -> None:
+        service.corner(other)  # its next Put would hide a loss
+        await service.restart(0)
+        least, kept = answered, (await service.get(reader, "long"))[:6]
+        if kept < least:
+            raise AssertionError(f'Get("long") gave the value {kept}…, but the later Put of {least}… had been answered')
+        service.corner(other, 0)
 
     async def restart_in_vain() -> None:
         with suppress(ServerStopped):
@@ -264,7 +277,7 @@ async def test_server_alone(cluster: Cluster) -> None:
             await writers.until_written()
             await until_new_file(cluster, "kv-0", syncs, A_WHILE)
             await kill_during_sync(cluster, "kv-0", remains)
-            await service.restart(0)
+            await restart_and_read()
         await writers.until_written()
         await service.kill(0)
         start = cluster.spawn(restart_in_vain())

@@ -63,9 +63,9 @@ async def test_own_promise(cluster: Cluster) -> None:
     part(cluster, "0", "2")
     cluster.cut("px-1", "px-0")
     await prepare_only(peers, 0, 0, "old", "px-1")
-    cluster.disturb_disk("px-1", DiskFaults(delay=1.0, loses_unsynced=True))
+    cluster.disturb_disk("px-1", DiskFaults(delay=2.0, loses_unsynced=True))
     await peers.propose(1, 0, "new")
-    await cluster.sleep(A_MOMENT)
+    await cluster.sleep(4 * A_MOMENT)  # a proposer may first give way to px-0
     await cluster.kill("px-1")
     cluster.disturb_disk("px-1")
     await peers.restart_dead(1)

@@ -456,10 +456,11 @@ async def begin_transfer(cluster: Cluster) -> None:
 async def test_transfer_begins_again(cluster: Cluster) -> None:
     """A backup that leaves the view or restarts during a transfer gets all data again.
 
-    First pb-2 restarts when it has only some of the data. When pb-2 has some of the data again, it is cut off from the
-    view server and leaves the view. Before its return, all values change. The older messages arrive only when the third
-    transfer has begun. Then pb-1 dies. Catches: a backup that stores or counts parts from another view; a primary that
-    does not send a part again after its backup has lost it.
+    First pb-2 restarts when it has only some of the data, and then gets the late messages of that transfer. When it has
+    some of the data again, it is cut off from the view server and leaves the view. Before its return, all values
+    change. The late messages of the second transfer arrive when the third has begun. Then pb-1 dies. Catches: a backup
+    that stores or counts parts from another view; a primary that does not send a part again after its backup has lost
+    it.
     """
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")

@@ -242,10 +242,14 @@ async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     for name in service.servers:
         cluster.tap(name, sources=service.servers)
     await cluster.sleep(PING_INTERVAL)  # until calls that do not pass these taps have ended
+    ck, before = await service.clerk("ck-1"), await service.view()
     with cluster.silence(service.servers):
-        get = cluster.spawn(ck_old.get("a"))
-        await service.unanswered(get, 'Get("a") by ck-old', "pb-2, the backup, could not confirm it", 0.5)
-    await service.finish(get, 'Get("a") by ck-old, when pb-1 could reach pb-2 again,')
+        get = cluster.spawn(ck.get("a"))
+        if await cluster.finishes(get, 0.5) and await service.view() == before:
+            raise AssertionError('Get("a") by ck-1 was answered, although pb-2, the backup, could not confirm it')
+    await service.finish(get, 'Get("a") by ck-1, when pb-1 could reach pb-2 again,')
+    if await service.view() != before:  # a server has missed its Pings, so the backup may need the data again
+        await settled_view(service)
     cluster.hold("pb-1", "vs")
     await cluster.until(lambda: cluster.held("pb-1", "vs"), VIEW_WITHIN, "pb-1 to send a Ping", PING_INTERVAL / 20)
     cluster.pause("pb-1")

@@ -1,7 +1,5 @@
 """The shard master: which configurations it makes when clerks ask for changes, one by one or at the same time."""
 
-from contextlib import nullcontext
-
 from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Join, Leave, Move
 from labs.cluster import Cluster
 from labs.cluster.faults import EVIL, UNRELIABLE
@@ -36,17 +34,20 @@ async def test_query_beyond_the_newest(cluster: Cluster) -> None:
     """Query beyond the newest configuration gives the newest.
 
     After each change, a clerk asks another master for a number that does not exist yet. In the last three turns, the
-    others cannot call this master, but it can call them. Catches: a master that returns an empty configuration; a
-    master that returns an old configuration without an agreement.
+    others cannot call this master during the change. Catches: a master that returns an empty configuration; a master
+    that returns an old configuration without an agreement.
     """
     masters = await Masters.start(cluster)
     at = await masters.clerk_each()
     for turn in range(9):
         asked = (turn + 1) % 3
         ck = at[asked]
-        with masters.left_behind(asked) if turn >= 6 else nullcontext():
-            await at[turn % 3].join(turn + 1)
-            newest = await ck.query(turn + (2, 3, 1000, 2**31)[turn % 4])
+        join, num = at[turn % 3].join(turn + 1), turn + (2, 3, 1000, 2**31)[turn % 4]
+        if turn < 6:
+            await join
+            newest = await ck.query(num)
+        else:
+            newest = await masters.query_after_missing(asked, join, num)
         what = f"the number of the newest configuration by {ck.name}"
         expect_equal(what, newest.num, turn + 1, f"that many groups have joined, one after the other: {shown(newest)}")
         check_shared_out(newest, range(1, turn + 2))
@@ -57,17 +58,18 @@ async def test_every_master_has_what_another_answered(cluster: Cluster) -> None:
     """After one master has answered a change, every other knows it.
 
     The masters take turns to get a change. Then each master gets a Query. During the last change, the others cannot
-    call sm-4, but it can call them. In the end, all masters must have the same history. Catches: a master that answers
-    a Query from its own data without an agreement.
+    call sm-4, and only sm-4 gets the Query. In the end, all masters must have the same history. Catches: a master that
+    answers a Query from its own data without an agreement.
     """
     masters = await Masters.start(cluster, 5)
     at = await masters.clerk_each()
-    for gid in range(1, 13):
-        with masters.left_behind(4) if gid == 12 else nullcontext():
-            await at[gid % 5].join(gid)
-            for ck in reversed(at):
-                config = await ck.query()
-                expect_equal(f"the number of Query(-1) by {ck.name}", config.num, gid, f"Join({gid}) had been answered")
+    for gid in range(1, 12):
+        await at[gid % 5].join(gid)
+        for ck in reversed(at):
+            config = await ck.query()
+            expect_equal(f"the number of Query(-1) by {ck.name}", config.num, gid, f"Join({gid}) had been answered")
+    config = await masters.query_after_missing(4, at[2].join(12))
+    expect_equal(f"the number of Query(-1) by {at[4].name}", config.num, 12, "Join(12) had been answered")
     await masters.check_all()
 
 

@@ -14,7 +14,7 @@ from labs.services.shardkv import KEYS, A, B, C
 SUITE = "sharddurability"
 
 
-@graded(part="A", points=1.5, within=150.0, rules="D5")
+@graded(part="A", points=1, within=150.0, rules="D5")
 async def test_join_leave_restart(cluster: Cluster) -> None:
     """Basic Join/Leave.
 
@@ -33,7 +33,7 @@ async def test_join_leave_restart(cluster: Cluster) -> None:
         await service.check_values(ck, "its value must move with its shard")
 
 
-@graded(part="A", points=1.5, within=120.0, rules="D5")
+@graded(part="A", points=1, within=120.0, rules="D5")
 async def test_shards_move_and_stay(cluster: Cluster) -> None:
     """Shards really move.
 

@@ -16,7 +16,7 @@ from labs.services.shardkv import KEYS, SETTLE_WITHIN, A, B, change_at_random, s
 SUITE = "sharddurability"
 
 
-@graded(part="A+", points=1.5, within=90.0, rules="D1")
+@graded(part="A+", points=1, within=90.0, rules="D1")
 async def test_masters_restart(cluster: Cluster) -> None:
     """Masters remember every configuration.
 
@@ -118,7 +118,7 @@ async def test_both_groups_die_during_a_move(cluster: Cluster) -> None:
     await die_during_moves(cluster, old=True, new=True)
 
 
-@graded(part="A+", points=1.5, within=120.0, rules="D2")
+@graded(part="A+", points=1, within=120.0, rules="D2")
 async def test_kept_until_durable(cluster: Cluster) -> None:
     """A group keeps a shard until it is on the disks of the new group.
 

@@ -13,7 +13,7 @@ from labs.services.shardkv import KEYS, A, B, state_of
 SUITE = "sharddurability"
 
 
-@graded(part="A+", points=2.5, within=120.0, rules="D1 D6", essential=True)
+@graded(part="A+", points=2, within=120.0, rules="D1 D6", essential=True)
 async def test_only_disks_are_needed(cluster: Cluster) -> None:
     """Moved shards are on the disks of their new group.
 
@@ -43,7 +43,7 @@ async def test_only_disks_are_needed(cluster: Cluster) -> None:
         await service.check(ck, KEYS[shard], KEYS[shard], f"group {B} served shard {shard} before it died")
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="D1 D6")
+@graded(part="A+", points=1, within=60.0, rules="D1 D6")
 async def test_answers_wait_for_syncs(cluster: Cluster) -> None:
     """Masters and groups sync before they answer.
 
@@ -57,7 +57,7 @@ async def test_answers_wait_for_syncs(cluster: Cluster) -> None:
     await expect_sync(cluster, service.masters, service.leave(A), f"Leave({A}) by mck")
 
 
-@graded(part="A+", points=1.5, within=150.0, rules="D3 D6")
+@graded(part="A+", points=1, within=150.0, rules="D3 D6")
 async def test_restart_after_each_change(cluster: Cluster) -> None:
     """All servers restart after each Join and Leave.
 
@@ -117,7 +117,7 @@ async def test_groups_die_under_load(cluster: Cluster) -> None:
     await service.settle(within=6 * ANSWER_WITHIN)
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="D4")
+@graded(part="A+", points=1, within=90.0, rules="D4")
 async def test_duplicates_after_restart(cluster: Cluster) -> None:
     """A restarted group does not execute an Append again.
 
