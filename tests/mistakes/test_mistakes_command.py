@@ -58,6 +58,7 @@ HARMLESS = Mistake(
 )
 OLD = Mistake("VS1", "of another time", "", (Edit(CORE, "def no_such_line():", "pass"),), ("test_first_primary",))
 STRAY = Mistake("VS1", "of nobody", "", (Edit(CORE, "TICKS_PER_PING = 4", "pass"),), ("test_no_such_test",))
+BROKEN = Mistake("VS1", "of no use", "", (Edit(CORE, "", "import no_such_module"),), ("test_first_primary",))
 MISTAKES = {}
 """
 KINDS: Final = """
@@ -163,6 +164,13 @@ def test_a_mistake_that_cannot_be_planted_does_not_stop_the_others(tmp_path: Pat
     assert "the mistake 'of another time' could not be made: viewservice/core.py holds this 0 times" in said
     assert "the mistake 'of nobody' could not be made: lab1 has no graded test test_no_such_test" in said
     assert [mistake["caught"] for mistake in found["mistakes"]] == [False, False, True]
+
+
+def test_a_mistake_that_cannot_be_imported_does_not_count_as_noticed(tmp_path):
+    status, said, found = measure(tmp_path, "--tables", tables(tmp_path, "BROKEN"), "--world", "process")
+    assert status == 1
+    assert "the mistake 'of no use' could not be made" in said
+    assert not found["mistakes"][0]["caught"]
 
 
 @pytest.mark.parametrize("table", ["lab1.py", "kinds.py"])

@@ -231,6 +231,8 @@ def _in_processes(job: MeasuringJob, test: str, folder: Path) -> NoticeCount:
             began = time.monotonic()
             report = runner.run(item, "process", [seed], folder / "runs" / f"{test}.{seed}")
             said = report.failure.message if report.failure else ""
+            if report.status == "error" or "cannot be imported" in said:
+                raise ValueError(said)  # this says nothing about what the test notices
             tally.note(seed, report.status, time.monotonic() - began, said)
     finally:
         runner.close()

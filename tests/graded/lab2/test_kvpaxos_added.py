@@ -446,11 +446,18 @@ async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
     reads = 8 if cluster.world == "sim" else 40
     value = random_text(cluster, MEGABYTE)
     await service.put(clerks[0], "long", value)
+
+    async def read_often() -> None:
+        nonlocal value
+        for _ in range(reads):
+            await service.append(clerks[0], "long", "x")  # so that no two replies can share their memory
+            value += "x"
+            await service.check(clerks[0], "long", value, "no other client writes that key")
+
+    if not (await cluster.snapshot("kv-0")).tasks:  # only Python reports them
+        await read_often()  # the harness cannot collect the garbage of other languages, so let their heaps grow first
     before = await live_memory(cluster, service.servers)
-    for _ in range(reads):
-        await service.append(clerks[0], "long", "x")  # so that no two replies can share their memory
-        value += "x"
-        await service.check(clerks[0], "long", value, "no other client writes that key")
+    await read_often()
     for ck in 2 * clerks:
         await service.put(ck, "last", "")
     since = f"{reads} Gets of {MEGABYTE:,} bytes by one client"
