@@ -6,6 +6,7 @@ from typing import Final
 import pytest
 
 from labs.course.mistakes import load_all, load_kinds
+from labs.runner.discovery import find_item
 
 HERE: Final = Path(__file__).parent
 MISTAKES: Final = load_all(HERE)
@@ -28,3 +29,15 @@ def test_every_kind_has_a_mistake_or_a_reason(services: str) -> None:
 def test_every_kind_is_known() -> None:
     made = {mistake.student_bug for mistakes in MISTAKES.values() for mistake in mistakes}
     assert made <= {"", *load_kinds(HERE)}
+
+
+@pytest.mark.parametrize(
+    ("lab", "name"),
+    [
+        ("lab1", "Gets do not ask the backup, but wait for the Ping, and are refused if it fails"),
+        ("lab2", "two of four peers are a majority"),
+    ],
+)
+def test_breaking_a_central_rule_costs_five_points(lab, name):
+    (mistake,) = (each for each in MISTAKES[lab] if each.name == name)
+    assert sum(find_item(lab, test).grade.points for test in mistake.caught_by) >= 5
