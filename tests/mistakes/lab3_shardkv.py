@@ -187,7 +187,7 @@ CONFIGURATIONS = [
         "each server follows the configurations by itself, outside of the log",
         "Each server has another order of operations and configurations.",
         FOLLOW_ALONE,
-        ("test_shared_keys", "test_concurrent_moves"),
+        ("test_server_that_missed_configurations", "test_shared_keys", "test_concurrent_moves"),
     ),
     Mistake(
         "SK11",

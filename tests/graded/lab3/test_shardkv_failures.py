@@ -140,7 +140,7 @@ async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
     await service.put(ck, key, "new")
     await service.move(shard, B)
     get = cluster.spawn(other.get(key))
-    if await cluster.finishes(get, 2 * A_WHILE):
+    if await cluster.finishes(get, 4 * A_WHILE):  # a server may first wait for its leader, at each step
         expect_equal(
             f'Get("{key}") by ck-2',
             get.result(),

@@ -185,7 +185,7 @@ async def test_clerk_restarts(cluster: Cluster) -> None:
 async def test_long_outage(cluster: Cluster) -> None:
     """A clerk that gets no answer retries with pauses, and does not give up.
 
-    The clerk knows only sm-0, and cannot reach it for six seconds. Catches: a clerk that retries without a pause, or
+    The clerk knows only sm-0, and cannot reach it for nine seconds. Catches: a clerk that retries without a pause, or
     with pauses that keep growing. In the simulation, the outage lasts another minute, which does not count for points.
     """
     masters = await Masters.start(cluster)
@@ -194,7 +194,7 @@ async def test_long_outage(cluster: Cluster) -> None:
     cluster.tap("sm-0", Faults(request_lost=1.0), sources=[ck.name])
     start = cluster.now()
     join = cluster.spawn(ck.ask(Join(2, ["x"])))
-    retrying = cluster.spawn(expect_retries(cluster, ck.name, ["sm-0"], 6 * A_WHILE))
+    retrying = cluster.spawn(expect_retries(cluster, ck.name, ["sm-0"], 9 * A_WHILE))
     await cluster.sleep(2 * A_WHILE)
     sent, passed = cluster.calls("sm-0", ck.name), cluster.now() - start
     if sent > BUSY_LOOP * passed:
