@@ -12,6 +12,7 @@ import pytest
 
 from labs.course import mistakes
 from labs.report.gathering import gather
+from labs.runner.discovery import find_item
 from labs.traces import events
 from labs.traces.events import Event, Unreadable
 from tests import commands
@@ -50,7 +51,7 @@ def test_a_failed_test_has_a_report_with_all_details(lab: Lab, tmp_path: Path) -
         "./lab test pbservice -k",
         "lab debug",
         "What happened",
-        "0/2",
+        f"0/{find_item('lab1', 'test_old_primary_serves_no_gets').grade.points:g}",
         "not_stale(cluster",
     ):
         assert part.removeprefix("./") in whole, part

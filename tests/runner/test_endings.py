@@ -110,7 +110,8 @@ def test_the_death_of_a_worker_affects_only_the_test_that_it_ran(
     found = json.loads((run.out / "result.json").read_text())
     assert sorted(test["status"] for test in found["tests"]) == [status, "passed"]
     (survivor,) = (test for test in found["tests"] if test["status"] == "passed")
-    assert (found["points"], found["max_points"]) == (survivor["max_points"], 5)
+    assert found["points"] == survivor["max_points"] > 0
+    assert found["max_points"] == sum(test["max_points"] for test in found["tests"]) > found["points"]
 
 
 def test_a_run_ends_normally_if_nobody_reads_its_output(tmp_path: Path) -> None:

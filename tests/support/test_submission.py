@@ -21,6 +21,7 @@ from labs.processes import cluster_logs
 from labs.processes import process_cluster as process_cluster
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
+from labs.runner.discovery import find_item
 from labs.scoring.results import RunResult
 from labs.support.submission import SubmissionCommand, commands, packages
 from labs.support.usage import BadUsage
@@ -325,8 +326,9 @@ def points(folder: Path, *words: object) -> tuple[float, str]:
 def test_lab_3_uses_the_paxos_of_the_submission_if_there_is_one(tmp_path: Path, world: str) -> None:
     seeds = ["--seeds", "1"] if world == "sim" else []
     words = ["shardmaster", "-k", "test_historical_queries", "--world", world, *seeds]
+    full = find_item("lab3", "test_historical_queries").grade.points
     shutil.copytree(ROOT / "lab3_shardkv", tmp_path / "mine" / "lab3_shardkv")
-    assert points(tmp_path, *words) == (1.5, ""), "it should use the Paxos of the reference solution"
+    assert points(tmp_path, *words) == (full, ""), "it should use the Paxos of the reference solution"
 
     shutil.copytree(ROOT / "lab2_kvpaxos", tmp_path / "mine" / "lab2_kvpaxos")
     rsm = tmp_path / "mine" / "lab2_kvpaxos" / "paxosrsm" / "rsm.py"
@@ -337,4 +339,4 @@ def test_lab_3_uses_the_paxos_of_the_submission_if_there_is_one(tmp_path: Path, 
     assert "ZeroDivisionError: this is my own" in said
 
     shutil.copytree(ROOT / "lab2_kvpaxos", tmp_path / "mine" / "lab2_kvpaxos", dirs_exist_ok=True)
-    assert points(tmp_path, *words) == (1.5, ""), "it should pass with its own correct Paxos"
+    assert points(tmp_path, *words) == (full, ""), "it should pass with its own correct Paxos"
