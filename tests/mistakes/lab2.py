@@ -120,7 +120,7 @@ PROPOSERS = [
         "one vote less is enough",
         "Two halves of the peers can decide different values.",
         (Edit(CORE, "if len(self.votes[seq]) >= self.quorum:", "if len(self.votes[seq]) >= self.quorum - 1:"),),
-        ("test_many_instances_unreliable",),
+        ("test_late_vote", "test_silence_is_no_vote", "test_rivals"),
     ),
     Mistake(
         "PX1",
