@@ -1,4 +1,4 @@
-"""Mistakes in lab 3 with disks that a model wrote without seeing the tests. See docs/mistakes.md."""
+"""Mistakes in lab 3 with disks that a model wrote without seeing the tests."""
 
 from labs.course.mistakes import Edit, Mistake
 
