@@ -143,8 +143,14 @@ class Methods:
     """The requests that a service answers, by method name."""
 
     def __init__(self, handlers: Mapping[type[Request[Any]], Any]) -> None:
-        """Raises `TypeError` if a message cannot be sent, or if a handler cannot be called with its request."""
+        """Raises `TypeError` for a message that cannot be sent, a handler that does not fit, or a name used twice."""
         self._by_name = {request.__name__: request for request in handlers}
+        for request in handlers:
+            if (other := self._by_name[request.__name__]) is not request:
+                raise TypeError(
+                    f"serve got two requests named {request.__name__}: one from {request.__module__}, and one from"
+                    f" {other.__module__}. A message carries only this name, so rename one of them."
+                )
         self._handlers = handlers
         self._known: dict[type[Request[Any]], set[type]] = {request: set() for request in handlers}
         """For each request, the types of the replies so far. Only the first reply of each type is checked."""

@@ -1,4 +1,4 @@
-"""Take the screenshots of docs/live.md: the panel in the middle of an experiment. Needs Chromium.
+"""Take the screenshots of docs/students/live.md: the panel in the middle of an experiment. Needs Chromium.
 
 .venv/bin/python docs/live_pictures.py [NAME...]
 """
@@ -14,6 +14,7 @@ from typing import Final
 
 from playwright.sync_api import Browser, ViewportSize, sync_playwright
 
+from labs.course import inherited_course
 from labs.live.layouts import shape
 
 FOLDER: Final = Path(__file__).parent / "pictures"
@@ -69,7 +70,9 @@ def take(browser: Browser, scene: Scene) -> None:
         page.set_default_timeout(TIMEOUT)
         page.goto(url)
         page.wait_for_selector(".node")
-        (experiment,) = (each for each in shape(scene.lab).experiments if each.name == scene.experiment)
+        (experiment,) = (
+            each for each in shape(inherited_course(), scene.lab).experiments if each.name == scene.experiment
+        )
         for step in experiment.steps[: scene.steps]:
             page.evaluate("(line) => panel._do(line)", step.line)
         page.evaluate(scene.look)

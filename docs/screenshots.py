@@ -31,7 +31,7 @@ MANY: Final = 100_000
 
 def failing_run(folder: Path, world: str) -> Path:
     """Run the tests of lab 1 with the mistake, and return the report."""
-    (mistake,) = (each for each in mistakes.load(ROOT / "tests/mistakes/lab1.py") if each.name == MISTAKE)
+    (mistake,) = (each for each in mistakes.load(ROOT / "tests/graded/lab1/mistakes/lab1.py") if each.name == MISTAKE)
     if not (folder / "mine").exists():
         mistakes.plant(mistake, ROOT / "lab1_pbservice", folder / "mine")
     words = [
@@ -83,7 +83,7 @@ def picture(
 
 
 def the_failure(opened: Page) -> None:
-    """Open the failed test that docs/report.md explains."""
+    """Open the failed test that docs/students/report.md explains."""
     opened.get_by_role("link", name="Old primary does not serve Gets (").click()
     until(opened, lambda: opened.evaluate("report.diagram?.trace.length > 0"), "the picture of the failure")
     opened.evaluate("report.ready")

@@ -7,7 +7,7 @@ import time
 from rich.console import Console
 from rich.text import Text
 
-from labs.support.course import built_in
+from labs.course import built_in
 from labs.support.paths import is_checkout, root
 from labs.support.usage import FAILED, PASSED, BadUsage
 

@@ -11,8 +11,8 @@ from typing import Any, NoReturn
 
 import click
 
+from labs.course import VARIABLE, Course, choose, inherited_course
 from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, PATIENCE, TestOptions, with_options
-from labs.support.course import VARIABLE, choose
 from labs.support.usage import BAD_USAGE, INTERRUPTED, PASSED, BadUsage, discard
 
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
@@ -36,11 +36,11 @@ SECTIONS = {
 }
 """The commands, grouped as in `lab --help`."""
 STAFF = {
-    "handout": "course/handout",
-    "new-lab": "course/handout",
-    "grade": "course/grade",
-    "regrade": "course/grade",
-    "mistakes": "course/mistakes",
+    "handout": "handout",
+    "new-lab": "handout",
+    "grade": "grade",
+    "regrade": "grade",
+    "mistakes": "mistakes",
     "check": "checking.py",
     "bench": "benchmark",
 }
@@ -52,18 +52,21 @@ class Subcommand(click.Command):
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        if self.name not in ("linearizable", "update", "new-lab", *SECTIONS["For this project"], "mistakes"):
+        self.has_course = self.name not in ("linearizable", "update", "new-lab", *SECTIONS["For this project"])
+        if self.has_course:
             course_option(self)
 
     def invoke(self, ctx: click.Context) -> Any:
-        """Use the folder around such a package. If the user has chosen no tests, choose those of the package."""
-        if path := os.environ.get(VARIABLE):
-            choose(Path(path))  # child processes may start in another folder
+        """Pass the course. For such a package, use the folder around it, and by default the package's tests."""
+        if not self.has_course:
+            return super().invoke(ctx)
+        path = os.environ.get(VARIABLE)  # child processes may start in another folder, so `choose` makes it absolute
+        course = ctx.params["course"] = choose(Path(path)) if path else inherited_course()
         given = ctx.params.get("submission")
         if given and not ctx.params.get("sandbox"):  # a sandbox must not open more than the user has named
-            from labs.support.submission import submission_around
+            from labs.course.submission import submission_around
 
-            if around := submission_around(given):
+            if around := submission_around(course, given):
                 ctx.params["submission"] = around
                 if ctx.params.get("targets") == ():
                     ctx.params["targets"] = (os.path.basename(os.path.abspath(given)),)
@@ -131,14 +134,14 @@ def test(watch: bool, seconds: float | None, **options: Any) -> int:
     from labs.runner import searching, suites_run
 
     chosen = TestOptions(**options)
-    explain = partial(simplify, submission=chosen.submission, patience=chosen.patience)
+    explain = partial(simplify, chosen.course, submission=chosen.submission, patience=chosen.patience)
     return searching.search(chosen, seconds, explain) if seconds else suites_run.run(chosen, explain)
 
 
 @lab.command()
 @click.argument("name", metavar="LAB")
 @click.argument("folder", type=FOLDER, metavar="DIR")
-def new(name: str, folder: Path) -> int:
+def new(course: Course, name: str, folder: Path) -> int:
     """Make a starting point for a lab: the assignment and a skeleton.
 
     \b
@@ -148,7 +151,7 @@ def new(name: str, folder: Path) -> int:
     from labs import starter
     from labs.support.paths import command
 
-    package = starter.new(name, folder)
+    package = starter.new(course, name, folder)
     click.echo(
         f"Created {package}. Start with {package / 'README.md'}. Then run {command()} test {name} --submission {folder}"
     )
@@ -162,14 +165,14 @@ def new_lab_(folder: Path) -> int:
 
     The lab is named after DIR. It has a manifest, an assignment, two tests, a solution and a skeleton.
     """
-    from labs.course.handout import project_folder
-    from labs.course.handout.new_lab import new_lab
+    from labs.handout import project_folder
+    from labs.handout.new_lab import new_lab
     from labs.support.paths import command, short
 
     name = new_lab(folder)
     choose(folder)
     click.echo(f"Created the lab {name}. Try it: {command()} test")
-    click.echo(f"To make it your own, read {short(project_folder() / 'docs/own-lab.md')}")
+    click.echo(f"To make it your own, read {short(project_folder() / 'docs/authors/own-lab.md')}")
     return PASSED
 
 
@@ -182,6 +185,7 @@ def new_lab_(folder: Path) -> int:
 @click.option("--reference", multiple=True, metavar="LAB", help="Include the solution of this lab, for the next one.")
 @click.option("--compiled", is_flag=True, help="Include it without its source code.")
 def handout_(
+    course: Course,
     folder: Path,
     github: bool,
     gradescope: bool,
@@ -200,23 +204,24 @@ def handout_(
     lab handout course --github --lab lab1          with .github/workflows/classroom.yml
     lab handout staff --gradescope --lab lab1       staff/autograder.zip, to upload to Gradescope
     """
-    from labs.course.handout import autograders, given_code, handout
+    from labs.handout import autograders, given_code, handout
     from labs.starter.update import version_of
-    from labs.support.course import course
 
     if gradescope and github:
         raise BadUsage("choose either --gradescope, which is for staff, or --github, which is for students")
     if compiled and (gradescope or not reference):
         raise BadUsage("--compiled is for a --reference in a repository for students")
     if gradescope:
-        click.echo(f"{autograders.gradescope(folder, lab, seconds, reference)} is ready for Gradescope")
+        click.echo(f"{autograders.gradescope(course, folder, lab, seconds, reference)} is ready for Gradescope")
         return PASSED
     if not github and (lab or seconds):
         raise BadUsage("--lab and --seconds need --gradescope or --github")
-    changes = handout(folder, reference, compiled, autograders.github(lab, seconds, reference) if github else "")
+    changes = handout(
+        course, folder, reference, compiled, autograders.github(course, lab, seconds, reference) if github else ""
+    )
     changes.show()
-    solved = [*(f"{each.name} (a tutorial)" for each in course().labs if each.tutorial), *reference]
-    for line in given_code():
+    solved = [*(f"{each.name} (a tutorial)" for each in course.labs if each.tutorial), *reference]
+    for line in given_code(course):
         click.echo(line)
     click.echo(f"Solutions in this handout: {', '.join(solved)}")
     click.echo(f"{folder} is ready for students, with version {version_of(folder)}. Start with {folder / 'README.md'}")
@@ -289,10 +294,10 @@ def grade(**options: Any) -> int:
 
     If grading was interrupted, the same command continues it. Submissions that have changed are graded again. Exit
     status: 0 all are graded, 2 bad usage or a full disk, 3 something needs your attention, 130 interrupted.
-    docs/grading.md describes the files.
+    docs/staff/grading.md describes the files.
     """
-    from labs.course.grade import grading_run
-    from labs.course.grade.grader import GradingResources
+    from labs.grade import grading_run
+    from labs.grade.grader import GradingResources
 
     plan = GradingResources.taken_from(options)
     return grading_run.grade(grading_run.GradeOptions(plan=plan, **options))
@@ -339,8 +344,8 @@ def regrade(**options: Any) -> int:
     lab regrade grades --points                             after a change of course.toml
     lab regrade grades --student alice --add -10% --reason "two days late"
     """
-    from labs.course.grade import regrade as again
-    from labs.course.grade.grader import GradingResources
+    from labs.grade import regrade as again
+    from labs.grade.grader import GradingResources
 
     plan = GradingResources.taken_from(options)
     return again.regrade(again.RegradeOptions(plan=plan, **options))
@@ -384,7 +389,7 @@ def up(**options: Any) -> int:
     "--seconds", type=click.FloatRange(min=0), default=300.0, show_default=True, help="Stop after this many seconds."
 )
 @hidden_patience
-def shrink(**options: Any) -> int:
+def shrink(course: Course, **options: Any) -> int:
     """Make a failing run of the simulation as small as possible.
 
     \b
@@ -392,21 +397,21 @@ def shrink(**options: Any) -> int:
     """
     from labs.debugger import shrinking
 
-    return shrinking.shrink(**options)
+    return shrinking.shrink(course, **options)
 
 
 @lab.command()
 @click.argument("file", type=FOLDER, metavar="FILE")
 @with_options("submission")
 @click.option("--out", type=FOLDER, metavar="DIR", help="Folder for the trace, logs and history.")
-def replay(**options: Any) -> int:
+def replay(course: Course, **options: Any) -> int:
     """Repeat a run that `lab shrink` has saved.
 
     Exit status: 1 if it still fails, 0 if it passes.
     """
     from labs.debugger import replaying
 
-    return replaying.replay(**options)
+    return replaying.replay(course, **options)
 
 
 @lab.command()
@@ -415,7 +420,7 @@ def replay(**options: Any) -> int:
 @with_options("submission")
 @click.option("--schedule", type=EXISTING_FILE, metavar="FILE", help="A run that `lab shrink` or `save` has saved.")
 @hidden_patience
-def debug(**options: Any) -> int:
+def debug(course: Course, **options: Any) -> int:
     """Step forward and backward through a run of the simulation.
 
     \b
@@ -425,7 +430,7 @@ def debug(**options: Any) -> int:
     """
     from labs.debugger import debugging
 
-    return debugging.debug(**options)
+    return debugging.debug(course, **options)
 
 
 @lab.command()
@@ -463,7 +468,7 @@ def check(workers: int, seeds: int, full: bool, quick: bool) -> int:
 @click.option(
     "--add", multiple=True, type=EXISTING_FILE, metavar="FILE", help="Also show results that --json saved earlier."
 )
-@click.option("--tables", "folder", type=FOLDER, metavar="DIR", help="Use these tables instead of the project's.")
+@click.option("--tables", "folder", type=FOLDER, metavar="DIR", help="Use these tables instead of the labs' own.")
 def mistakes(**options: Any) -> int:
     """Plant mistakes in the reference and show which tests notice them.
 
@@ -473,7 +478,7 @@ def mistakes(**options: Any) -> int:
     lab mistakes lab1 --world both    one lab, in both worlds
     lab mistakes PX5 "promise"        a kind of mistake; a part of a name
     """
-    from labs.course.mistakes import planting
+    from labs.mistakes import planting
 
     return planting.run(planting.MistakesOptions(**options))
 
@@ -482,7 +487,7 @@ def mistakes(**options: Any) -> int:
 @click.argument("lab", metavar="LAB")
 @click.option("--submission", type=FOLDER, default=OWN_CODE, metavar="DIR", help="The folder with your code.")
 @click.option("--out", type=NEW_FILE, metavar="FILE", help="The archive to write.  [default: LAB.zip]")
-def pack(**options: Any) -> int:
+def pack(course: Course, **options: Any) -> int:
     """Make the archive to hand in, and check that the grader can read it.
 
     It contains the lab's folder, and all of your code that the lab imports. For a lab that has a command in lab.toml,
@@ -491,9 +496,9 @@ def pack(**options: Any) -> int:
     \b
     lab pack lab1 --submission mine      makes lab1.zip
     """
-    from labs.starter import pack
+    from labs.archives import pack
 
-    return pack.pack(**options)
+    return pack.pack(course, **options)
 
 
 @lab.command()
@@ -509,7 +514,9 @@ def update(source: str) -> int:
 
 
 @lab.command()
-def doctor() -> int:
+def doctor(
+    course: Course,
+) -> int:
     """Check this machine, and show what is missing."""
     from rich.console import Console
     from rich.table import Table
@@ -595,6 +602,7 @@ def linearizable(files: tuple[Path, ...], json: bool, html: Path | None, steps: 
 @click.option("--shiviz", type=NEW_FILE, metavar="OUT", help="Write a log for ShiViz instead.")
 @click.option("--perfetto", type=NEW_FILE, metavar="OUT", help="Write a trace for Perfetto instead.")
 def trace(
+    course: Course,
     place: str,
     follow: bool,
     causes: int | None,
@@ -605,9 +613,9 @@ def trace(
 ) -> int:
     """Print what happened in a run: messages, operations, faults, logs.
 
-    FILE is a trace.jsonl. FOLDER is the folder of a test or a run, or the name of a run in `runs`. docs/traces.md
-    describes the traces. Fields only have names in the messages of common/protocol.py. In other messages, --key, --seq,
-    --view and --config search all fields.
+    FILE is a trace.jsonl. FOLDER is the folder of a test or a run, or the name of a run in `runs`.
+    docs/students/traces.md describes the traces. Fields only have names in the messages of common/protocol.py. In other
+    messages, --key, --seq, --view and --config search all fields.
 
     \b
     lab trace runs/latest                                     the only trace, or a list of them
@@ -626,7 +634,7 @@ def trace(
 @click.argument("run", metavar="RUN")
 @click.option("--json", "json", is_flag=True, help="Print the results as JSON.")
 @click.option("--steps", type=click.IntRange(min=1), help=STEPS)
-def recheck(run: str, json: bool, steps: int | None) -> int:
+def recheck(course: Course, run: str, json: bool, steps: int | None) -> int:
     """Check the histories of a saved run again.
 
     RUN is its folder, or its name in `runs`, such as `latest`.
@@ -639,7 +647,7 @@ def recheck(run: str, json: bool, steps: int | None) -> int:
 @lab.command()
 @click.argument("run", metavar="[RUN or FILE]", default="latest")
 @click.option("--open/--no-open", "opens", default=True, help="Whether to open the browser, if there is a screen.")
-def show(run: str, opens: bool) -> int:
+def show(course: Course, run: str, opens: bool) -> int:
     """Show a run in the browser, with a picture of each failure.
 
     RUN is its folder, or its name in `runs`. Without one, show the latest run. FILE is a single trace.

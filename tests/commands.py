@@ -1,4 +1,4 @@
-"""Helpers that run the `lab` command, and create submissions with a mistake from the tables in `tests/mistakes`."""
+"""Helpers that run the `lab` command, and create submissions with a mistake from a lab's tables."""
 
 import atexit
 import json
@@ -11,7 +11,8 @@ from subprocess import PIPE
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from labs.course.mistakes import load, plant
+from labs.course import read_course
+from labs.course.mistakes import load_all, plant
 
 ROOT: Final = Path(__file__).parents[1]
 LAB: Final = (sys.executable, "-m", "labs")
@@ -77,7 +78,7 @@ def refused(*words: object, folder: Path = ROOT) -> str:
 
 def planted(package: str, name: str, folder: Path) -> Path:
     """Copy a package of the reference solution into `folder`, with the mistake of this name. Return the folder."""
-    table = ROOT / "tests" / "mistakes" / f"{package.partition('_')[0]}.py"
-    (mistake,) = (each for each in load(table) if each.name == name)
+    course = read_course("")
+    (mistake,) = (each for each in load_all(course)[course.lab_of(package).name] if each.name == name)
     plant(mistake, ROOT / package, folder)
     return folder

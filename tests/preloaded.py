@@ -12,7 +12,7 @@ from importlib import import_module
 
 from labs import cli
 
-MODULES = "course.grade.grading_run course.handout debugger.cause report.showing runner.searching"
+MODULES = "grade.grading_run handout debugger.cause report.showing runner.searching"
 
 
 def become(words, folder, environment, streams):

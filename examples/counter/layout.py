@@ -1,6 +1,6 @@
 """The cluster that `lab up counter` starts. At its prompt, try `send ck-1 Increment`."""
 
-from labs.live.layouts import Layout, Start
+from labs.layout import Layout, Start
 
 
 def counter() -> Layout:

@@ -4,9 +4,7 @@ from typing import Final
 
 from common.protocol import Count, GetCount, Increment
 from common.wire import Request
-from labs.cluster import Cluster, NotInTime
-from labs.cluster.faults import Faults
-from labs.cluster.grading import expect_equal, graded
+from labs.testing import Cluster, Faults, NotInTime, expect_equal, graded
 
 SUITE = "counter"
 

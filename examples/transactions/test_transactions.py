@@ -10,14 +10,25 @@ from functools import partial
 from itertools import count, permutations
 from typing import Any, Final, NamedTuple
 
+from shardkv_helpers import A, B, C, Service, state_of
 from transactions_messages import GetLocks, Locks, MultiGet, MultiPut, Swap
 
 from common.protocol import DEFAULT_SHARDS, shard_of
-from labs.cluster import Clerk, Cluster
-from labs.cluster.faults import EVIL, NONE, Faults
-from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
-from labs.cluster.operations import A_LONG_WHILE, A_WHILE, ANSWER_WITHIN
-from labs.services.shardkv import A, B, C, Service, state_of
+from labs.testing import (
+    A_LONG_WHILE,
+    A_WHILE,
+    ANSWER_WITHIN,
+    EVIL,
+    NONE,
+    Clerk,
+    Cluster,
+    Faults,
+    expect_equal,
+    graded,
+    live_memory,
+    random_text,
+    until_freed,
+)
 
 SUITE = "transactions"
 A_MOMENT: Final = 0.4

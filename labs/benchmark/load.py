@@ -30,9 +30,10 @@ from common.main import event_loop_maker, new_event_loop
 from common.workload import Kind, LoadDone, RunLoad
 from labs.benchmark import loadpage
 from labs.benchmark.peers import NotInstalled, Peer
+from labs.course import read_course
+from labs.course.submission import check_offered, commands, module_path
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
-from labs.support.submission import check_offered, commands, module_path
 from labs.support.usage import BadUsage
 
 OPERATIONS: Final[tuple[Kind, ...]] = ("put", "append", "get")
@@ -346,12 +347,12 @@ def _measured(submission: Path | None, package: str) -> list[Path]:
     """Return the folders with the code of the measured servers. Raises `click.UsageError`."""
     if submission is not None:
         try:
-            check_offered(submission, package, "process")
+            check_offered(read_course(""), submission, package, "process")
         except BadUsage as error:
             raise click.UsageError(str(error)) from None
-        if package in commands(submission):
+        if package in commands(read_course(""), submission):
             raise click.UsageError(f"{package} in {submission} is a command. Only Python packages can be measured")
-    return module_path(submission, package)
+    return module_path(read_course(""), submission, package)
 
 
 def command(service: Service) -> click.Command:

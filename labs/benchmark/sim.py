@@ -14,10 +14,10 @@ from typing import Any, Final
 
 from labs.benchmark.figures import Figure, Options, command
 from labs.cluster import Clerk, Cluster
+from labs.course import read_course
 from labs.runner.discovery import graded_items
 from labs.simulation import guard
 from labs.simulation.one_run import Outcome, run
-from labs.support.suites import find_suites
 
 BASIC: Final = ("test_single_proposer", "test_many_proposers_same_value", "test_many_proposers_different_values")
 """Graded tests of Paxos, from the beginning of the course's `TestBasic`."""
@@ -71,9 +71,9 @@ def measure(options: Options) -> list[Figure]:
 
 def _graded_tests() -> dict[str, Any]:
     """Return the module of graded tests of Paxos as a dictionary."""
-    (suite,) = find_suites("paxos")
+    (suite,) = read_course("").find_suites("paxos")
     importlib.import_module("lab2_kvpaxos.roles")
-    return {name: item.function for name, item in graded_items(suite).items()}
+    return {name: item.function for name, item in graded_items(read_course(""), suite).items()}
 
 
 def _run_all(test: Any, seeds: int) -> None:

@@ -10,15 +10,14 @@ from pathlib import Path
 from typing import Final
 
 from labs.benchmark.figures import Figure, Options, command
-from labs.course import mistakes
+from labs.course import mistakes, read_course
 from labs.support import paths
-from labs.support.suites import SUITES
 
 PROCESS_SECONDS: Final = 100.0
 """The target: on two cores, all suites together take at most this many seconds in real processes."""
 SIM_SECONDS: Final = 15.0
 UNFINISHED: Final = ("a proposer tries once", "a decision is not told")
-"""Mistakes from `tests/mistakes` that leave out a part of a solution, so that tests wait until their time is up."""
+"""Mistakes of lab 2 that leave out a part of a solution, so that tests wait until their time is up."""
 
 
 def measure(options: Options) -> list[Figure]:
@@ -41,11 +40,11 @@ def measure(options: Options) -> list[Figure]:
 
 
 def _unfinished(options: Options) -> Iterator[Figure]:
-    """Measure the unfinished solutions. A handout has no tables of mistakes, so nothing is measured there."""
-    tables = mistakes.load_all(paths.root() / "tests" / "mistakes")
+    """Measure the unfinished solutions."""
+    tables = mistakes.load_all(read_course(""))
     for mistake in (each for table in tables.values() for each in table if each.name in UNFINISHED):
         options.say(f"unfinished: {mistake.name}")
-        package = next(suite.package for suite in SUITES if suite.name == mistake.suite)
+        package = next(suite.package for suite in read_course("").main_suites if suite.name == mistake.suite)
         what = [mistake.suite, *(["-k", mistake.caught_by[0]] if options.small else [])]
         with tempfile.TemporaryDirectory(prefix="lab-unfinished-") as folder:
             mistakes.plant(mistake, paths.packages_folder() / package, Path(folder))

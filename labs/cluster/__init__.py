@@ -1,14 +1,16 @@
 """The cluster: what a graded test uses to start servers, disturb them, and send them requests.
 
 A graded test is a coroutine, `async def test_x(cluster)`. It runs unchanged with real processes (`labs/processes`)
-and in the simulation (`labs/simulation`).
+and in the simulation (`labs/simulation`). Tests import all this from `labs.testing`.
 
-* `cluster`: The interface that both worlds implement. It also keeps the state of every link.
+* `cluster`: The interface that both worlds implement: servers, clerks and calls. It builds on `timing`, `recording`
+  and `links`, and raises the `errors`.
 * `faults`: The odds that a message is lost, delayed, duplicated or reordered.
 * `grading`: The `@graded` decorator, with a test's part, points and time limit, and common assertions.
 * `disks`: The disks of servers, and their faults.
 * `stored_files`: Decides which changes to a disk's files survive when the server dies.
 * `operations`: Gets, puts and appends by clerks that must be answered in time.
+* `actors`: Background tasks of a test.
 * `attack`: Random faults at any moment, even several at once. During an attack, a test can only check safety.
 * `storm`: Random faults, one after the other, while a majority of the servers stays alive.
 * `stuck`: Reports what every server was waiting for when a test ran out of time.
@@ -26,19 +28,12 @@ How it works, and why:
   never occurs in many simulated runs, the test fails, because it no longer tests what it was written for.
 """
 
-from labs.cluster.cluster import (
-    POLL,
-    CallFailed,
-    Clerk,
-    Cluster,
-    ForbiddenReply,
-    Held,
-    Link,
-    MessageCounts,
-    NotInTime,
-    ServerStopped,
-    Situation,
-)
+from common.host import CallFailed
+from labs.cluster.cluster import Clerk, Cluster, Situation
+from labs.cluster.errors import ForbiddenReply, NotInTime, ServerStopped
+from labs.cluster.links import Held, Link
+from labs.cluster.recording import MessageCounts
+from labs.cluster.timing import POLL
 
 __all__ = [
     "POLL",

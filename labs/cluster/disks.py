@@ -8,10 +8,10 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 from random import Random
-from typing import Final, Protocol, TypeVar
+from typing import Final, Literal, Protocol, TypeVar
 
 from common.disk import CAPACITY, DiskFailed
-from labs.cluster.stored_files import KEPT, LOST, Change, DataChange, Fate, StoredFiles
+from labs.cluster.stored_files import KEPT, LOST, Change, DataChange, Fate, NameChange, StoredFiles
 from labs.traces.events import Kind
 
 T = TypeVar("T")
@@ -25,6 +25,13 @@ In half of the cases, everything is lost. So it does not help to write something
 """
 ODDS_TORN: Final = 0.4
 """If a change does not survive completely, this is the probability that a part of its data survives."""
+
+Remains = Literal["nothing", "names", "half", "half and zeros"]
+"""What is left of the unsynced changes after a death.
+
+"names" keeps new, renamed and removed files, but no new data. "half" also keeps the first half of each write, and
+"half and zeros" fills the second half with zero bytes.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +93,43 @@ class ServerDisk:
     def has_failed(self) -> bool:
         """Whether the disk of the running server has failed. The server should then stop."""
         return self.life is not None and bool(self.life.failure)
+
+    @property
+    def unsynced(self) -> int:
+        """The number of changes that wait for a sync."""
+        return len(self.files.unsynced)
+
+    @property
+    def has_unsynced_names(self) -> bool:
+        """Whether a file was created, renamed or removed since the last sync."""
+        return any(isinstance(change, NameChange) for change in self.files.unsynced)
+
+    def keep_all(self) -> None:
+        """Let all unsynced changes survive, as if only the process died. Kill the server right afterwards."""
+        self.files.sync(self.files.changes)
+
+    def keep_only(self, remains: Remains) -> None:
+        """Choose what is left of the unsynced changes. Kill the server right afterwards."""
+
+        def fate(change: Change) -> Fate:
+            if isinstance(change, NameChange):
+                return LOST if remains == "nothing" else KEPT
+            if remains in ("nothing", "names"):
+                return LOST
+            return ["cut" if remains == "half" else "zeros", len(change.data) // 2]
+
+        self.tell(f"left of {self.unsynced} unsynced changes: {remains}", is_fault=True)
+        self.files.die(fate)
+
+    def flip_bit_of(self, data: bytes) -> bool:
+        """Flip a bit in the middle of these bytes, on the disk of a dead server. Return whether a file has them."""
+        for file in self.files.names():
+            if (start := self.files.read(file).rfind(data)) >= 0:
+                byte = start + len(data) // 2
+                self.files.flip(file, 8 * byte)
+                self.tell(f"bit 0 of byte {byte} of {file} is flipped", is_fault=True)
+                return True
+        return False
 
     def attach(self, sleep: Callable[[float], Awaitable[None]], access: float = 0.0) -> "MemoryDisk":
         """Return the disk for a server that is starting. Each access takes `access` seconds."""

@@ -9,7 +9,7 @@ from random import Random
 from typing import Any, ClassVar, Final, NamedTuple
 
 REORDER_WINDOW: Final = 0.05
-"""The longest delay of a reordered message, in seconds. Later messages can overtake it in this time."""
+"""The default of `Faults.reorder_window`."""
 
 
 class Fate(NamedTuple):
@@ -31,17 +31,21 @@ class Faults:
     """
 
     request_lost: float = 0.0
+    """The odds that the request is lost."""
     reply_lost: float = 0.0
     """The odds that the reply is lost, if the request arrived."""
     duplicate: float = 0.0
     """The odds that the server gets the request twice. The caller gets the first reply."""
     reorder: float = 0.0
-    """The odds that a request is delayed by up to `REORDER_WINDOW` seconds. The same odds apply to each reply."""
+    """The odds that a request is delayed by up to `reorder_window` seconds. The same odds apply to each reply."""
     delay: float = 0.0
     """Seconds added to every request."""
     copy_delay: float = 0.0
     """If a request is duplicated, the second copy arrives this many seconds after the first."""
     silent: bool = False
+    """Whether the caller hears nothing of a loss."""
+    reorder_window: float = REORDER_WINDOW
+    """The longest delay of a reordered message, in seconds. Later messages can overtake it in this time."""
 
     def draw(self, random: Random) -> Fate:
         """Choose at random what happens to the next request on this link."""
@@ -67,11 +71,16 @@ class Faults:
 
     def in_words(self) -> str:
         """Describe these faults in words. Leave out faults that never happen."""
-        said = [f"{name.replace('_', ' ')} {value:g}" for name, value in asdict(self).items() if value]
-        return ", ".join(word if word == "delay 1" else word.removesuffix(" 1") for word in said) or "no faults"
+        said = [f"{name.replace('_', ' ')} {value:g}" for name, value in self.changed().items()]
+        times = ("delay 1", "copy delay 1", "reorder window 1")
+        return ", ".join(word if word in times else word.removesuffix(" 1") for word in said) or "no faults"
+
+    def changed(self) -> dict[str, Any]:
+        """Return the fields that do not have their default value."""
+        return {name: value for name, value in asdict(self).items() if value != getattr(NONE, name)}
 
     def _held_back(self, random: Random) -> float:
-        return random.random() * REORDER_WINDOW if random.random() < self.reorder else 0.0
+        return random.random() * self.reorder_window if random.random() < self.reorder else 0.0
 
 
 @dataclass(slots=True)

@@ -6,12 +6,16 @@ the title that a student sees. The rest says what the test does and which mistak
 
 import re
 from collections import Counter
-from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import wraps
 from itertools import pairwise
 from typing import Any, Final, Protocol, TypeVar, cast
 
 from labs.cluster import Cluster, NotInTime
+from labs.course import helpers
+from labs.course.loading import load_tests
+from labs.course.manifest import suggestion
 from labs.support.text import contrast, shown
 
 GradedTest = Callable[[Cluster], Coroutine[Any, Any, None]]
@@ -29,6 +33,9 @@ class Inconclusive(Exception):
 
 class NoStart(AssertionError):
     """A fixture could not reach the starting state. The mistake is then not the one that the test is about."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(f"{NO_START}: {reason}")
 
 
 class NoStartInTime(NoStart, NotInTime):
@@ -87,7 +94,9 @@ def graded(
 ) -> Callable[[T], T]:
     """Mark a coroutine as a graded test.
 
-    This sets `test.grade` to the `GradingInfo` of the test. `rules` is separated by spaces, as in "A2 A3".
+    The first line of its docstring is the title, and the text after "Catches:" is the hint for a failure. `within` is
+    the time limit of the whole test, in seconds. `rules` names rules of the assignment, as in "A2 A3". A solution that
+    fails an `essential` test gets at most half of the suite's points.
 
     With `unhurried`, a slow solution passes: `Waiting` gives up only if the service answers nothing for a long time.
     Set `long` if a correct solution needs fifteen seconds or more.
@@ -103,6 +112,31 @@ def graded(
         return test
 
     return mark
+
+
+def reuse(suite: str, *, part: str = "", leave_out: Collection[str] = ()) -> dict[str, GradedTest]:
+    """Return the graded tests of another lab's suite by name, to run them on this lab's package.
+
+    Write `globals().update(reuse("kvpaxos"))` in a file of tests, with the suite's name in quotes. The package needs
+    the roles that these tests start. They keep their points, and their part unless you give another `part`. They no
+    longer point to the rules of their own assignment. `leave_out` names tests that do not fit.
+    """
+    modules = map(load_tests, helpers.reused_files(suite, helpers.FINDER.folders))
+    tests = {name: test for module in modules for name, test in vars(module).items() if grade_of(test)}
+    if not tests:
+        raise ValueError(f"there is no suite named {suite!r} to reuse")
+    for name in sorted(set(leave_out) - tests.keys()):
+        raise ValueError(f"{suite} has no test {name!r} to leave out. {suggestion(name, tests)}")
+    return {name: _copy(test, part) for name, test in tests.items() if name not in leave_out}
+
+
+def _copy(test: Any, part: str) -> GradedTest:
+    @wraps(test)
+    async def copy(cluster: Cluster) -> None:
+        await test(cluster)
+
+    cast(HasGrade, copy).grade = replace(test.grade, part=part or test.grade.part, rules=())
+    return copy
 
 
 def grade_of(test: object) -> GradingInfo | None:

@@ -1,7 +1,6 @@
 """A storm: random faults, one after the other, drawn from the seed."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import asdict
 from random import Random
 from typing import Any, Final
 
@@ -14,6 +13,8 @@ LULL: Final = (0.02, 0.3)
 """The shortest and the longest time between two faults, in seconds."""
 PAUSE: Final = (0.1, 1.2)
 """The shortest and the longest time for which a server is paused, in seconds."""
+DEAD: Final = (0.0, 1.2)
+"""The shortest and the longest time until a killed server is restarted, in seconds."""
 
 
 Fault = list[Any]
@@ -25,14 +26,21 @@ class Storm:
 
     The seed also decides how frequent each kind of fault is, so some storms have almost only one kind. In each group of
     servers, a majority is alive and not paused at any time. Links fail within groups and between them.
+
+    With `restarts`, each killed server is soon started again, with its disk if it has one.
     """
 
-    def __init__(self, cluster: Cluster, *groups: Sequence[str], deaths: int = 0, slowness: float = 1.0) -> None:
+    def __init__(
+        self, cluster: Cluster, *groups: Sequence[str], deaths: int = 0, slowness: float = 1.0, restarts: bool = False
+    ) -> None:
         self.cluster = cluster
         self.groups = [list(group) for group in groups]
         self.servers = [name for group in self.groups for name in group]
         self.deaths = deaths
-        """The number of servers that are killed. A majority of each group must survive, so there is a limit."""
+        """The number of deaths. A majority of each group must survive, so without `restarts`, there is a limit."""
+        self.restarts = restarts
+        self._dead: dict[str, float] = {}
+        """The killed servers that will be restarted, each with the time."""
         self.slowness = slowness
         """The time between two faults is multiplied by this."""
         self.random = Random(f"storm {cluster.seed}")
@@ -51,7 +59,7 @@ class Storm:
     async def rage(self, seconds: float) -> None:
         """Cause faults for this many seconds. Then heal all links and resume paused servers.
 
-        Killed servers stay dead.
+        Killed servers stay dead, unless the storm has `restarts`.
         """
         mix = ", ".join(f"{blow.__name__.strip('_')} {odds:.2f}" for blow, odds in self._odds.items())
         self.cluster.record("note", "", text=f"storm: {mix}, {self.deaths} deaths")
@@ -60,11 +68,13 @@ class Storm:
         while self.cluster.now() < end:
             self.cluster.check()  # after a crash, there may be no server left that the storm may kill
             self._wake(until=self.cluster.now())
+            await self._restart(until=self.cluster.now())
             blow: Fault = self.cluster.choose("storm", self._draw, [])
             if blow:
                 await self._strike(*blow)
             await self.cluster.sleep(self.slowness * self.random.uniform(*LULL))
         self._wake(until=float("inf"))
+        await self._restart(until=float("inf"))
         for name in self.servers:
             self.cluster.untap(name)
         self.cluster.heal()
@@ -89,7 +99,11 @@ class Storm:
         elif what == "kill" and cluster.running(whom[0]):
             if whom[0] not in self._dispensable():
                 self._wake(until=float("inf"))
+            if self.restarts and whom[0] not in self._dispensable():
+                await self._restart(until=float("inf"))
             await cluster.kill(whom[0])
+            if self.restarts:
+                self._dead[whom[0]] = cluster.now() + whom[1]
 
     def _draw(self) -> Fault:
         if self._deaths and self._deaths[0] <= self.cluster.now():
@@ -118,7 +132,7 @@ class Storm:
             reorder=random.uniform(0.0, 0.5),
             delay=random.choice([0.0, 0.0, random.uniform(0.0, 0.03)]),
         )
-        return ["weather", asdict(faults)]
+        return ["weather", faults.changed()]
 
     def _pause(self) -> Fault:
         dispensable = self._dispensable()
@@ -127,6 +141,8 @@ class Storm:
     def _kill(self) -> Fault:
         if not self._dispensable():
             self._wake(until=float("inf"))
+        if self.restarts:  # if too many are dead, they are restarted first
+            return ["kill", self.random.choice(self._dispensable() or self.survivors), self.random.uniform(*DEAD)]
         return ["kill", self.random.choice(self._dispensable())]
 
     def _dispensable(self) -> list[str]:
@@ -137,6 +153,11 @@ class Storm:
             if len(awake) - 1 > len(group) // 2:
                 dispensable += awake
         return dispensable
+
+    async def _restart(self, until: float) -> None:
+        for name in [name for name, back in self._dead.items() if back <= until]:
+            del self._dead[name]
+            await self.cluster.restart(name)
 
     def _wake(self, until: float) -> None:
         for name in [name for name, wakes in self._asleep.items() if wakes <= until]:

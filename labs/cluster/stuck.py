@@ -15,14 +15,12 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from common import protocol
 from common.host import CallFailed, CallRefused
 from common.snapshot import Place, Snapshot
 from common.wire import Request
 from labs.cluster import Cluster
-from labs.support.course import course
+from labs.course.tracebacks import is_own_code
 from labs.support.text import shortened, shown, shown_part
-from labs.support.tracebacks import is_own_code
 
 FILE: Final = "stuck.txt"
 LONG: Final = 0.1
@@ -86,9 +84,7 @@ async def _ask(cluster: Cluster, name: str) -> list[str]:
         except AssertionError:  # a server has ended by itself, which is reported elsewhere
             return ""
 
-    modules = dict.fromkeys(lab.load(lab.messages) for lab in course().used_labs(cluster.package)) or [protocol]
-    questions = (question for module in modules for question in getattr(module, "QUESTIONS", ()))
-    return [said for said in await asyncio.gather(*map(ask, questions)) if said]
+    return [said for said in await asyncio.gather(*map(ask, cluster.rules.questions)) if said]
 
 
 def _in_short(answer: object) -> str:

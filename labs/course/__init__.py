@@ -1,7 +1,226 @@
-"""For course staff: give out the labs, grade a class, and check that the tests find mistakes.
+"""The course: its labs, and the settings in its optional `course.toml` (docs/staff/course.md).
 
-* `handout`: `lab handout` makes a repository for students. The students' repository does not contain this package.
-* `grade`: `lab grade` grades many submissions at the same time.
-* `version`: The version of the tests. It is written into handouts and grades.
-* `mistakes`: `lab mistakes` puts known mistakes into the reference solution, and checks which tests notice them.
+* `manifest`: A lab and its suites, as its `manifest.toml` describes them.
+* `loading`, `assertions`: Import a lab's files. In tests, `assert` shows the values that it has compared.
+* `helpers`: Finds the modules that lie beside a lab's tests.
+* `mistakes`: A lab's tables of mistakes.
+* `submission`: The labs in a student's folder.
+* `tracebacks`: Tells the code of labs and students from that of the harness.
+* `version`: The version of the tests, for handouts and grades.
+
+The `Course` is passed as a value. `--course` also puts its path into the environment, where a new process finds it.
+Otherwise, the file beside the harness counts. We never search the current folder, because it may be a submission.
 """
+
+import os
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+from types import ModuleType
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from common import protocol
+from common.wire import Request
+from labs.course import helpers
+from labs.course.manifest import MANIFEST, Lab, Suite, course_hint, read_lab, read_toml, suggestion
+from labs.support import paths
+from labs.support.usage import BadUsage
+
+COURSE: Final = "course.toml"
+VARIABLE: Final = paths.COURSE_VARIABLE
+
+
+class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The content of `course.toml`. `labs.runner.selection` applies the settings about tests."""
+
+    labs: Annotated[tuple[str, ...], msgspec.Meta(min_length=1)] = ()
+    """Names of labs that come with the harness, and folders of others. By default, all that come with the harness."""
+    leave_out: tuple[str, ...] = ()
+    essential: bool = True
+    points: dict[str, Annotated[float, msgspec.Meta(ge=0, le=1e6)]] = {}
+    checkpoints: dict[str, Annotated[tuple[str, ...], msgspec.Meta(min_length=1)]] = {}
+
+
+@dataclass(frozen=True, slots=True)
+class Rules:
+    """What a lab adds to each of its tests."""
+
+    check: Callable[[Any], None] | None = None
+    """The lab's own check of a history, or None if histories must be linearizable."""
+    questions: Sequence[Request[Any]] = tuple(protocol.QUESTIONS)
+    """The requests that ask the servers of a stuck test for their state."""
+
+
+@dataclass(frozen=True, eq=False)
+class Course:
+    """The labs that commands work with."""
+
+    file: Path | None
+    """The `course.toml`, or the manifest if the course is a single lab."""
+    settings: CourseSettings
+    labs: tuple[Lab, ...]
+    """The course's labs, optional parts and tutorials."""
+    known: dict[str, Lab]
+    """These and the other labs that come with the harness, by name. A lab can build on any of them."""
+
+    @property
+    def main_labs(self) -> tuple[Lab, ...]:
+        """The labs that are neither optional nor tutorials."""
+        return tuple(lab for lab in self.labs if not lab.optional and not lab.tutorial)
+
+    @property
+    def suites(self) -> tuple[Suite, ...]:
+        """The suites of all the course's labs."""
+        return tuple(suite for lab in self.labs for suite in lab.suites)
+
+    @property
+    def main_suites(self) -> tuple[Suite, ...]:
+        """The suites that run if the user names none."""
+        return tuple(suite for lab in self.main_labs for suite in lab.suites)
+
+    @property
+    def packages(self) -> tuple[str, ...]:
+        """The packages that a submission can have."""
+        return tuple(dict.fromkeys(lab.package for lab in self.known.values()))
+
+    def lab_of(self, package: str) -> Lab | None:
+        """Return the lab with this package, rather than an optional part of it."""
+        labs = (lab for lab in (*self.labs, *self.known.values()) if lab.package == package)
+        return min(labs, key=lambda lab: lab.optional, default=None)
+
+    def used_labs(self, package: str) -> list[Lab]:
+        """Return the lab with this package, followed by all labs that it builds on, directly or not."""
+        labs = [lab] if (lab := self.lab_of(package)) else []
+        for each in labs:
+            labs += [self.known[name] for name in each.builds_on if self.known[name] not in labs]
+        return labs
+
+    def borrows(self, package: str) -> tuple[str, ...]:
+        """Return the packages of other labs that a package may import."""
+        return tuple(lab.package for lab in self.used_labs(package)[1:])
+
+    def find_suites(self, name: str) -> tuple[Suite, ...]:
+        """Return the suites of a lab, a package or a checkpoint, or the one suite with this name. Raises `BadUsage`."""
+        checkpoints = self.settings.checkpoints
+        meant = {each.partition("::")[0] for each in checkpoints[name]} if name in checkpoints else {name}
+        if found := tuple(suite for suite in self.suites if meant & {suite.name, suite.lab}):
+            return found
+        if (lab := self.lab_of(name)) and lab in self.labs:
+            return lab.suites
+        names = dict.fromkeys([*(lab.name for lab in self.labs), *(suite.name for suite in self.suites), *checkpoints])
+        hint = course_hint(Path(name))
+        raise BadUsage(f"there is no lab or suite named {name!r}. Choose one of {', '.join(names)}.{hint}")
+
+    def suite_named(self, name: str) -> Suite | None:
+        """Return the suite with this name, also if a lab has the same name."""
+        labs = (*self.labs, *self.known.values())
+        return next((suite for lab in labs for suite in lab.suites if suite.name == name), None)
+
+    def id_of_file(self, file: Path) -> str | None:
+        """Return the id of a file of tests of a course's own lab, or None for other files.
+
+        The id is `course/LAB/FILE`, so stored grades stay valid if the lab's folder moves. The ids of the harness's
+        tests are paths from `paths.root()`, and those of hidden tests are absolute paths.
+        """
+        for lab in self.labs:
+            if lab not in built_in() and any(file.resolve() in suite.files for suite in lab.suites):
+                return f"course/{lab.name}/{file.name}"
+        return None
+
+    def locate(self, test: str) -> Path:
+        """Return the absolute path for the id of a file or a test. A `::name` at its end stays."""
+        match test.split("/"):
+            case ["course", lab, file] if lab in self.known:
+                return self.known[lab].tests / file
+        return paths.root() / test
+
+    @property
+    def helper_folders(self) -> tuple[Path, ...]:
+        """The folders whose modules tests can import, besides those of the labs that come with the harness."""
+        labs = (each for lab in self.labs for each in (lab, *self.used_labs(lab.package)))
+        return tuple(dict.fromkeys(folder for lab in labs for folder in (lab.tests, lab.folder)))
+
+    def load_modules(self) -> list[ModuleType]:
+        """Let this process import the labs' helpers and messages. Return the messages."""
+        helpers.install(self.helper_folders)
+        return [lab.load(lab.messages) for lab in self.labs]
+
+    def rules(self, package: str) -> Rules:
+        """Import and return the rules for the tests of a package. Raises `BadUsage`."""
+        labs = self.used_labs(package)
+        if not labs:
+            return Rules()
+        helpers.install(self.helper_folders)
+        check = getattr(labs[0].load(labs[0].history), "check", None) if labs[0].history else None
+        if labs[0].history and check is None:
+            raise BadUsage(f"{labs[0].history} of the lab {labs[0].name} needs a function check(history).")
+        modules = dict.fromkeys(lab.load(lab.messages) for lab in labs)
+        return Rules(check, [question for module in modules for question in getattr(module, "QUESTIONS", ())])
+
+
+def inherited_course() -> Course:
+    """Return the course of a process that has just started. Raises `BadUsage` if one of its files is invalid."""
+    return read_course(os.environ.get(VARIABLE, ""))
+
+
+def choose(path: Path) -> Course:
+    """Read a course, and let all child processes inherit it. Raises `BadUsage`."""
+    os.environ[VARIABLE] = str(read_course(str(path.absolute())).file)
+    return inherited_course()
+
+
+@cache
+def built_in() -> tuple[Lab, ...]:
+    """Return the labs that come with the harness: first the main ones, then optional parts, then tutorials."""
+    files = [file for folder in paths.lab_folders() if (file := folder / MANIFEST).is_file()]
+    return tuple(sorted(map(read_lab, files), key=lambda lab: (lab.tutorial, lab.optional, lab.name)))
+
+
+@cache
+def read_course(path: str) -> Course:
+    """Read a course's file, a lab's manifest, or a folder with one of them. "" means the default. Raises `BadUsage`."""
+    file = _find(Path(path)) if path else next(paths.root().glob(COURSE), None)
+    if file is None:
+        settings, chosen = CourseSettings(), []
+    else:
+        settings = CourseSettings(labs=(".",)) if file.name == MANIFEST else read_toml(file, CourseSettings)
+        chosen = [_lab(name, file) for name in settings.labs]
+    known = {lab.name: lab for lab in (*built_in(), *chosen)}
+    others = [known[lab.name] for lab in built_in() if lab.tutorial or not chosen]
+    found = Course(file, settings, tuple(dict.fromkeys([*chosen, *others])), known)
+    _check_names(found)
+    return found
+
+
+def _find(path: Path) -> Path:
+    for file in (path, path / COURSE, path / MANIFEST):
+        if file.is_file():
+            return file.resolve()
+    raise BadUsage(f"there is no course at {path}. Name a {COURSE}, or the folder of a lab with a {MANIFEST}.")
+
+
+def _lab(name: str, file: Path) -> Lab:
+    ours = {lab.name: lab for lab in built_in()}
+    if name in ours:
+        return ours[name]
+    if (manifest := file.parent / name / MANIFEST).is_file():
+        return read_lab(manifest)
+    beside = [each.parent.name for each in file.parent.glob(f"*/{MANIFEST}")]
+    raise BadUsage(f"{file}: {name!r} is no lab, and no folder with a {MANIFEST}. {suggestion(name, [*ours, *beside])}")
+
+
+def _check_names(found: Course) -> None:
+    """Raise `BadUsage` unless each name means exactly one thing."""
+    owners: dict[str, Path | None] = dict.fromkeys(found.settings.checkpoints, found.file)
+    for lab in found.labs:
+        file = lab.folder / MANIFEST
+        for name in (lab.name, *(suite.name for suite in lab.suites)):
+            if owners.setdefault(name, file) != file:
+                raise BadUsage(f"both {owners[name]} and {file} use the name {name!r}. Change one of them.")
+        if (code := lab.file(lab.messages)) and owners.setdefault(code.name, code.resolve()) != code.resolve():
+            raise BadUsage(f"Python cannot import both {owners[code.name]} and {code}. Rename one of them.")
+        for name in set(lab.builds_on) - found.known.keys():
+            raise BadUsage(f"{file} builds on {name!r}, which is not in the course. {suggestion(name, found.known)}")

@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from labs.course import Course
 from labs.debugger.divergence import TurningPoint, simple, turning_point
 from labs.debugger.schedules import (
     NOTHING,
@@ -63,15 +64,15 @@ class _OutOfTime(Exception):
 
 
 def simplify(
-    test: str, failure: Failure, told: Callable[[str], object], submission: Path | None, patience: float
+    course: Course, test: str, failure: Failure, told: Callable[[str], object], submission: Path | None, patience: float
 ) -> Failure | None:
     """Return the failure of the simplest run that was found, with its files in a new folder.
 
     Return None if the failure cannot be repeated. `told` is called with the progress, in words.
     """
     try:
-        item = find_test(test)
-        path = path_of(submission, item)
+        item = find_test(course, test)
+        path = path_of(course, submission, item)
     except BadUsage:
         return None
     with SimWorker() as worker:

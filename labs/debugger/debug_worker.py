@@ -142,8 +142,9 @@ class DebugWorker:
 
     def _run(self, order: RunOrder, stage: DebugStage) -> Outcome:
         job = order.job
+        test, rules = load(job)
         return run(
-            load(job),
+            test,
             job.package,
             job.seeds[0],
             job.limit,
@@ -152,6 +153,7 @@ class DebugWorker:
             checks(),
             note_choices=True,
             note_origins=True,
+            rules=rules,
             schedule=job.schedule,
             stage=stage,
         )

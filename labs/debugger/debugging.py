@@ -10,6 +10,7 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
+from labs.course import Course
 from labs.debugger.player import WorkerPlayer
 from labs.debugger.schedules import VERSION, Schedule, find_test, path_of
 from labs.debugger.session import CommandRefused, DebugSession
@@ -34,15 +35,17 @@ class DebuggedRun:
     schedule: Schedule | None
 
     @classmethod
-    def of(cls, test: str | None, seed: int | None, file: Path | None, patience: float) -> "DebuggedRun":
+    def of(
+        cls, course: Course, test: str | None, seed: int | None, file: Path | None, patience: float
+    ) -> "DebuggedRun":
         """Return the run of a test with a seed, or the run that was saved in a file. Raises `BadUsage`."""
         if file is None:
             if test is None:
                 raise BadUsage("name a graded test as SUITE::TEST, or use --schedule FILE")
-            return cls(find_test(test), 1 if seed is None else seed, patience, None)
+            return cls(find_test(course, test), 1 if seed is None else seed, patience, None)
         schedule = Schedule.read(file)
-        item = schedule.item
-        if test is not None and find_test(test).name != item.name:
+        item = schedule.item(course)
+        if test is not None and find_test(course, test).name != item.name:
             raise BadUsage(f"{file} is a run of another test: {schedule.suite}::{schedule.test}")
         if seed not in (None, schedule.seed):
             raise BadUsage(f"{file} is a run with seed {schedule.seed}. Leave --seed out")
@@ -50,6 +53,7 @@ class DebuggedRun:
 
 
 def debug(
+    course: Course,
     test: str | None = None,
     seed: int | None = None,
     submission: Path | None = None,
@@ -57,8 +61,8 @@ def debug(
     patience: float = 1.0,
 ) -> int:
     """Let the user step through a run. Return the exit status: 1 if a command has failed. Raises `BadUsage`."""
-    subject = DebuggedRun.of(test, seed, schedule, patience)
-    path = path_of(submission, subject.item)
+    subject = DebuggedRun.of(course, test, seed, schedule, patience)
+    path = path_of(course, submission, subject.item)
     console = Console(highlight=False, markup=False, soft_wrap=not sys.stdout.isatty())
     choices = None if subject.schedule is None else subject.schedule.choices
     with WorkerPlayer(subject.item, subject.seed, path, subject.patience, choices) as player:

@@ -9,6 +9,7 @@ from typing import Any, Final
 from common.snapshot import await_chain
 from labs.cluster.disks import MemoryDisk
 from labs.cluster.stuck import cuts
+from labs.course.tracebacks import is_own_code
 from labs.debugger.fields import fields_of, fields_of_disk
 from labs.debugger.messages import MessageInFlight, ServerLook, StoppedRun, TaskLook, Timer
 from labs.linearizability.phrases import describe
@@ -17,7 +18,6 @@ from labs.simulation.event_loop import OWNER, SimHandle, all_tasks
 from labs.simulation.network import Network, SimCall, SimHost, SimProcess
 from labs.simulation.sim_cluster import SimCluster
 from labs.support.text import visible
-from labs.support.tracebacks import is_own_code
 
 LOG_LINES: Final = 30
 """Only this many lines from the end of each server's log are shown."""

@@ -5,6 +5,7 @@ from typing import Final
 
 from rich.console import Console
 
+from labs.course import Course
 from labs.debugger.schedules import Schedule, count, listing, path_of
 from labs.runner.failures import failure_of, keep
 from labs.simulation.workers import SimWorker
@@ -14,18 +15,18 @@ from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
 EXIT: Final = {"passed": PASSED, "failed": FAILED, "error": FAILED, "inconclusive": INCONCLUSIVE}
 
 
-def replay(file: Path, submission: Path | None = None, out: Path | None = None) -> int:
+def replay(course: Course, file: Path, submission: Path | None = None, out: Path | None = None) -> int:
     """Run the schedule, and show its choices and its result. Return the exit status. Raises `BadUsage`.
 
     If `out` is given, save the trace, the logs and the history there.
     """
     schedule = Schedule.read(file)
-    item = schedule.item
-    path = path_of(submission, item)
+    item = schedule.item(course)
+    path = path_of(course, submission, item)
     if out is not None and out.exists() and (not out.is_dir() or any(out.iterdir())):
         raise BadUsage(f"--out {out} is not empty. Choose a new or empty folder")
     with SimWorker() as worker:
-        outcome = schedule.play(worker, path, out)
+        outcome = schedule.play(course, worker, path, out)
     console = Console(highlight=False, markup=False, soft_wrap=True)
     console.print(f"{item.suite.name}: {item.grade.title}")
     console.print(f"seed {schedule.seed}, with these choices: {count(outcome.choices)}\n")

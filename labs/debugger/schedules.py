@@ -14,15 +14,14 @@ from typing import Final
 
 import msgspec
 
+from labs.course import Course
+from labs.course.submission import check_offered, module_path
 from labs.runner.discovery import items_called
 from labs.runner.failures import header_of
 from labs.runner.one_test import GradedItem
 from labs.simulation.choices import DELAY, DISK, FATE, NEVER, Choice
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
-from labs.support.course import course
-from labs.support.submission import check_offered, module_path
-from labs.support.suites import find_suites
 from labs.support.usage import BadUsage
 
 SHOWN: Final = 40
@@ -68,28 +67,24 @@ class Schedule(msgspec.Struct):
         except msgspec.MsgspecError as error:
             raise BadUsage(f"{file} is not a schedule from `lab shrink` or `lab debug`: {error}") from None
 
-    @property
-    def item(self) -> GradedItem:
-        """The graded test. Raises `BadUsage` if it no longer exists."""
-        return find_test(f"{self.suite}::{self.test}")
+    def item(self, course: Course) -> GradedItem:
+        """Return the graded test. Raises `BadUsage` if it no longer exists."""
+        return find_test(course, f"{self.suite}::{self.test}")
 
-    def play(self, worker: SimWorker, path: Sequence[Path] = (), folder: Path | None = None) -> Outcome:
+    def play(self, course: Course, worker: SimWorker, path: Sequence[Path] = (), folder: Path | None = None) -> Outcome:
         """Run the test with this schedule. If there is a `folder`, save the trace in its subfolder for the seed."""
-        return run(worker, self.item, self.seed, path, self.patience, self.choices, folder)
+        return run(worker, self.item(course), self.seed, path, self.patience, self.choices, folder)
 
 
 class _Versioned(msgspec.Struct):
     version: int
 
 
-def find_test(name: str) -> GradedItem:
+def find_test(course: Course, name: str) -> GradedItem:
     """Find the graded test with this name or title, such as `kvpaxos::test_basic`. Raises `BadUsage`."""
     suite, _, test = name.rpartition("::")
-    try:
-        suites = find_suites(Path(suite).stem.removeprefix("test_").partition("_")[0]) if suite else course().suites
-    except ValueError as error:
-        raise BadUsage(str(error)) from None
-    found = [item for each in suites for item in items_called(test, each)]
+    suites = course.find_suites(Path(suite).stem.removeprefix("test_").partition("_")[0]) if suite else course.suites
+    found = [item for each in suites for item in items_called(course, test, each)]
     if not found:
         where = f"the suite {suite}" if suite else "any suite"
         raise BadUsage(f"there is no {test!r} in {where}. Name a graded test as SUITE::TEST")
@@ -99,11 +94,11 @@ def find_test(name: str) -> GradedItem:
     return found[0]
 
 
-def path_of(submission: Path | None, item: GradedItem) -> list[Path]:
+def path_of(course: Course, submission: Path | None, item: GradedItem) -> list[Path]:
     """Return the folders that servers search for code before the reference solution. Raises `BadUsage`."""
     if submission is not None:
-        check_offered(submission, item.suite.package, "sim")
-    return module_path(submission, item.suite.package)
+        check_offered(course, submission, item.suite.package, "sim")
+    return module_path(course, submission, item.suite.package)
 
 
 def run(

@@ -19,6 +19,7 @@ from typing import Any, Final
 
 from rich.console import Console
 
+from labs.course import Course
 from labs.debugger.schedules import VERSION, Schedule, count, find_test, kind_of, listing, path_of, run
 from labs.runner.failures import parse_traceback
 from labs.simulation.choices import Choice
@@ -32,6 +33,7 @@ ORDER: Final = ("message delays", "disk events", "server and link faults", "test
 
 
 def shrink(
+    course: Course,
     test: str,
     seed: int,
     out: Path,
@@ -47,8 +49,8 @@ def shrink(
     After Ctrl-C, the smallest run so far is saved. Return the exit status: 0 if the search ended without an error.
     Raises `BadUsage`.
     """
-    item = find_test(test)
-    path = path_of(submission, item)
+    item = find_test(course, test)
+    path = path_of(course, submission, item)
     if not out.absolute().parent.is_dir():
         raise BadUsage(f"cannot write {out}: there is no folder {out.absolute().parent}")
     console = Console(highlight=False, markup=False, soft_wrap=True)

@@ -1,7 +1,7 @@
 """`lab up`: start a cluster of real processes and control it from the terminal or the browser.
 
 * `up`: The command `lab up`. It starts the cluster, and cleans up at the end.
-* `layouts`: How a lab describes its servers, clerks and commands. Ours are in `labs.live_labs`.
+* `layouts`: How a lab describes its servers, clerks and commands. Labs import this from `labs.layout`.
 * `data_folder`: The folder of `lab up --data`, in which a cluster keeps its data.
 * `live_session`: The running cluster, and the commands that the user has given.
 * `cluster_state`: Describes the state of the cluster, using the answers of its servers.

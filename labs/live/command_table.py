@@ -1,14 +1,16 @@
 """The table of commands for a live cluster, for the prompt, for scripts and for the panel."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from labs.live.layouts import Start, requests_of
+from labs.live.layouts import Layout, Start, requests_of
 from labs.live.live_session import GivenCommand, LiveSession, Trouble
+from labs.processes.process_cluster import ProcessCluster
 from labs.prompt import grammar
 from labs.prompt.grammar import Arguments, BadCommand, find, split
 from labs.support.text import shown
+from labs.traces.recorder import Recorder
 
 SESSION: Final = "Session"
 """The heading in the help for commands about the session itself."""
@@ -18,7 +20,7 @@ SESSION: Final = "Session"
 class TypedCommand:
     """A command as the user typed it, with the session in which it runs."""
 
-    session: LiveSession
+    session: "CommandSession"
     entry: GivenCommand
     arguments: Arguments
 
@@ -49,14 +51,31 @@ class LiveCommand(grammar.Command):
     """The Python code for this command in a saved test, with arguments in braces, or a function that returns it."""
     recorded: bool = True
     """Whether scripts contain this command. They leave out commands that only show something."""
+    uses: Sequence[Callable[..., Any]] = ()
+    """The functions and classes of the lab's helper modules that the code of `in_test` needs."""
+
+
+class CommandSession(LiveSession):
+    """A session, with the commands that its user can give."""
+
+    def __init__(
+        self, cluster: ProcessCluster, shape: Layout, recorder: Recorder, commands: Sequence[LiveCommand]
+    ) -> None:
+        super().__init__(cluster, shape, recorder)
+        self.commands = commands
 
 
 def command(usage: str, topic: str, example: str, **more: Any) -> Callable[[Action], LiveCommand]:
-    """Make a command of a coroutine. Its docstring is the help."""
+    """Make a command of a coroutine that takes a `TypedCommand` and returns the answer. Its docstring is the help.
+
+    In `usage`, arguments are in capitals and optional parts in brackets. `topic` is a heading of `help`. `in_test` is
+    the command's code in a saved test, with arguments in braces, or a function that returns this code. `uses` lists
+    the helpers that this code needs. A command that only shows something has `recorded=False` instead.
+    """
     return lambda action: LiveCommand(usage, topic, example, action, **more)
 
 
-def known(session: LiveSession, name: str) -> str:
+def known(session: CommandSession, name: str) -> str:
     """Return `name` if it is the name of a server or a clerk. Raises `BadCommand`."""
     if name not in session.starts:
         raise BadCommand(f"there is no server or clerk {shown(name)}. There are: {', '.join(session.starts)}")
@@ -66,7 +85,7 @@ def known(session: LiveSession, name: str) -> str:
 # --- in a session ----------------------------------------------------------------------------------------------------
 
 
-async def carry_out(session: LiveSession, line: str) -> str:
+async def carry_out(session: CommandSession, line: str) -> str:
     """Carry out a command line, and return the answer. Raises the exceptions in `live_session.Trouble`."""
     found = find(session.commands, line)
     if found is None:
@@ -93,7 +112,7 @@ async def carry_out(session: LiveSession, line: str) -> str:
     return entry.said
 
 
-async def open_session(session: LiveSession) -> None:
+async def open_session(session: CommandSession) -> None:
     """Start the servers and clerks of the cluster's layout, and carry out the commands that the layout contains."""
     for step in session.shape.opening:
         if isinstance(step, Start):
@@ -106,12 +125,12 @@ async def open_session(session: LiveSession) -> None:
     session.watch()
 
 
-def complete(session: LiveSession, words: list[str]) -> list[str]:
+def complete(session: CommandSession, words: list[str]) -> list[str]:
     """Return the words that the user can type next."""
     return grammar.complete(session.commands, words, choices_of(session))
 
 
-def choices_of(session: LiveSession) -> dict[str, list[str]]:
+def choices_of(session: CommandSession) -> dict[str, list[str]]:
     """Return the possible words of each argument."""
     names = list(session.starts)
     keys = list(dict.fromkeys(operation.key for operation in session.cluster.history))
@@ -121,7 +140,7 @@ def choices_of(session: LiveSession) -> dict[str, list[str]]:
         "NAMES": [*names, "|"],
         "KEY": keys,
         "CLERK": clerks,
-        "MESSAGE": list(requests_of(session.shape.suite)),
+        "MESSAGE": list(requests_of(session.shape.lab)),
         "STATE": ["slow", "full", "failing", "sound", "lost", "damaged"],
         "ODDS": [
             "unreliable",

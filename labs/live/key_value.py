@@ -5,15 +5,14 @@ from typing import Final
 
 from labs import linearizability
 from labs.cluster import NotInTime
+from labs.cluster.actors import (
+    Stream,
+)
 from labs.linearizability.phrases import describe
 from labs.live.code import literal, variable
 from labs.live.command_table import TypedCommand, command
 from labs.live.layouts import FIRST_CLERKS
 from labs.prompt.grammar import BadCommand
-from labs.services.actors import (
-    Stream,
-)
-from labs.support.course import course
 from labs.support.text import counted, shown
 
 SHOWN_HISTORY: Final = 20
@@ -142,7 +141,7 @@ async def check(words: TypedCommand) -> str:
     if words.session.shape.keeps_data:
         raise BadCommand("with --data, this is impossible: other sessions and programs may have written values, too")
     operations = list(words.session.cluster.history)
-    if own_check := course().history_check(words.session.cluster.package):
+    if own_check := words.session.cluster.rules.check:
         try:
             own_check(words.session.cluster.history)
         except AssertionError as error:

@@ -1,20 +1,17 @@
-"""A lab's layout: the cluster that `lab up` starts, and the lab's own commands. See `docs/layouts.md`."""
+"""A lab's layout: the cluster that `lab up` starts, and the lab's own commands. See `docs/authors/own-lab.md`."""
 
 import inspect
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from common.wire import Record, Request
+from labs.course import Course
+from labs.course.manifest import MANIFEST, Lab, Suite
 from labs.live.cluster_state import Observer
-from labs.support.course import course
-from labs.support.manifest import MANIFEST, Suite
+from labs.prompt.grammar import Command
 from labs.support.paths import short
-from labs.support.suites import find_suites
 from labs.support.usage import BadUsage
-
-if TYPE_CHECKING:
-    from labs.live.command_table import LiveCommand
 
 FIRST_CLERKS: Final = ("ck-1", "ck-2")
 """The clerks that are started with the cluster. Other clerks are started when a command first names them."""
@@ -57,9 +54,12 @@ class Layout:
 
     opening: Sequence[Start | str]
     """What to do at the start, in order: start a server, or carry out a command."""
-    commands: Sequence["LiveCommand"] = ()
+    commands: Sequence[Command] = ()
+    """The lab's own commands, made with `command`. Each also gets a form in the panel."""
     experiments: Sequence[Experiment] = ()
+    """What the command `experiments` suggests."""
     observer: Observer = field(default_factory=Observer)
+    """Asks the servers for their state, and words it."""
     clerk: dict[str, Any] | None = None
     """If the clerks have Get, Put and Append: the arguments with which each clerk is started."""
     peers: Sequence[list[str]] = ()
@@ -67,6 +67,7 @@ class Layout:
     durable: bool = False
     """Whether the reference solution keeps its keys and values on disks, as `--data` requires."""
 
+    lab: Lab = field(init=False)
     suite: Suite = field(init=False)
     options: tuple[str, ...] = field(init=False, default=())
     """The options that the user gave, such as `--servers 5`."""
@@ -79,20 +80,22 @@ def clerks(arguments: dict[str, Any]) -> list[Start]:
     return [Start("clerk", name, arguments) for name in FIRST_CLERKS]
 
 
-def shape(name: str, servers: int | None = None, groups: int | None = None, disks: bool = False) -> Layout:
+def shape(
+    course: Course, name: str, servers: int | None = None, groups: int | None = None, disks: bool = False
+) -> Layout:
     """Return the layout of a suite, or of a lab's last suite that has one. Raises `BadUsage`.
 
     If `disks` is true, every server has a disk.
     """
-    suite, make = _find(name)
+    suite, make = _find(course, name)
     asked = {option: number for option, number in (("servers", servers), ("groups", groups)) if number is not None}
     for option in asked:
         if option not in inspect.signature(make).parameters:
             raise BadUsage(f"--{option} does not work with {suite.name}. Leave it out")
     layout = make(**asked)
     if not isinstance(layout, Layout):
-        raise BadUsage(f"the function for {suite.name} in LAYOUTS must return a Layout. See docs/layouts.md")
-    layout.suite = suite
+        raise BadUsage(f"the function for {suite.name} in LAYOUTS must return a Layout. See docs/authors/own-lab.md")
+    layout.lab, layout.suite = course.known[suite.lab], suite
     layout.options = tuple(f"--{option} {number}" for option, number in asked.items())
     if disks:
         layout.opening = tuple(map(_with_disk, layout.opening))
@@ -106,28 +109,25 @@ def _with_disk(step: Start | str) -> Start | str:
     return step
 
 
-def _find(name: str) -> tuple[Suite, Callable[..., object]]:
-    try:
-        suites = find_suites(name)
-    except ValueError as error:
-        raise BadUsage(str(error)) from None
-    lab = course().known[suites[0].lab]
+def _find(course: Course, name: str) -> tuple[Suite, Callable[..., object]]:
+    suites = course.find_suites(name)
+    lab = course.known[suites[0].lab]
     if not lab.layout:
-        others = ", ".join(each.name for each in course().labs if each.layout)
+        others = ", ".join(each.name for each in course.labs if each.layout)
         raise BadUsage(
             f"`lab up` cannot start {name!r}. Choose one of {others}, or name a layout in"
-            f" {short(lab.folder / MANIFEST)} (see docs/layouts.md)"
+            f" {short(lab.folder / MANIFEST)} (see docs/authors/own-lab.md)"
         )
+    course.load_modules()
     layouts = getattr(lab.load(lab.layout), "LAYOUTS", {})
     for suite in reversed(suites):
         if callable(layouts.get(suite.name)):
             return suite, layouts[suite.name]
-    raise BadUsage(f'{lab.layout} needs LAYOUTS = {{"{suites[-1].name}": FUNCTION}}. See docs/layouts.md')
+    raise BadUsage(f'{lab.layout} needs LAYOUTS = {{"{suites[-1].name}": FUNCTION}}. See docs/authors/own-lab.md')
 
 
-def messages_of(suite: Suite) -> dict[str, type[Record]]:
-    """Return the official messages of a suite's lab, and the records inside them, by name."""
-    lab = course().known[suite.lab]
+def messages_of(lab: Lab) -> dict[str, type[Record]]:
+    """Return the official messages of a lab, and the records inside them, by name."""
     return {
         name: each
         for name, each in vars(lab.load(lab.messages)).items()
@@ -135,6 +135,6 @@ def messages_of(suite: Suite) -> dict[str, type[Record]]:
     }
 
 
-def requests_of(suite: Suite) -> dict[str, type[Request[Any]]]:
-    """Return the official requests of a suite's lab, by name."""
-    return {name: each for name, each in messages_of(suite).items() if issubclass(each, Request)}
+def requests_of(lab: Lab) -> dict[str, type[Request[Any]]]:
+    """Return the official requests of a lab, by name."""
+    return {name: each for name, each in messages_of(lab).items() if issubclass(each, Request)}

@@ -5,25 +5,22 @@ import contextlib
 from collections import Counter, deque
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from common.host import CallFailed, CallRefused
 from common.wire import Request
 from labs.cluster import Clerk, NotInTime, ServerStopped
+from labs.cluster.actors import Stream
 from labs.linearizability.phrases import describe
 from labs.live.cluster_state import ClusterPicture, Observed, ServerView, leader, picture
 from labs.live.layouts import FIRST_CLERKS, Layout, Start
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import KeeperFailed, PackageNotImported
 from labs.prompt.grammar import BadCommand
-from labs.services.actors import Stream
 from labs.support.text import shown
 from labs.traces.events import Event
 from labs.traces.history import Operation, OperationKind
 from labs.traces.recorder import Recorder
-
-if TYPE_CHECKING:
-    from labs.live.command_table import LiveCommand
 
 LOOK_EVERY: Final = 0.25
 """Seconds between two updates of the state of all servers."""
@@ -67,13 +64,10 @@ class GivenCommand:
 class LiveSession:
     """A session. After `watch` has been called, it updates the state of its servers regularly."""
 
-    def __init__(
-        self, cluster: ProcessCluster, shape: Layout, recorder: Recorder, commands: "list[LiveCommand]"
-    ) -> None:
+    def __init__(self, cluster: ProcessCluster, shape: Layout, recorder: Recorder) -> None:
         """`recorder` must be the recorder of `cluster`, so that the session sees all messages."""
         self.cluster = cluster
         self.shape = shape
-        self.commands = commands
         self.entries: list[GivenCommand] = []
         self.hearers: list[Callable[[str], None]] = []
         """These functions are called with a text when something happens without a command, such as a late answer."""

@@ -21,7 +21,7 @@ async def send(words: TypedCommand) -> str:
     No fault affects this request. To see the effect of faults, send it to a clerk, which then calls the servers.
     """
     session, name = words.session, words.server()
-    request = read_request(requests_of(session.shape.suite), words["MESSAGE"], words.arguments.get("FIELDS", []))
+    request = read_request(requests_of(session.shape.lab), words["MESSAGE"], words.arguments.get("FIELDS", []))
     words.entry.request = request
     task = session.cluster.spawn(session.cluster.call(name, request, timeout=None))
     said = await session.answer(words.entry, task, f"{name}: {request!r}", repr)
@@ -35,8 +35,7 @@ async def messages(words: TypedCommand) -> str:
     A server refuses a request that it has no handler for, and names the requests that it has.
     """
     found = {
-        _usage(each): (each.__doc__ or "").partition("\n")[0]
-        for each in requests_of(words.session.shape.suite).values()
+        _usage(each): (each.__doc__ or "").partition("\n")[0] for each in requests_of(words.session.shape.lab).values()
     }
     width = max(map(len, found), default=0)
     return "\n".join(f"{usage:{width}}  {does}" for usage, does in found.items())

@@ -4,12 +4,12 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final
 
+from labs.cluster.actors import held_request
 from labs.cluster.faults import EVIL, UNRELIABLE, Faults
 from labs.live.cluster_state import odds_text
 from labs.live.code import changed_fields, literal
 from labs.live.command_table import TypedCommand, command, known
 from labs.prompt.grammar import BadCommand
-from labs.services.actors import held_request
 from labs.support.text import shown
 
 NETWORK: Final = "Network"

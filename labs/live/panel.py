@@ -16,8 +16,8 @@ import msgspec
 from aiohttp import WSMsgType, web
 
 from labs.live import scripts
-from labs.live.command_table import SESSION, carry_out, choices_of, complete
-from labs.live.live_session import GivenCommand, LiveSession, Trouble
+from labs.live.command_table import SESSION, CommandSession, carry_out, choices_of, complete
+from labs.live.live_session import GivenCommand, Trouble
 from labs.live.network_commands import NETWORK
 from labs.live.server_commands import SERVERS
 from labs.support.paths import LABS
@@ -63,7 +63,7 @@ class Ask(msgspec.Struct, forbid_unknown_fields=True):
 class Panel:
     """The web server of the panel. It sends the page and keeps it up to date."""
 
-    def __init__(self, session: LiveSession, recorder: Recorder) -> None:
+    def __init__(self, session: CommandSession, recorder: Recorder) -> None:
         self.token = secrets.token_urlsafe(24)
         self._session = session
         self._header = recorder.header

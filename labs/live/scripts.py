@@ -7,10 +7,11 @@ from pathlib import Path
 from string import Formatter
 from typing import Any, Final
 
+from labs import testing
 from labs.live.code import literal, variable
-from labs.live.command_table import SESSION, TypedCommand, carry_out, command
+from labs.live.command_table import SESSION, CommandSession, TypedCommand, carry_out, command
 from labs.live.layouts import FIRST_CLERKS, Layout, Start, messages_of
-from labs.live.live_session import GivenCommand, LiveSession, Trouble
+from labs.live.live_session import GivenCommand, Trouble
 from labs.prompt.grammar import Arguments, BadCommand, find, joined, split
 from labs.traces.history import Operation
 
@@ -57,7 +58,7 @@ def lines_of(entries: Sequence[GivenCommand]) -> Iterator[ScriptLine]:
         waited = entry.words if entry.words[:2] == entry.until[:2] else waited
 
 
-def as_script(session: LiveSession) -> str:
+def as_script(session: CommandSession) -> str:
     """Write the session as a script."""
     name = session.shape.suite.name
     text = [f"# A session of `lab up {name}`. To repeat it: lab up {name}{_options(session.shape)} --script FILE"]
@@ -78,29 +79,12 @@ def _options(shape: Layout) -> str:
 
 # --- as a test -------------------------------------------------------------------------------------------------------
 
-IMPORTS: Final = {
-    "labs.cluster": ("Cluster",),
-    "labs.cluster.disks": ("DiskFaults",),
-    "labs.cluster.faults": ("EVIL", "UNRELIABLE", "Faults"),
-    "labs.cluster.grading": ("expect_equal", "graded"),
-    "labs.cluster.operations": ("Asking",),
-    "labs.services.actors": (
-        "PlayedServer",
-        "Stream",
-        "held_request",
-        "until_replicated",
-        "until_settled",
-        "until_view",
-    ),
-}
-"""The names that a saved test may import, by module, besides the messages of its lab."""
-
 
 @dataclass(slots=True)
 class _Test:
     """Builds the code of a test, line by line."""
 
-    session: LiveSession
+    session: CommandSession
     body: list[str] = field(default_factory=list)
     clerks: set[str] = field(default_factory=set)
     late: list[GivenCommand] = field(default_factory=list)
@@ -173,7 +157,7 @@ class _Test:
                 self.add(f"late_{number}.cancel()  # the session ended without an answer to it")
         self.late.clear()
 
-    def text(self, session: LiveSession) -> str:
+    def text(self, session: CommandSession) -> str:
         """Return the content of the file."""
         self._finish()
         suite = self.session.shape.suite
@@ -181,12 +165,16 @@ class _Test:
             self.body.insert(0, "asking = Asking(cluster)")
         body = "\n".join(f"    {each}" for each in self.body)
         modules: dict[str, list[str]] = {}
-        for name, message in sorted(messages_of(suite).items()):
+        for name, message in sorted(messages_of(session.shape.lab).items()):
             modules.setdefault(message.__module__, []).append(name)
+        for helper in dict.fromkeys(helper for each in session.commands for helper in each.uses):
+            modules.setdefault(helper.__module__, []).append(helper.__name__)
+        modules[testing.__name__] = testing.__all__
+        needed = {"Cluster", "graded", *re.findall(r"(?<![.\w])\w+", re.sub(r'"(\\.|[^"])*"', "", body))}
         imports = [
             f"from {module} import {', '.join(used)}"
-            for module, names in (modules | IMPORTS).items()
-            if (used := [name for name in names if re.search(rf"\b{name}\b", body) or name in ("Cluster", "graded")])
+            for module, names in sorted(modules.items())
+            if (used := [name for name in names if name in needed])
         ]
         return _FILE.format(
             suite=suite.name,
@@ -213,7 +201,7 @@ async def test_session(cluster: Cluster) -> None:
 '''
 
 
-def as_test(session: LiveSession) -> str:
+def as_test(session: CommandSession) -> str:
     """Write the session as a file with a graded test."""
     test = _Test(session)
     for step in session.shape.opening:
@@ -242,7 +230,7 @@ def _keywords(arguments: Mapping[str, Any]) -> str:
 # --- the commands ----------------------------------------------------------------------------------------------------
 
 
-def save(session: LiveSession, file: Path) -> None:
+def save(session: CommandSession, file: Path) -> None:
     """Save the session as a test if the file's name ends in `.py`, or else as a script. Raises `OSError`."""
     file.write_text(as_test(session) if file.suffix == ".py" else as_script(session))
 
@@ -274,7 +262,7 @@ async def run_(words: TypedCommand) -> str:
     return f"{count} commands of {file} were carried out"
 
 
-async def run(session: LiveSession, file: Path) -> int:
+async def run(session: CommandSession, file: Path) -> int:
     """Carry out a script, and return the number of its commands. Raises `ScriptFailed`."""
     try:
         lines = _read(file)

@@ -8,8 +8,8 @@ from prompt_toolkit.formatted_text import FormattedText
 from prompt_toolkit.patch_stdout import patch_stdout
 
 from labs.live.cluster_state import ClusterPicture
-from labs.live.command_table import carry_out, complete
-from labs.live.live_session import LiveSession, Trouble
+from labs.live.command_table import CommandSession, carry_out, complete
+from labs.live.live_session import Trouble
 from labs.prompt.loop import at_terminal, converse, show
 
 HISTORY: Final = ".up-history"
@@ -18,7 +18,7 @@ SIGNS: Final = {"running": "●", "paused": "‖", "dead": "✕"}
 """The sign for each state of a server, for users who cannot tell the colours apart."""
 
 
-async def ask(session: LiveSession, stays: bool) -> int:
+async def ask(session: CommandSession, stays: bool) -> int:
     """Carry out the user's commands until they leave (for `stays`, see `converse`). Return the exit status."""
     session.hearers.append(show)
     # Answers can arrive while the user types. `patch_stdout` prints them above the prompt.
@@ -33,7 +33,7 @@ async def ask(session: LiveSession, stays: bool) -> int:
         )
 
 
-async def do(session: LiveSession, line: str) -> bool:
+async def do(session: CommandSession, line: str) -> bool:
     """Carry out a line, and show the answer. Return whether it succeeded."""
     try:
         said = await carry_out(session, line)

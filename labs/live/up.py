@@ -12,11 +12,13 @@ from string import Template
 from typing import TYPE_CHECKING, Final
 
 from common.main import new_event_loop
+from labs.course import Course
+from labs.course.submission import check_offered, commands, module_path
 from labs.live import key_value, network_commands, scripts, server_commands
-from labs.live.command_table import LiveCommand, open_session
+from labs.live.command_table import CommandSession, LiveCommand, open_session
 from labs.live.data_folder import DataFolder
 from labs.live.layouts import FIRST_CLERKS, Layout, Start, shape
-from labs.live.live_session import LiveSession, Trouble
+from labs.live.live_session import Trouble
 from labs.live.message_commands import messages, send
 from labs.live.scripts import ScriptFailed
 from labs.live.session_commands import experiments, help_, until_answered, wait
@@ -25,10 +27,8 @@ from labs.processes import leftovers
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import Keepers
 from labs.prompt.loop import show
-from labs.support.course import course
 from labs.support.paths import command, short
 from labs.support.runfolders import Run
-from labs.support.submission import check_offered, commands, module_path
 from labs.support.usage import FAILED, INTERRUPTED, BadUsage
 from labs.traces.events import FILE, Header
 from labs.traces.recorder import Recorder
@@ -46,6 +46,7 @@ ANSWERS_WITHIN: Final = 10.0
 class UpOptions:
     """The options of `lab up`."""
 
+    course: Course
     lab: str
     submission: Path | None = None
     servers: int | None = None
@@ -63,12 +64,12 @@ def run(options: UpOptions) -> int:
 
     Raises `BadUsage`.
     """
-    found = shape(options.lab, options.servers, options.groups, options.disks)
+    found = shape(options.course, options.lab, options.servers, options.groups, options.disks)
     package = found.suite.package
     program = None
     if options.submission is not None:
-        check_offered(options.submission, package, "process")
-        program = commands(options.submission).get(package)
+        check_offered(options.course, options.submission, package, "process")
+        program = commands(options.course, options.submission).get(package)
     if options.script is not None and not options.script.is_file():
         raise BadUsage(f"there is no script {options.script}")
     run = Run.begin(None if options.out is None else str(options.out))
@@ -79,11 +80,12 @@ def run(options: UpOptions) -> int:
         found.keeps_data = True
     run.make_folder()
     keepers = Keepers(run.id)
-    keeper = keepers.get(package, module_path(options.submission, package), program)
+    keeper = keepers.get(package, module_path(options.course, options.submission, package), program)
     folder = run.folder / found.suite.name
     recorder = Recorder(_header(options, found), folder / FILE)
     # With `--data`, the session may last for months, so its messages are not recorded.
     cluster = ProcessCluster(package, keeper, 0, folder, options.patience, recorder, tap_all=data is None)
+    cluster.rules = options.course.rules(package)
     cluster.max_replies = math.inf
     try:
         with asyncio.Runner(loop_factory=new_event_loop) as runner:
@@ -96,13 +98,16 @@ def run(options: UpOptions) -> int:
     return status
 
 
-def commands_of(layout: Layout) -> list[LiveCommand]:
+def commands_of(course: Course, layout: Layout) -> list[LiveCommand]:
     """Return all commands of a cluster. An abbreviation means the first one that fits, so scripts rely on the order."""
-    own_check = [key_value.check] if course().history_check(layout.suite.package) else []
+    own_check = [key_value.check] if course.rules(layout.suite.package).check else []
     operations = key_value.COMMANDS if layout.clerk is not None else own_check
     session = (wait, until_answered, scripts.save_, scripts.run_, help_, experiments)
     faults = [_with_names(each, layout) for each in (*server_commands.COMMANDS, *network_commands.COMMANDS)]
-    return [*operations, *faults, *layout.commands, send, messages, *session]
+    own = [each for each in layout.commands if isinstance(each, LiveCommand)]
+    if len(own) < len(layout.commands):
+        raise BadUsage(f"each of the commands in the layout of {layout.suite.name} needs the decorator @command")
+    return [*operations, *faults, *own, send, messages, *session]
 
 
 def _with_names(meant: LiveCommand, layout: Layout) -> LiveCommand:
@@ -154,7 +159,7 @@ async def _live(
 ) -> int:
     panel: Panel | None = None
     async with cluster:
-        session = LiveSession(cluster, found, recorder, commands_of(found))
+        session = CommandSession(cluster, found, recorder, commands_of(options.course, found))
         try:
             panel = _panel(session, recorder) if options.web else None
             if data is not None:
@@ -165,7 +170,7 @@ async def _live(
             if data is not None:
                 await _check_answers(session)
                 data.open(cluster.net)
-                show(f"The data is in {short(data.path)}. docs/store.md shows how your programs can use it.")
+                show(f"The data is in {short(data.path)}. docs/students/store.md shows how your programs can use it.")
             if panel is not None:
                 show(f"the panel is at {await panel.start()}")
             if options.script is not None:
@@ -186,7 +191,7 @@ async def _live(
             _keep(session)
 
 
-async def _check_answers(session: LiveSession) -> None:
+async def _check_answers(session: CommandSession) -> None:
     """Warn the user if the cluster does not answer a Get in each shard."""
     ck, cluster = session.clerks[FIRST_CLERKS[0]], session.cluster
 
@@ -204,13 +209,13 @@ async def _check_answers(session: LiveSession) -> None:
         )
 
 
-def _panel(session: LiveSession, recorder: Recorder) -> "Panel":
+def _panel(session: CommandSession, recorder: Recorder) -> "Panel":
     from labs.live.panel import Panel  # slow to import
 
     return Panel(session, recorder)
 
 
-def _greeting(options: UpOptions, session: LiveSession) -> str:
+def _greeting(options: UpOptions, session: CommandSession) -> str:
     picture = session.picture()
     names = ", ".join(session.servers)
     hint = "`experiments` suggests what to try" if session.shape.experiments else "`messages` lists what you can `send`"
@@ -221,7 +226,7 @@ def _greeting(options: UpOptions, session: LiveSession) -> str:
     )
 
 
-def _keep(session: LiveSession) -> None:
+def _keep(session: CommandSession) -> None:
     """Save the commands of the session as a script, and the history of the clients."""
     folder = session.cluster.folder
     assert folder is not None

@@ -25,6 +25,7 @@ How it works, and why:
 * A tap answers a lost request with an error, so the caller learns at once that no reply will come. The tap does not
   close the connection, because other calls use it, too.
 * A submission can be written in any language. Then the keeper starts a command instead of importing a package; see
-  `docs/process-contract.md`. The harness does not ask such a server for a snapshot, because programs may use that
+  `docs/students/process-contract.md`. The harness does not ask such a server for a snapshot, because programs may
+  use that
   signal for something else. For example, Node.js starts its debugger.
 """

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from labs.cluster import Cluster
+from labs.course.tracebacks import own_lines
 from labs.processes import logs
-from labs.support.tracebacks import own_lines
 from labs.traces.bodies import MOST, cut_text
 from labs.traces.events import Event
 

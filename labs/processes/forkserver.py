@@ -41,12 +41,12 @@ from typing import Any, Final, NoReturn
 
 from common import main as common_main
 from common import platforms
+from labs.course import inherited_course
+from labs.course.submission import WITHHELD
+from labs.course.tracebacks import own_traceback
 from labs.processes import system
 from labs.processes.files import remove_tree
-from labs.support.course import course
 from labs.support.paths import packages_folder
-from labs.support.submission import WITHHELD
-from labs.support.tracebacks import own_traceback
 
 BLOCK: Final = 512
 """The unit in which the system counts what a process reads from the disk and writes to it, in bytes."""
@@ -263,13 +263,13 @@ def import_lab(package: str, builds_on: Collection[str]) -> str | None:
     return None
 
 
-def load(package: str, seconds: float) -> str | None:
+def load(package: str, builds_on: Collection[str], seconds: float) -> str | None:
     """Import a package into the keeper. Return the error as text, or None.
 
     If it takes longer than `seconds`, this process ends, and a traceback on standard error shows where it was.
     """
     faulthandler.dump_traceback_later(seconds, exit=True)
-    failure = import_lab(package, course().borrows(package))
+    failure = import_lab(package, builds_on)
     faulthandler.cancel_dump_traceback_later()
     if failure is None and threading.active_count() > 1:
         names = ", ".join(thread.name for thread in threading.enumerate() if thread is not threading.main_thread())
@@ -286,7 +286,7 @@ def main() -> None:
     system.become_subreaper()
     failure = None
     if package:
-        labs = course().used_labs(package)
+        labs = inherited_course().used_labs(package)
         for lab in reversed(labs):
             lab.load(lab.messages)
         # The messages and the keeper's own modules are already imported, so a submission cannot replace them.
@@ -295,7 +295,7 @@ def main() -> None:
         if withheld := os.environ.get(WITHHELD):
             sys.meta_path.insert(0, OwnPackages(withheld.split(), folders))
         system.die_with_parent(os.getppid())  # during the import, the keeper would not notice that the socket closes
-        failure = load(package, float(seconds))
+        failure = load(package, [lab.package for lab in labs[1:]], float(seconds))
         system.outlive_parent()  # from now on, the keeper notices when the socket closes, and then cleans up
     with socket.socket(fileno=int(descriptor)) as control:
         keeper = ForkServer(package, control)

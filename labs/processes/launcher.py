@@ -1,8 +1,11 @@
 """The interface through which the runner starts servers. `labs.sandbox` has the other implementation."""
 
 import math
-from functools import partial
+from collections.abc import Sequence
+from pathlib import Path
 
+from labs.course import Course
+from labs.course.submission import SubmissionCommand, lent_labs
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import Keepers, ServerStarter
 
@@ -19,9 +22,20 @@ class Launcher:
     shares_disk = True
     """Whether the folders of the servers are on a disk that other programs can fill."""
 
-    def __init__(self, run: str, lends: tuple[str, ...] | None = None) -> None:
+    def __init__(self, course: Course, run: str, lends: tuple[str, ...] | None = None) -> None:
         """`lends` are the labs whose reference solutions a submission may build on. None means all."""
-        self.keepers = Keepers(run, partial(ServerStarter, lends=lends))
+
+        def starter(
+            package: str, run: str, folders: Sequence[Path], command: SubmissionCommand | None
+        ) -> ServerStarter:
+            lent = (
+                course.packages
+                if lends is None
+                else [lab.package for lab in lent_labs(course, package, folders, lends)]
+            )
+            return ServerStarter(package, run, folders, command=command, withheld=set(course.packages) - set(lent))
+
+        self.keepers = Keepers(run, starter)
 
     def original_paths(self, text: str) -> str:
         """If servers run copies of the user's files, replace the paths of these copies in `text`."""

@@ -14,11 +14,10 @@ from signal import Signals
 from typing import Any, ClassVar, Final
 
 from common import links, platforms
+from labs.course.submission import WITHHELD, SubmissionCommand
 from labs.processes import leftovers, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
-from labs.support.course import course
 from labs.support.paths import python_path
-from labs.support.submission import WITHHELD, SubmissionCommand, lent_labs
 
 IMPORT_LIMIT: Final = 30.0
 """The time limit for importing a lab's package, in seconds."""
@@ -118,11 +117,11 @@ class ServerStarter:
         folders: Iterable[Path] = (),
         import_limit: float = IMPORT_LIMIT,
         command: SubmissionCommand | None = None,
-        lends: Collection[str] | None = None,
+        withheld: Collection[str] = (),
     ) -> None:
-        """`lends` are the labs whose reference solutions a submission may build on. None means all."""
+        """`withheld` are the packages that servers may import only from `folders`."""
         self.package = package
-        self._lends = lends
+        self._withheld = withheld
         self.command = command
         """The command that starts a server, or None if the lab is a Python package."""
         self.run = run
@@ -208,11 +207,7 @@ class ServerStarter:
 
     def _program(self) -> tuple[list[str], dict[str, str]]:
         """Return the keeper's module with its first arguments, and its environment."""
-        withheld: set[str] = set()
-        if self._lends is not None:
-            lent = lent_labs(self.package, self._folders, self._lends)
-            withheld = set(course().packages) - {lab.package for lab in lent}
-        environment = {**os.environ, links.ADDRESS: system.own_address(), WITHHELD: " ".join(withheld)}
+        environment = {**os.environ, links.ADDRESS: system.own_address(), WITHHELD: " ".join(self._withheld)}
         return ["labs.processes.forkserver"], environment
 
     def _never_ready(self, reason: str) -> PackageNotImported | NotConfined:

@@ -12,12 +12,12 @@ from pathlib import Path
 from types import ModuleType
 
 from labs.cluster.grading import grade_of
+from labs.course import Course
+from labs.course.loading import load_tests
+from labs.course.manifest import Suite
+from labs.course.tracebacks import own_traceback
 from labs.runner.graded_item import GradedItem
-from labs.support.course import Course, course
-from labs.support.loading import load_tests
 from labs.support.paths import short
-from labs.support.suites import Suite, find_suites, locate, suite_files, suite_named
-from labs.support.tracebacks import own_traceback
 from labs.support.usage import BadUsage
 
 
@@ -35,29 +35,25 @@ class GradedFile:
     """Functions and classes that look like tests but cannot be graded, each with the reason."""
 
 
-def read_tests(file: Path) -> GradedFile:
+def read_tests(course: Course, file: Path) -> GradedFile:
     """Import a file of graded tests, once. Raises `BadUsage` if that fails, or if the file names a wrong suite."""
     file = Path(os.path.abspath(file))
-    course().load_messages()
-    if file.is_file() and _owner(file) is None and b"SUITE" not in file.read_bytes():
-        raise _no_suite(file)  # do not run it: it may be a part of a submission
+    course.load_modules()
+    if file.is_file() and _owner(course, file) is None and b"SUITE" not in file.read_bytes():
+        raise _no_suite(course, file)  # do not run it: it may be a part of a submission
     try:
         module = load_tests(file)
     except KeyboardInterrupt:
         raise
     except BaseException as error:  # also `sys.exit` and `pytest.skip`
         raise BadUsage(f"cannot import {file}. These tests have an error:\n{own_traceback(error).strip()}") from None
-    return tests_of(module)
-
-
-def tests_of(module: ModuleType) -> GradedFile:
-    """Like `read_tests`, for a file that is imported already."""
-    return _tests_of(module, course())
+    return tests_of(course, module)
 
 
 @cache
-def _tests_of(module: ModuleType, _course: Course) -> GradedFile:
-    found = GradedFile(Path(str(module.__file__)), _suite_of(module))
+def tests_of(course: Course, module: ModuleType) -> GradedFile:
+    """Like `read_tests`, for a file that is imported already."""
+    found = GradedFile(Path(str(module.__file__)), _suite_of(course, module))
     for name, value in vars(module).items():
         if (grade := grade_of(value)) is None:
             if _looks_like_a_test(name, value):
@@ -95,14 +91,14 @@ def _marks(*marked: object) -> set[str]:
     }
 
 
-def _suite_of(module: ModuleType) -> Suite:
+def _suite_of(course: Course, module: ModuleType) -> Suite:
     """Return the suite that a file names. Raises `BadUsage` unless the manifests agree."""
     file, named = Path(str(module.__file__)), getattr(module, "SUITE", None)
-    owner = _owner(file)
+    owner = _owner(course, file)
     if owner is None:
-        if suite := suite_named(str(named)):
+        if suite := course.suite_named(str(named)):
             return suite
-        raise _no_suite(file)
+        raise _no_suite(course, file)
     if named != owner.name and any(map(grade_of, vars(module).values())):
         says = "has no SUITE" if named is None else f'says SUITE = "{named}"'
         raise BadUsage(
@@ -111,43 +107,43 @@ def _suite_of(module: ModuleType) -> Suite:
     return owner
 
 
-def _owner(file: Path) -> Suite | None:
+def _owner(course: Course, file: Path) -> Suite | None:
     """Return the suite to which a manifest assigns this file. Hidden tests and students' tests have none."""
     folder = file.parent.resolve()
-    suites = (suite for lab in course().known.values() if lab.tests == folder for suite in lab.suites)
-    return next((suite for suite in suites if folder / file.name in suite_files(suite)), None)
+    suites = (suite for lab in course.known.values() if lab.tests == folder for suite in lab.suites)
+    return next((suite for suite in suites if folder / file.name in suite.files), None)
 
 
-def _no_suite(file: Path) -> BadUsage:
-    example = course().suites[0].name
+def _no_suite(course: Course, file: Path) -> BadUsage:
+    example = course.suites[0].name
     return BadUsage(f'{file} is not a file of graded tests: it needs a line such as SUITE = "{example}"')
 
 
-def check_tests(paths: Iterable[Path], strict: bool) -> None:
+def check_tests(course: Course, paths: Iterable[Path], strict: bool) -> None:
     """Check these files before anything runs, and print a remark about each test that is left out.
 
     Raises `BadUsage`. With `strict`, which is for grades and handouts, only skipped tests may be left out.
     """
-    files = [read_tests(path) for path in dict.fromkeys(Path(os.path.abspath(path)) for path in paths)]
+    files = [read_tests(course, path) for path in dict.fromkeys(Path(os.path.abspath(path)) for path in paths)]
     for file in files:
-        if file.suite not in course().suites:
-            names = ", ".join(suite.name for suite in course().suites)
+        if file.suite not in course.suites:
+            names = ", ".join(suite.name for suite in course.suites)
             raise BadUsage(f"{file.path} tests {file.suite.name}, which is not in this course. Its suites are {names}")
         if strict and file.unusable:
             name, reason = next(iter(file.unusable.items()))
             raise BadUsage(f"{name} in {file.path} {reason}")
     if strict:
-        _check_names(files)
+        _check_names(course, files)
     for file in files:
         for name, reason in (file.skipped | file.unusable).items():
             _remark(f"Left out: {name} in {short(file.path)} {reason}.")
 
 
-def _check_names(files: list[GradedFile]) -> None:
+def _check_names(course: Course, files: list[GradedFile]) -> None:
     """Raise `BadUsage` if two tests of a suite, or two hidden tests, have the same name."""
     seen: dict[tuple[Suite | None, str], Path] = {}
     for file in files:
-        owner = _owner(file.path)
+        owner = _owner(course, file.path)
         # Only the source shows that a function has replaced an earlier one.
         body = ast.parse(file.path.read_bytes()).body
         defined = Counter(node.name for node in body if isinstance(node, ast.AsyncFunctionDef))
@@ -164,21 +160,21 @@ def _remark(text: str) -> None:
     print(text, file=sys.stderr)
 
 
-def graded_items(suite: Suite) -> dict[str, GradedItem]:
+def graded_items(course: Course, suite: Suite) -> dict[str, GradedItem]:
     """Return the graded tests of a suite by name, in the order of their files. Raises `BadUsage`."""
-    files = (read_tests(file) for file in suite_files(suite) if file.is_file())
+    files = (read_tests(course, file) for file in suite.files if file.is_file())
     return {name: item for file in files for name, item in file.items.items()}
 
 
-def current_id(test: str, suite: str) -> str | None:
+def current_id(course: Course, test: str, suite: str) -> str | None:
     """Return today's id of a stored public test, which may have moved to another file of its suite.
 
     Return None if it no longer exists or is skipped. Raises `BadUsage` if a file of the suite has an error.
     """
     path, _, name = test.partition("::")
-    old, known = locate(path), suite_named(suite)
-    for file in (old, *suite_files(known)) if known else ():
-        if file.is_file() and file.parent.resolve() == old.parent.resolve() and name in read_tests(file).items:
+    old, known = course.locate(path), course.suite_named(suite)
+    for file in (old, *known.files) if known else ():
+        if file.is_file() and file.parent.resolve() == old.parent.resolve() and name in read_tests(course, file).items:
             return f"{Path(path).with_name(file.name)}::{name}"
     return None
 
@@ -188,15 +184,19 @@ def is_called(name: str, suite: str, test: str, title: str) -> bool:
     return name.lower().removeprefix(f"{suite}::") in (test, title.lower())
 
 
-def items_called(name: str, suite: Suite) -> list[GradedItem]:
+def items_called(course: Course, name: str, suite: Suite) -> list[GradedItem]:
     """Return the graded tests of a suite with this name or title."""
-    return [item for item in graded_items(suite).values() if is_called(name, suite.name, item.name, item.grade.title)]
+    return [
+        item
+        for item in graded_items(course, suite).values()
+        if is_called(name, suite.name, item.name, item.grade.title)
+    ]
 
 
-def find_item(lab: str, test: str) -> GradedItem:
+def find_item(course: Course, lab: str, test: str) -> GradedItem:
     """Return the test of a lab's package with this name. Raises `ValueError` if there is none."""
-    package = find_suites(lab)[0].package
-    for suite in course().suites:
-        if suite.package == package and test in graded_items(suite):
-            return graded_items(suite)[test]
+    package = course.find_suites(lab)[0].package
+    for suite in course.suites:
+        if suite.package == package and test in graded_items(course, suite):
+            return graded_items(course, suite)[test]
     raise ValueError(f"{lab} has no graded test {test}")

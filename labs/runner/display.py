@@ -8,6 +8,7 @@ import sys
 import time
 from collections.abc import Callable, Collection
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -39,7 +40,6 @@ from labs.scoring.results import (
     summarise,
 )
 from labs.support import jsonlines
-from labs.support.course import course
 from labs.support.paths import command, runs_folder, short
 from labs.support.usage import discard
 from labs.traces import events, story
@@ -286,7 +286,7 @@ class Reporter:
 
     def _failures(self, failed: list[Attempt]) -> Failure | None:
         """Show the failure that is best to read first, and return it. List the others by their causes."""
-        first = min(failed, key=_difficulty)
+        first = min(failed, key=partial(_difficulty, [attempt.suite for attempt in self._expected.values()]))
         others = list(summary.other_failures(failed, first))
         if others:
             why = "It is in the first part that fails, and its run is the shortest."
@@ -324,7 +324,7 @@ def _failed(attempts: list[Attempt]) -> Attempt | None:
     return next((attempt for attempt in attempts if attempt.failure), None)
 
 
-def _difficulty(attempt: Attempt) -> tuple[bool, int, bool, int]:
+def _difficulty(suites: list[str], attempt: Attempt) -> tuple[bool, int, bool, int]:
     """Order failures from the easiest to the hardest.
 
     Tests that could not run come first, then the earlier parts of the assignment, and then the shorter runs. A test
@@ -332,7 +332,6 @@ def _difficulty(attempt: Attempt) -> tuple[bool, int, bool, int]:
     """
     assert attempt.failure
     trace = Path(attempt.failure.folder) / events.FILE
-    suites = [suite.name for suite in course().suites]
     size = trace.stat().st_size if trace.is_file() else 0
     return attempt.status != "error", suites.index(attempt.suite), attempt.failure.cause == "no start", size
 

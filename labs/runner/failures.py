@@ -111,10 +111,11 @@ def frames_of(error: BaseException | None) -> Iterator[traceback.FrameSummary]:
 
 def line_of_test(item: GradedItem, frames: Iterable[traceback.FrameSummary]) -> str:
     """Return the last line of the test itself in the traceback, as `at file:line: text`. Empty if there is none."""
+    file = Path(inspect.unwrap(item.function).__code__.co_filename)  # a reused test is in the file of another lab
     lines, first = inspect.getsourcelines(item.function)
-    here = [frame.lineno or 0 for frame in frames if frame.filename == str(item.file)]
+    here = [frame.lineno or 0 for frame in frames if frame.filename == str(file)]
     own = [line - first for line in here if first <= line < first + len(lines)]
-    return f"at {item.file.name}:{own[-1] + first}: {lines[own[-1]].strip()}" if own else ""
+    return f"at {file.name}:{own[-1] + first}: {lines[own[-1]].strip()}" if own else ""
 
 
 _CHAIN: Final = re.compile(r"\n\n(?:The above exception was|During handling of the above).*:\n\n")

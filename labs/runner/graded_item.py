@@ -6,11 +6,11 @@ from pathlib import Path
 from typing import Literal
 
 from labs.cluster.grading import GradedTest, GradingInfo
+from labs.course.manifest import Suite
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Decision
 from labs.scoring.results import Failure, Status, worst
 from labs.support.paths import command, short
-from labs.support.suites import Suite, suite_files
 
 World = Literal["process", "sim"]
 
@@ -28,7 +28,7 @@ class GradedItem:
 
     def is_own(self) -> bool:
         """Whether the test is in a file that the user has written, and not part of a suite."""
-        return self.file not in suite_files(self.suite)
+        return self.file not in self.suite.files
 
     def replay(self, options: TestOptions, world: World, seed: int) -> str:
         """Return the command that repeats a run."""

@@ -14,6 +14,7 @@ from common.snapshot import Snapshot
 from labs import linearizability
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, stuck
 from labs.cluster.grading import Inconclusive, NoStart, play
+from labs.course.submission import commands, module_path
 from labs.processes.busyness import Watch, wait_for_ports, wait_for_tcp_memory
 from labs.processes.interruption import run
 from labs.processes.launcher import Launcher
@@ -34,10 +35,8 @@ from labs.scoring.confidence import MOST_RUNS, RunCounts, decide
 from labs.scoring.results import REMARK, Failure, Status
 from labs.simulation import task_errors
 from labs.support import space
-from labs.support.course import course
 from labs.support.paths import short
 from labs.support.runfolders import RunLock
-from labs.support.submission import commands, module_path
 from labs.support.text import shortened
 from labs.traces import events
 from labs.traces.recorder import Recorder
@@ -165,12 +164,17 @@ class ProcessRunner:
     async def _live(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
         """Run the test in a new cluster, and record it. If it does not pass, write the reason into `failure`."""
         package = item.suite.package
-        program = commands(self.options.submission).get(package) if self.options.submission else None
-        keeper = self._launcher.keepers.get(package, module_path(self.options.submission, package), program)
+        program = (
+            commands(self.options.course, self.options.submission).get(package) if self.options.submission else None
+        )
+        keeper = self._launcher.keepers.get(
+            package, module_path(self.options.course, self.options.submission, package), program
+        )
         header = header_of(item, "process", seed, failure.replay, complete=tap_all)
         recorder = Recorder(header, folder / events.FILE)
         recorder.flush()  # this creates the file: during the test, another submission could keep its folder locked
         cluster = self._launcher.cluster(package, keeper, seed, folder, self.options.patience, recorder, tap_all)
+        cluster.rules = self.options.course.rules(package)
         try:
             status = await self._play(item, cluster, folder, failure)
             failure.tidy()
@@ -321,7 +325,7 @@ async def _stuck(cluster: Cluster, folder: Path) -> str:
 
 def _judge(cluster: Cluster) -> None:
     """Raise an error unless the history of the clients is linearizable, or passes the lab's own check."""
-    if own_check := course().history_check(cluster.package):
+    if own_check := cluster.rules.check:
         own_check(cluster.history)
         return
     verdict = linearizability.check(cluster.history)

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from labs.cluster import Situation
+from labs.course.submission import module_path
 from labs.runner import output
 from labs.runner.failures import (
     failure_of,
@@ -25,7 +26,6 @@ from labs.simulation.one_run import NOT_REPEATABLE, Outcome
 from labs.simulation.worker import SimJob
 from labs.simulation.workers import MANY_SEEDS, SimWorker
 from labs.support.paths import packages_folder
-from labs.support.submission import module_path
 
 KEPT_HISTORIES: Final = 20
 """In the simulation, only the first 20 seeds of a test save the history of their clients.
@@ -150,7 +150,7 @@ class SimRunner:
 
     def _job(self, item: GradedItem, seeds: Sequence[int], folder: Path) -> SimJob:
         """Return the job for the first of these seeds."""
-        path = [str(place) for place in module_path(self.options.submission, item.suite.package)]
+        path = [str(place) for place in module_path(self.options.course, self.options.submission, item.suite.package)]
         return SimJob(
             str(item.file),
             item.name,

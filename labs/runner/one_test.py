@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from common.mistakes import NO_PROMPT
+from labs.course.submission import check_offered
 from labs.processes.launcher import Launcher
 from labs.runner.graded_item import GradedItem, World, WorldReport
 from labs.runner.in_processes import ProcessRunner
@@ -13,7 +14,6 @@ from labs.runner.in_simulation import SimRunner
 from labs.runner.options import TestOptions
 from labs.scoring.results import Failure
 from labs.support.runfolders import RunLock
-from labs.support.submission import check_offered
 from labs.support.usage import BadUsage
 
 __all__ = ["GradedItem", "Runner", "World", "WorldReport"]
@@ -32,7 +32,7 @@ class Runner:
     ) -> None:
         self.options = options
         self._turns = turns
-        self.processes = ProcessRunner(launcher or Launcher(run, options.lends), options, turns)
+        self.processes = ProcessRunner(launcher or Launcher(options.course, run, options.lends), options, turns)
         self.simulation = SimRunner(options, sim_workers)
 
     def close(self) -> None:
@@ -45,7 +45,7 @@ class Runner:
         package = item.suite.package
         if self.options.submission is not None:
             try:
-                check_offered(self.options.submission, package, world)
+                check_offered(self.options.course, self.options.submission, package, world)
             except BadUsage as error:
                 return WorldReport("error", 0, [], Failure(str(error), seeds[0], "", str(folder), cause="not loaded"))
         if world == "process":

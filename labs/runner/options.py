@@ -14,9 +14,9 @@ from typing import Any, Final, Literal, TypeVar
 
 import click
 
+from labs.course import Course, inherited_course
+from labs.course.submission import own_code
 from labs.scoring.confidence import POLICIES, Policy
-from labs.support.course import course
-from labs.support.submission import own_code
 from labs.support.usage import BadUsage
 
 C = TypeVar("C", bound=Callable[..., Any])
@@ -57,7 +57,7 @@ class _BaseLabs(click.types.StringParamType):
     """Labs on which other labs of the course build, separated by commas."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        names = sorted({name for lab in course().known.values() for name in lab.builds_on})
+        names = sorted({name for lab in inherited_course().known.values() for name in lab.builds_on})
         return ",".join(click.Choice(names).convert(name, param, ctx) for name in lab_names(value))
 
 
@@ -79,6 +79,7 @@ class TestOptions:
 
     targets: tuple[str, ...] = ()
     """Labs, suites, or files of graded tests. If empty, all labs are tested, or all labs in the submission."""
+    course: Course = field(kw_only=True)
     keyword: str | None = _option(
         "-k", "keyword", metavar="EXPR", help="Only tests with these parts in their names. Combine with and, or, not."
     )

@@ -28,6 +28,9 @@ import psutil
 import pytest
 
 from labs.cluster.grading import grade_of
+from labs.course import inherited_course
+from labs.course.loading import load_tests
+from labs.course.submission import packages, submission_around
 from labs.processes import leftovers, system
 from labs.runner import output
 from labs.runner.discovery import is_called, tests_of
@@ -36,10 +39,7 @@ from labs.runner.options import OPTIONS, TestOptions
 from labs.runner.order import long_first
 from labs.runner.selection import course_tests, load_course
 from labs.scoring.results import Attempt, folder_name
-from labs.support.loading import load_tests
 from labs.support.runfolders import Run, RunLock
-from labs.support.submission import packages, submission_around
-from labs.support.suites import id_of_file
 from labs.support.usage import BadUsage, discard
 
 if TYPE_CHECKING:
@@ -100,13 +100,15 @@ def _asked_for(config: pytest.Config) -> TestOptions:
             except click.BadParameter as error:
                 raise BadUsage(error.format_message()) from None
     given["show_output"] |= config.getoption("capture", "") == "no"
-    options = TestOptions(**given)
+    options = TestOptions(course=inherited_course(), **given)
     options.check()
     if options.submission is None:
         return options
-    around = None if options.sandbox else submission_around(options.submission)  # a sandbox opens only what is named
+    around = (
+        None if options.sandbox else submission_around(options.course, options.submission)
+    )  # a sandbox opens only what is named
     submission = around or options.submission
-    packages(submission)
+    packages(options.course, submission)
     return replace(options, submission=submission.absolute())
 
 
@@ -114,7 +116,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Read the options, and make SIGTERM end a run in the same way as Ctrl-C."""
     try:
         options = _asked_for(config)
-        load_course()
+        load_course(options.course)
         handed: dict[str, Any] | None = getattr(config, "workerinput", None)
         if handed:
             run = Run(handed["lab_run"], Path(handed["lab_folder"]), handed["lab_prunable"])
@@ -151,14 +153,14 @@ def _confined(options: TestOptions, handed: dict[str, Any] | None, run: Run, col
     from labs.sandbox.plan import Sandbox
 
     if handed:
-        return ConfinedLauncher(run.id, msgspec.json.decode(handed["lab_sandbox"], type=Sandbox))
-    sandbox = Sandbox.prepare(Limits.parse(options.limits or ""), run.folder, options.lends or ())
+        return ConfinedLauncher(options.course, run.id, msgspec.json.decode(handed["lab_sandbox"], type=Sandbox))
+    sandbox = Sandbox.prepare(options.course, Limits.parse(options.limits or ""), run.folder, options.lends or ())
     if not collects_only:
         run.make_folder()
         sandbox.enter()
         sandbox.limit_own_memory()
         sandbox.close_files(*([options.submission.resolve()] if options.submission else []))
-    return ConfinedLauncher(run.id, sandbox)
+    return ConfinedLauncher(options.course, run.id, sandbox)
 
 
 def _interrupt(number: int, frame: FrameType | None) -> None:
@@ -192,13 +194,20 @@ def pytest_pycollect_makemodule(module_path: Path, parent: pytest.Collector) -> 
     """With `--noconftest`, which `lab test` uses, import only the files of tests themselves."""
     if not parent.config.getoption("noconftest"):
         return None
-    return _TestFile.from_parent(parent, path=module_path, nodeid=id_of_file(module_path))
+    return _TestFile.from_parent(
+        parent, path=module_path, nodeid=parent.config.stash[ASKED].course.id_of_file(module_path)
+    )
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_pycollect_makeitem(collector: pytest.Collector, name: str) -> list[pytest.Item] | None:
     """With `--noconftest`, collect only the graded tests that `discovery` finds."""
-    return [] if isinstance(collector, _TestFile) and name not in tests_of(collector.obj).items else None
+    return (
+        []
+        if isinstance(collector, _TestFile)
+        and name not in tests_of(collector.config.stash[ASKED].course, collector.obj).items
+        else None
+    )
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -240,7 +249,7 @@ def _is_wanted(config: pytest.Config, item: pytest.Item) -> bool:
         return False
     # Late work runs the tests of its grading folder by name, also those that the course has left out since.
     is_named = any(target.endswith(f"{test.file.name}::{test.name}") for target in config.args)
-    return is_named or not course_tests().is_left_out(test)
+    return is_named or not course_tests(config.stash[ASKED].course).is_left_out(test)
 
 
 def _select_by_title(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -319,7 +328,7 @@ def _graded(item: pytest.Function) -> GradedItem:
     grade = grade_of(item.function)
     assert grade, "only graded tests are attempted"
     try:
-        suite = tests_of(item.module).suite
+        suite = tests_of(item.config.stash[ASKED].course, item.module).suite
     except BadUsage as error:
         raise pytest.UsageError(str(error)) from None
     return GradedItem(item.originalname, item.path, item.function, grade, suite)
@@ -357,7 +366,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 def blank_attempt(item: pytest.Function) -> Attempt:
     """Return the result that a graded test has until it finishes. A test that never finishes keeps this result."""
     test, variant = _graded(item), _variant(item)
-    grade, suite = course_tests().grade(test), test.suite
+    grade, suite = course_tests(item.config.stash[ASKED].course).grade(test), test.suite
     options = item.config.stash[ASKED]
     both = len(options.worlds) > 1
     counts = not both or variant.world == "process"  # of two worlds, only real processes give points

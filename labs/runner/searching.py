@@ -15,6 +15,7 @@ from typing import Final
 
 from rich.console import Console
 
+from labs.course.submission import module_path
 from labs.processes import quota, system
 from labs.runner import suites_run
 from labs.runner.discovery import read_tests
@@ -23,8 +24,6 @@ from labs.runner.one_test import GradedItem
 from labs.runner.options import TestOptions
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
 from labs.simulation.workers import MANY_SEEDS, SimWorker
-from labs.support.submission import module_path
-from labs.support.suites import locate
 from labs.support.text import counted
 from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage, interruptible
 
@@ -51,7 +50,7 @@ def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
     test, outcome = found.failed
     # With only one seed, a run that cannot be repeated might pass.
     seeds = MANY_SEEDS if outcome.message.startswith(NOT_REPEATABLE) else None
-    again = replace(options, targets=(str(locate(test)),), keyword=None, seed=outcome.seed, seeds=seeds)
+    again = replace(options, targets=(str(options.course.locate(test)),), keyword=None, seed=outcome.seed, seeds=seeds)
     return suites_run.run(again, simplify) or FAILED
 
 
@@ -74,7 +73,7 @@ def _selected(options: TestOptions) -> dict[str, GradedItem]:
     found = {}
     for test in suites_run.selected(options)[1]:
         file, _, name = test.rpartition("::")
-        found[test] = read_tests(locate(file)).items[name]
+        found[test] = read_tests(options.course, options.course.locate(file)).items[name]
     return found
 
 
@@ -140,7 +139,7 @@ class _Search:
 
     def _simulate(self, worker: SimWorker, item: GradedItem, seed: int) -> Outcome:
         patience, package = self._options.patience, item.suite.package
-        path = module_path(self._options.submission, package)
+        path = module_path(self._options.course, self._options.submission, package)
         limit = item.grade.within * patience
         (outcome,) = worker.run(item.file, item.name, package, [seed], path, patience, limit)
         return outcome

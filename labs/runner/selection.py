@@ -1,15 +1,15 @@
-"""Apply `course.toml` to the graded tests: which are left out, their points, and checkpoints (docs/course.md)."""
+"""Apply `course.toml` to the graded tests: which are left out, their points, and checkpoints (docs/staff/course.md)."""
 
 from dataclasses import replace
 from functools import cache
 from itertools import accumulate, pairwise
 
 from labs.cluster.grading import GradingInfo
+from labs.course import Course
+from labs.course.manifest import MANIFEST, Lab, suggestion
 from labs.runner.discovery import graded_items
 from labs.runner.graded_item import GradedItem
 from labs.scoring.results import rounded
-from labs.support.course import Course, course
-from labs.support.manifest import MANIFEST, Lab, suggestion
 from labs.support.usage import BadUsage
 
 
@@ -60,7 +60,7 @@ class CourseTests:
     def _named(self, name: str) -> list[GradedItem]:
         every = self._course.suites
         suites = [suite for suite in every if name.partition("::")[0] in (suite.lab, suite.name)]
-        items = [item for suite in suites or every for item in graded_items(suite).values()]
+        items = [item for suite in suites or every for item in graded_items(self._course, suite).values()]
         if found := [item for item in items if name in _names(item)]:
             return found
         raise self._error(
@@ -81,12 +81,10 @@ def _key(item: GradedItem) -> str:
     return f"{item.file.resolve()}::{item.name}"
 
 
-_course_tests = cache(CourseTests)
-
-
-def course_tests() -> CourseTests:
-    """Return the tests of the current course. Raises `BadUsage`."""
-    return _course_tests(course())
+@cache
+def course_tests(course: Course) -> CourseTests:
+    """Return the tests of a course. Raises `BadUsage`."""
+    return CourseTests(course)
 
 
 def _history(lab: Lab) -> bytes | str:
@@ -94,15 +92,15 @@ def _history(lab: Lab) -> bytes | str:
     return file.read_bytes() if (file := lab.file(lab.history)) else lab.history
 
 
-def load_course() -> None:
+def load_course(course: Course) -> None:
     """Import the code that the manifests name for tests, and check the names in `course.toml`. Raises `BadUsage`."""
-    course().load_messages()
-    for lab in course().labs:
-        course().history_check(lab.package)
-        main = course().lab_of(lab.package)
+    course.load_modules()
+    for lab in course.labs:
+        course.rules(lab.package)
+        main = course.lab_of(lab.package)
         if main and lab.history and _history(lab) != _history(main):
             raise BadUsage(
                 f"{lab.folder / MANIFEST}: all tests of {lab.package} use the `history` of {main.name}. "
                 f"Move this check to {main.folder / MANIFEST}, or into the tests of {lab.name}."
             )
-    course_tests()
+    course_tests(course)

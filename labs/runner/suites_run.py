@@ -12,6 +12,9 @@ from typing import Final, NamedTuple
 import msgspec
 import pytest
 
+from labs.course import Course
+from labs.course.manifest import Suite
+from labs.course.submission import check_offered, module_path, packages
 from labs.processes import quota
 from labs.runner.discovery import check_tests, items_called, read_tests
 from labs.runner.display import Reporter, Simplify, Terminal
@@ -21,10 +24,7 @@ from labs.runner.selection import course_tests
 from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, Attempt, RunResult, TestResult
 from labs.simulation.guard import in_editor
-from labs.support.course import course
 from labs.support.paths import command, packages_folder, root, runs_folder
-from labs.support.submission import check_offered, module_path, packages
-from labs.support.suites import Suite, find_suites, suite_files
 from labs.support.usage import FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
 
 WIDTH: Final = 100
@@ -51,7 +51,7 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
         width = None if terminal.isatty() else WIDTH
         report = partial(_report, options, lab)
         total = "total of these tests" if options.original or any("::" in file for file in files) else "total"
-        out_of_100 = _whole_labs(files) if options.original and not options.keyword else set()
+        out_of_100 = _whole_labs(options.course, files) if options.original and not options.keyword else set()
         table = options.table or options.until_confident or options.repeat is not None  # it has the pass rates
         console = Terminal(file=terminal, width=width)
         reporter = Reporter(console, heading, expected, report, total, simplify, table, out_of_100)
@@ -68,10 +68,10 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     return FAILED if reporter.problems else _status(results, code)
 
 
-def _whole_labs(files: list[str]) -> set[str]:
+def _whole_labs(course: Course, files: list[str]) -> set[str]:
     """Return the labs whose files of tests are all among these."""
-    suites = course().suites
-    parts = {suite.lab for suite in suites if not set(map(str, suite_files(suite))) <= set(files)}
+    suites = course.suites
+    parts = {suite.lab for suite in suites if not set(map(str, suite.files)) <= set(files)}
     return {suite.lab for suite in suites} - parts
 
 
@@ -85,7 +85,9 @@ def _coverage(options: TestOptions, suites: list[Suite], folder: Path) -> str:
     from labs.simulation import line_coverage  # it takes long to import
 
     names = {suite.package for suite in suites}
-    tested = [(module_path(options.submission, name) or [packages_folder()])[0] / name for name in names]
+    tested = [
+        (module_path(options.course, options.submission, name) or [packages_folder()])[0] / name for name in names
+    ]
     return line_coverage.report(folder, tested)
 
 
@@ -130,12 +132,14 @@ def _report(options: TestOptions, lab: str, reporter: Reporter) -> Path | None:
         return None
 
 
-def catalogue(targets: tuple[str, ...], keyword: str | None = None, original: bool = False) -> list[Attempt]:
+def catalogue(
+    course: Course, targets: tuple[str, ...], keyword: str | None = None, original: bool = False
+) -> list[Attempt]:
     """Return an empty result for each selected graded test. There is at least one.
 
     Raises `BadUsage`, also if one of their files has a test that cannot be graded.
     """
-    options = TestOptions(targets=targets, keyword=keyword, original=original)
+    options = TestOptions(targets=targets, course=course, keyword=keyword, original=original)
     _, files = _find(options, strict=True)
     return list(_list(options, files).values())
 
@@ -180,9 +184,9 @@ def selected(options: TestOptions) -> tuple[list[Suite], dict[str, Attempt]]:
 
 def _find(options: TestOptions, strict: bool = False) -> tuple[list[Suite], list[str]]:
     """Return the selected suites, and the arguments that select them in pytest. See `check_tests` for `strict`."""
-    offered = _offered(options.submission)
+    offered = _offered(options.course, options.submission)
     suites, files = _meant(options, offered)
-    check_tests((Path(file.partition("::")[0]) for file in files), strict)
+    check_tests(options.course, (Path(file.partition("::")[0]) for file in files), strict)
     for suite in suites:
         if suite not in offered:
             raise BadUsage(
@@ -195,66 +199,68 @@ def _find(options: TestOptions, strict: bool = False) -> tuple[list[Suite], list
 
 def _meant(options: TestOptions, offered: list[Suite]) -> tuple[list[Suite], list[str]]:
     """Return the suites that the targets name, and their files or tests. Raises `BadUsage`."""
-    checkpoints = course_tests().checkpoints
+    checkpoints = course_tests(options.course).checkpoints
     if not options.targets:
         suites = (
-            [suite for suite in offered if not course().known[suite.lab].optional]
+            [suite for suite in offered if not options.course.known[suite.lab].optional]
             if options.submission
-            else list(course().main_suites)
+            else list(options.course.main_suites)
         )
         if not suites:
-            names = ", ".join(lab.name for lab in course().labs)
+            names = ", ".join(lab.name for lab in options.course.labs)
             raise BadUsage(f"no lab of this course is tested by default here. Name one of {names}")
-        return suites, [str(file) for suite in suites for file in suite_files(suite)]
+        return suites, [str(file) for suite in suites for file in suite.files]
     suites = []
     files: list[str] = []
     for target in options.targets:
         name, _, test = target.partition("::")
         if name.endswith(".py") and Path(name).is_file():  # a student could hand in a file called lab1
-            meant = [read_tests(Path(name)).suite]
+            meant = [read_tests(options.course, Path(name)).suite]
             files.append(target)
         elif target in checkpoints:
-            meant = list(find_suites(target))
+            meant = list(options.course.find_suites(target))
             files += [f"{item.file}::{item.name}" for item in checkpoints[target]]
         else:
             try:
-                meant = list(find_suites(name))
-            except ValueError as error:
-                raise BadUsage(_instead(target, options.submission) or str(error)) from None
-            files += _tests(meant, test) if test else [str(file) for suite in meant for file in suite_files(suite)]
+                meant = list(options.course.find_suites(name))
+            except BadUsage as error:
+                raise BadUsage(_instead(options.course, target, options.submission) or str(error)) from None
+            files += (
+                _tests(options.course, meant, test) if test else [str(file) for suite in meant for file in suite.files]
+            )
         suites += meant
     return suites, files
 
 
-def _tests(suites: list[Suite], test: str) -> list[str]:
+def _tests(course: Course, suites: list[Suite], test: str) -> list[str]:
     """Return the ids of the tests with this name or title. Raises `BadUsage`."""
-    found = [f"{item.file}::{item.name}" for suite in suites for item in items_called(test, suite)]
+    found = [f"{item.file}::{item.name}" for suite in suites for item in items_called(course, test, suite)]
     if not found:
         raise BadUsage(f"{suites[0].name} has no test {test!r}")
     return found
 
 
-def _instead(target: str, submission: Path | None) -> str:
+def _instead(course: Course, target: str, submission: Path | None) -> str:
     """If the target is a folder with a submission, say how to test it."""
     if submission != OWN_CODE or not Path(target).is_dir():
         return ""
-    labs = dict.fromkeys(suite.lab for suite in course().main_suites if suite.package in packages(Path(target)))
+    labs = dict.fromkeys(suite.lab for suite in course.main_suites if suite.package in packages(course, Path(target)))
     return f"{target} is a folder. To test your code in it: {command()} test {' '.join(labs)} --submission {target}"
 
 
-def _offered(submission: Path | None) -> list[Suite]:
+def _offered(course: Course, submission: Path | None) -> list[Suite]:
     """Return the suites that can be run: all, or those whose package is in the submission. Raises `BadUsage`."""
     if submission is None:
-        return list(course().suites)
-    there = packages(submission)
-    return [suite for suite in course().suites if suite.package in there]
+        return list(course.suites)
+    there = packages(course, submission)
+    return [suite for suite in course.suites if suite.package in there]
 
 
 def _check_world(options: TestOptions, suites: list[Suite]) -> None:
     """Raise `BadUsage` if the submission cannot run these suites in the chosen world."""
     if options.submission is not None:
         for suite in suites:
-            check_offered(options.submission, suite.package, options.world)
+            check_offered(options.course, options.submission, suite.package, options.world)
 
 
 class _Listing:
@@ -299,7 +305,7 @@ def _list(options: TestOptions, files: list[str]) -> dict[str, Attempt]:
         raise BadUsage(f"pytest could not list the tests, and ended with status {int(code)}. {said.getvalue()}".strip())
     if not listing.tests:
         wanted = [f"matches -k {options.keyword!r}"] * bool(options.keyword) + ["is from 2015"] * options.original
-        wanted += ["is in this course"] * bool(course().settings.leave_out)
+        wanted += ["is in this course"] * bool(options.course.settings.leave_out)
         raise BadUsage(f"no test of {' '.join(options.targets) or 'any lab'} {' and '.join(wanted) or 'was found'}")
     return listing.tests
 

@@ -21,15 +21,14 @@ import watchfiles
 from rich.console import Console
 from rich.text import Text
 
+from labs.course import Course
+from labs.course.submission import FILE, commands, module_path
 from labs.processes import system
 from labs.runner import suites_run
 from labs.runner.options import TestOptions
 from labs.scoring import points
 from labs.scoring.results import Attempt, RunResult, assume
-from labs.support.course import course
 from labs.support.paths import packages_folder, runs_folder, short
-from labs.support.submission import FILE, commands, module_path
-from labs.support.suites import locate
 from labs.support.usage import INTERRUPTED, BadUsage, handled
 
 LOOK_EVERY: Final = 100
@@ -100,8 +99,8 @@ def watch(options: TestOptions) -> int:
             raise BadUsage(f"--{option} does not work with --watch, which runs the tests many times")
     suites, blanks = suites_run.selected(options)
     own = [suite.package for suite in suites]
-    borrowed = [package for each in own for package in course().borrows(each)]
-    folders = watched(options.submission, dict.fromkeys([*own, *borrowed]))
+    borrowed = [package for each in own for package in options.course.borrows(each)]
+    folders = watched(options.course, options.submission, dict.fromkeys([*own, *borrowed]))
     console = Console(highlight=False, soft_wrap=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix="lab-watch-") as place:
@@ -124,14 +123,14 @@ def watch(options: TestOptions) -> int:
     return INTERRUPTED
 
 
-def watched(submission: Path | None, packages: Iterable[str]) -> list[Path]:
+def watched(course: Course, submission: Path | None, packages: Iterable[str]) -> list[Path]:
     """Return the folders to watch: the tested packages, or the whole submission if it has a `lab.toml`."""
-    programs = commands(submission) if submission else {}
+    programs = commands(course, submission) if submission else {}
     folders: list[Path] = []
     for package in packages:
         if submission and package in programs:
             return [submission]
-        places = [*module_path(submission, package), packages_folder()]
+        places = [*module_path(course, submission, package), packages_folder()]
         folders += [place / package for place in places if (place / package).is_dir()][:1]
     return folders + [file for file in [submission and submission / FILE] if file and file.is_file()]
 
@@ -199,7 +198,7 @@ class _Watcher:
             which = "first what failed last: "
         self._say(f"{why and why + '; '}{which}{len(tests)} of {len(self._plan.tests)} tests")
         self._results.unlink(missing_ok=True)
-        targets = tuple(str(locate(test)) for test in tests)
+        targets = tuple(str(self._options.course.locate(test)) for test in tests)
         options = replace(self._options, targets=targets, keyword=None, json=self._results)
         self._run = subprocess.Popen(
             [sys.executable, "-P", "-m", "labs", "test", *options.words()],

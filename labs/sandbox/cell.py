@@ -13,13 +13,13 @@ from typing import Final, NoReturn
 import msgspec
 
 from common import main as common_main
+from labs.course.loading import load_module
 from labs.processes.files import remove_tree
 from labs.processes.leftovers import cell_prefix, group_of
 from labs.sandbox import confine, users
 from labs.sandbox.compiled import CompiledModules
 from labs.sandbox.confine import Place, SandboxSettings, Started
 from labs.sandbox.users import User
-from labs.support.loading import load_module
 
 PRELOADED: Final = (
     *("asyncio", "bisect", "collections", "contextlib", "copy", "dataclasses", "enum", "functools", "hashlib", "heapq"),

@@ -2,6 +2,7 @@
 
 from functools import partial
 
+from labs.course import Course
 from labs.processes.launcher import Launcher
 from labs.processes.servers import Keepers
 from labs.sandbox.confined_cluster import ConfinedCluster
@@ -16,8 +17,8 @@ class ConfinedLauncher(Launcher):
     most_kept = 512 * 1024**2
     """Each file has a limit, but all together could fill the disk. The reference solution needs about 120 MiB."""
 
-    def __init__(self, run: str, sandbox: Sandbox) -> None:
-        self.keepers = Keepers(run, partial(ConfinedStarter, sandbox=sandbox))
+    def __init__(self, course: Course, run: str, sandbox: Sandbox) -> None:
+        self.keepers = Keepers(run, partial(ConfinedStarter, course=course, sandbox=sandbox))
         self.sandbox = sandbox
         self.shares_ports = not sandbox.has("network")
         self.shares_disk = sandbox.disk is None

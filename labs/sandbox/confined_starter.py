@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from labs.course import Course
 from labs.processes.servers import NotConfined, ServerStarter
 from labs.sandbox.limits import UNCHECKED
 from labs.sandbox.plan import Sandbox, harmless
@@ -19,8 +20,9 @@ class ConfinedStarter(ServerStarter):
 
     _late = NotConfined  # no code of this submission has run yet, but another one may keep a folder locked
 
-    def __init__(self, *arguments: Any, sandbox: Sandbox, **options: Any) -> None:
+    def __init__(self, *arguments: Any, course: Course, sandbox: Sandbox, **options: Any) -> None:
         super().__init__(*arguments, **options)
+        self._course = course
         self.sandbox = sandbox
         self._checks = 0
         """How often the servers' resources were checked."""
@@ -40,7 +42,7 @@ class ConfinedStarter(ServerStarter):
             self._send(do="checked")
 
     def _program(self) -> tuple[list[str], dict[str, str]]:
-        settings = self.sandbox.plan(self.package, self._folders, self.command)
+        settings = self.sandbox.plan(self._course, self.package, self._folders, self.command)
         return ["labs.sandbox.confined_forkserver", msgspec.json.encode(settings).decode()], harmless(os.environ)
 
     def _never_ready(self, reason: str) -> NotConfined:

@@ -13,14 +13,14 @@ from typing import Final, Self
 
 import msgspec
 
+from labs.course import Course, built_in
+from labs.course.submission import SubmissionCommand, lent_labs
 from labs.processes import system
 from labs.sandbox import layers, namespaces, permissions
 from labs.sandbox.confine import OVERSHOOT, SandboxSettings
 from labs.sandbox.layers import Layer, Name
 from labs.sandbox.limits import NO_CORE, Limits
-from labs.support.course import built_in, course
 from labs.support.paths import is_checkout, packages_folder
-from labs.support.submission import SubmissionCommand, lent_labs
 from labs.support.usage import BadUsage
 
 FILE: Final = "sandbox.json"
@@ -70,9 +70,11 @@ class Sandbox(msgspec.Struct, frozen=True):
     """The labs whose reference solutions a submission may read and use, if it builds on them."""
     results: str | None = None
     """The folder for the results of the run, if there is one."""
+    other_labs: tuple[str, ...] = ()
+    """The folders with the solutions and tests of the labs that do not come with the harness."""
 
     @classmethod
-    def prepare(cls, limits: Limits, results: Path, lends: tuple[str, ...] = ()) -> Self:
+    def prepare(cls, course: Course, limits: Limits, results: Path, lends: tuple[str, ...] = ()) -> Self:
         """Find the layers that work on this machine. `results` is the folder for the results. It need not exist yet.
 
         Raises `BadUsage` if servers could change the results.
@@ -88,7 +90,7 @@ class Sandbox(msgspec.Struct, frozen=True):
                 f"this as root, or on a Linux with Landlock. (Landlock: {found['landlock'].found}; other users: "
                 f"{found['user'].found})"
             )
-        return cls(findings.layers, limits, lends, str(results.absolute()))
+        return cls(findings.layers, limits, lends, str(results.absolute()), _of_other_labs(course))
 
     @property
     def keeps_apart(self) -> bool:
@@ -135,14 +137,14 @@ class Sandbox(msgspec.Struct, frozen=True):
         The paths must be resolved already, because a student could put a link in the place of a submission.
         """
         if self.has("user") and not self.has("landlock"):
-            allowed = list(readable())
+            allowed = list(readable(self.other_labs))
             ours = [
                 path.resolve()
                 for path in packages_folder().iterdir()
                 if not any(path.is_relative_to(each) or each.is_relative_to(path) for each in allowed)
             ]
             needed = [path.resolve() for path in (*allowed, Path(tempfile.gettempdir()))]
-            ours += [part for path in _of_other_labs() for part in _without(path, needed)]
+            ours += [part for path in self.other_labs for part in _without(Path(path), needed)]
             permissions.close([*ours, *secret])
             for code in (packages_folder() / "common", Path(sys.prefix), Path(sysconfig.get_path("stdlib"))):
                 permissions.make_read_only(code)  # root runs this code, too
@@ -152,28 +154,30 @@ class Sandbox(msgspec.Struct, frozen=True):
     def check_secret(self, *secret: Path) -> None:
         """Raise `BadUsage` if one of these resolved paths is in a folder that every server may read."""
         if self.has("landlock") or not self.has("user"):  # otherwise, `close_files` protects them
-            allowed = [folder.resolve() for folder in readable()]
+            allowed = [folder.resolve() for folder in readable(self.other_labs)]
             for path in secret:
                 folder = next(filter(path.is_relative_to, allowed), None)
                 if folder is not None:
                     raise BadUsage(f"Every submission can read {folder}, so it could also read {path}. Move that.")
 
-    def plan(self, package: str, folders: Sequence[Path], command: SubmissionCommand | None) -> SandboxSettings:
+    def plan(
+        self, course: Course, package: str, folders: Sequence[Path], command: SubmissionCommand | None
+    ) -> SandboxSettings:
         """Return the settings for a lab's keeper.
 
         The keeper looks for packages in `folders` first. If there is a `command`, the keeper starts servers with it.
         """
-        labs = course().used_labs(package) if command is None else []
-        lent = [lab.solution / lab.package for lab in lent_labs(package, folders, self.lends)] if labs else []
+        labs = course.used_labs(package) if command is None else []
+        lent = [lab.solution / lab.package for lab in lent_labs(course, package, folders, self.lends)] if labs else []
         solutions = [str(folder) for folder in lent if folder.is_dir()]
         messages = [str(file) for lab in reversed(labs) if (file := lab.file(lab.messages))]
-        paths = list(readable())
+        paths = list(readable(self.other_labs))
         java = (folder for pattern in JAVA_SETTINGS for folder in Path("/etc").glob(pattern))
-        for path in [] if command is None else _without_ours([*_program(command), *java]):
+        for path in [] if command is None else _without_ours([*_program(command), *java], self.other_labs):
             if not any(path.is_relative_to(each) for each in paths):
                 paths.append(path)
         layers = [layer.name for layer in self.layers if layer.works]
-        return SandboxSettings(layers, self.limits, [*map(str, paths)], solutions, messages, course().borrows(package))
+        return SandboxSettings(layers, self.limits, [*map(str, paths)], solutions, messages, course.borrows(package))
 
     def has(self, name: Name) -> bool:
         """Whether a layer is active."""
@@ -210,23 +214,26 @@ def original_paths(text: str) -> str:
     return _COPIED.sub("", text)
 
 
-def readable() -> Iterator[Path]:
+def readable(other_labs: Iterable[str] = ()) -> Iterator[Path]:
     """Yield the files and folders that every server may read.
 
     These are Python, other programs, and our package `common`. All our other files are hidden.
     """
     programs = [Path(path) for path in (*SYSTEM, sys.prefix, sys.base_prefix)]
     settings = [Path("/etc", name) for name in SETTINGS]
-    yield from _without_ours([*programs, *settings, packages_folder() / "common"])
+    yield from _without_ours([*programs, *settings, packages_folder() / "common"], other_labs)
 
 
-def _of_other_labs() -> list[Path]:
-    """Return the folders with the solutions and tests of the labs that do not come with the harness."""
-    labs = [lab for lab in course().labs if lab not in built_in()]
-    return [path.resolve() for lab in labs for path in (lab.folder, lab.tests, lab.solution / lab.package)]
+def _of_other_labs(course: Course) -> tuple[str, ...]:
+    labs = [lab for lab in course.labs if lab not in built_in()]
+    return tuple(
+        str(path.resolve())
+        for lab in labs
+        for path in (lab.folder, lab.tests, lab.mistakes, lab.solution / lab.package)
+    )
 
 
-def _without_ours(paths: Iterable[Path]) -> Iterator[Path]:
+def _without_ours(paths: Iterable[Path], other_labs: Iterable[str]) -> Iterator[Path]:
     """Yield the paths that exist, but nothing that contains our tests, the harness or the reference solution.
 
     If the harness was installed by pip, they are in the same folder as other packages. In a checkout, everything is
@@ -240,7 +247,7 @@ def _without_ours(paths: Iterable[Path]) -> Iterator[Path]:
         or (is_checkout() and path.name != "common" and not Path(sys.prefix).resolve().is_relative_to(path))
     ]
     hidden += [Path(folder).resolve() for folder in PRIVATE]
-    hidden += _of_other_labs()
+    hidden += map(Path, other_labs)
     hidden += Path(sys.base_prefix).resolve().glob("envs")  # conda's other environments may have the reference solution
     for path in dict.fromkeys(paths):
         if path.exists():

@@ -8,10 +8,10 @@ from contextlib import ExitStack, contextmanager
 from typing import IO, Any
 
 from common.mistakes import NO_PROMPT, stop_timers
+from labs.course.tracebacks import caller
 from labs.simulation import guard
 from labs.simulation.errors import NotSimulated
 from labs.simulation.event_loop import SimLoop
-from labs.support.tracebacks import caller
 
 
 class _Prompt(pdb.Pdb):

@@ -23,8 +23,8 @@ from typing import Any, Final, NoReturn, TypeVar, TypeVarTuple, Unpack
 import msgspec
 
 from common.snapshot import await_chain
+from labs.course.tracebacks import caller, is_own_code
 from labs.simulation.errors import USE_CALL, USE_CLUSTER, Deadlock, NotSimulated, Runaway, SimulationError, TimeLimit
-from labs.support.tracebacks import caller, is_own_code
 
 T = TypeVar("T")
 Ts = TypeVarTuple("Ts")

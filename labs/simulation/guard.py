@@ -25,6 +25,7 @@ from io import TextIOBase
 from typing import Any, Final
 
 from common.mistakes import BLOCKED, watched
+from labs.course.tracebacks import own_frame, place
 from labs.simulation import uniform
 from labs.simulation.errors import (
     USE_CALL,
@@ -38,7 +39,6 @@ from labs.simulation.errors import (
     Runaway,
 )
 from labs.simulation.event_loop import OWNER, SimLoop
-from labs.support.tracebacks import own_frame, place
 
 
 class _Active:

@@ -33,12 +33,12 @@ from common.wire import (
 )
 from labs.cluster import Held, Link, MessageCounts
 from labs.cluster.faults import NONE, Fate, Faults, Slowdown, as_json
+from labs.course.tracebacks import own_traceback
 from labs.simulation.choices import Choices
 from labs.simulation.digest import Digest
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import OWNER, SimFuture, SimHandle, SimLoop, wake
 from labs.support.text import params_text
-from labs.support.tracebacks import own_traceback
 from labs.traces.bodies import body_of
 from labs.traces.events import Event, Kind
 from labs.traces.recorder import Recorder

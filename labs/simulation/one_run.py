@@ -15,13 +15,14 @@ from common.mistakes import is_mistake
 from common.snapshot import failed_tasks
 from labs.cluster import Cluster, NotInTime, Situation, stuck
 from labs.cluster.grading import Inconclusive, play
+from labs.course import Rules
+from labs.course.tracebacks import own_traceback
 from labs.simulation import guard, shared_state, task_errors
 from labs.simulation.choices import Choice, Choices
 from labs.simulation.digest import Digest
 from labs.simulation.errors import Deadlock, ForgottenAwait, NotSimulated, Runaway, SimulationError, TimeLimit
 from labs.simulation.event_loop import SimLoop
 from labs.simulation.sim_cluster import SimCluster
-from labs.support.tracebacks import own_traceback
 from labs.traces.events import FILE, Header
 from labs.traces.history import Operation
 from labs.traces.recorder import Recorder
@@ -109,6 +110,7 @@ def run(
     note_origins: bool = False,
     stage: Stage | None = None,
     note_output: bool = False,
+    rules: Rules | None = None,
 ) -> Outcome:
     """Run `test` with this seed.
 
@@ -132,6 +134,7 @@ def run(
     loop.on_error = _Errors(loop, output)
     with _no_collection(), guard.active(loop, output.append, note_origins):
         cluster = SimCluster(package, seed, loop, digest, folder, patience, stage.recorder)
+        cluster.rules = rules or cluster.rules
         if note_choices or schedule is not None:
             cluster.choices = cluster.network.choices = choices = Choices(schedule, loop.time, stage.instead)
             outcome.choices = choices.made

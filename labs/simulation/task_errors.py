@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from common.snapshot import read_trace
-from labs.support.tracebacks import is_own_code, own_lines
+from labs.course.tracebacks import is_own_code, own_lines
 
 
 def describe(errors: Iterable[tuple[str, str]]) -> str:

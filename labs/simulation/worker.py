@@ -20,12 +20,12 @@ import msgspec
 from common import platforms
 from labs.cluster import Cluster
 from labs.cluster.grading import Inconclusive
+from labs.course import Rules, built_in, inherited_course
+from labs.course.loading import load_tests
+from labs.course.tracebacks import own_traceback
 from labs.simulation import breakpoints, guard
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import LIMIT, NOT_IMPORTED, NOT_REPEATABLE, Outcome, Test, run
-from labs.support.course import built_in, course
-from labs.support.loading import load_tests
-from labs.support.tracebacks import own_traceback
 from labs.traces.events import Header
 
 PR_SET_PDEATHSIG: Final = 1
@@ -120,35 +120,36 @@ def _jobs(jobs: BinaryIO, answers: BinaryIO) -> None:
 
 def _outcomes(job: SimJob) -> Iterator[Outcome]:
     try:
-        test = load(job)
+        test, rules = load(job)
     except NotImported as error:
         for seed in job.seeds:
             yield Outcome(seed, "error", str(error))
     else:
         after = checks()
         for seed in job.seeds:
-            yield _run(job, test, seed, after)
+            yield _run(job, test, rules, seed, after)
 
 
 class NotImported(Exception):
     """The test or the servers could not be imported. The message contains the reason."""
 
 
-def load(job: SimJob) -> Test:
-    """Import the test of a job and the lab's servers. Raises `NotImported`."""
+def load(job: SimJob) -> tuple[Test, Rules]:
+    """Import the test of a job and the lab's servers, which a run must not do. Raises `NotImported`."""
     try:
+        course = inherited_course()
         for folder in reversed(job.path):
             if folder not in sys.path:
                 sys.path.insert(0, folder)
-        solutions = [str(lab.solution) for lab in course().used_labs(job.package)[1:] if lab not in built_in()]
+        solutions = [str(lab.solution) for lab in course.used_labs(job.package)[1:] if lab not in built_in()]
         sys.path += [folder for folder in solutions if folder not in sys.path]
-        course().load_messages()
-        course().history_check(job.package)  # a run must not read its file
+        course.load_modules()
+        rules = course.rules(job.package)
         test: Test = getattr(load_tests(Path(job.file)), job.test)
         importlib.import_module(f"{job.package}.roles")
     except BaseException as error:
         raise NotImported(NOT_IMPORTED + own_traceback(error)) from None
-    return test
+    return test, rules
 
 
 def say(answers: BinaryIO, answer: msgspec.Struct) -> None:
@@ -158,12 +159,12 @@ def say(answers: BinaryIO, answer: msgspec.Struct) -> None:
         left = left[answers.write(left) :]
 
 
-def _run(job: SimJob, test: Test, seed: int, after: Sequence[Callable[[Cluster], None]]) -> Outcome:
+def _run(job: SimJob, test: Test, rules: Rules, seed: int, after: Sequence[Callable[[Cluster], None]]) -> Outcome:
     first = job.first_twice and seed == job.seeds[0]
 
     def once(folder: Path | None = None) -> Outcome:
         about = folder, job.patience, after, job.note_choices, job.schedule, job.header and _with_seed(job.header, seed)
-        return run(test, job.package, seed, job.limit, *about, note_output=job.note_output)
+        return run(test, job.package, seed, job.limit, *about, note_output=job.note_output, rules=rules)
 
     # No second run: callers compare the digest of a schedule, and an editor would stop at its breakpoints again.
     if job.schedule is not None or guard.in_editor():
@@ -196,7 +197,7 @@ def checks() -> list[Callable[[Cluster], None]]:
         return []
 
     def judge(cluster: Cluster) -> None:
-        if own_check := course().history_check(cluster.package):
+        if own_check := cluster.rules.check:
             own_check(cluster.history)
             return
         verdict = linearizability.check(cluster.history)

@@ -18,11 +18,11 @@ from typing import IO, Final, NamedTuple
 import msgspec
 
 from common.mistakes import BLOCKED
+from labs.course.tracebacks import own_lines
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import LIMIT, Outcome
 from labs.simulation.worker import SimJob
 from labs.support.paths import python_path
-from labs.support.tracebacks import own_lines
 from labs.traces.events import Header
 
 ENDS_IN_A_ROW: Final = 3

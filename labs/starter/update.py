@@ -14,7 +14,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from labs import starter
+from labs.support.files import all_files, copy
 from labs.support.paths import command, root, short
 from labs.support.usage import PASSED, BadUsage
 
@@ -83,20 +83,20 @@ def apply(handout: Path, repository: Path) -> Changes:
             with suppress(OSError):  # the folder still contains other files
                 os.removedirs(file.parent)
         elif not file.is_file():
-            starter.copy(handout / name, file)
+            copy(handout / name, file)
         elif file.read_bytes() != (handout / name).read_bytes():
             file.write_bytes((handout / name).read_bytes())  # this keeps the permissions, which some archives lack
         else:
             continue
         changed.append(name)
-    starter.copy(handout / LIST, repository / LIST)
+    copy(handout / LIST, repository / LIST)
     kept = {_owner(name) for name in own if old.get(name) != new.get(name)}
     return Changes(changed if old else [], sorted(kept))
 
 
 def write_list(folder: Path) -> None:
     """Write the list of all files in a new handout."""
-    names = (str(file.relative_to(folder)) for file in starter.all_files(folder))
+    names = (str(file.relative_to(folder)) for file in all_files(folder))
     (folder / LIST).write_text("".join(f"{_digest(folder / name)}  {name}\n" for name in names))
 
 
@@ -124,7 +124,7 @@ def _is_own(name: str, repository: Path, handed_out: dict[str, str]) -> bool:
         return False
     files = [repository / name]
     if _owner(name) != name:
-        files = [file for file in starter.all_files(repository / _owner(name)) if file.suffix == ".py"]
+        files = [file for file in all_files(repository / _owner(name)) if file.suffix == ".py"]
     return any(
         file.is_file() and _digest(file) != handed_out.get(file.relative_to(repository).as_posix()) for file in files
     )
@@ -139,7 +139,7 @@ def _save(repository: Path, names: Iterable[str], saved: Path) -> None:
     shutil.rmtree(saved, ignore_errors=True)
     for name in (*names, LIST):
         if (repository / name).is_file():
-            starter.copy(repository / name, saved / name)
+            copy(repository / name, saved / name)
 
 
 def _digest(file: Path) -> str:

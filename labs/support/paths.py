@@ -36,9 +36,11 @@ def python_path() -> str:
     return os.pathsep.join(filter(None, [str(packages_folder()) if is_needed else "", os.environ.get("PYTHONPATH")]))
 
 
-def graded_folder() -> Path:
-    """Return the folder of the graded tests."""
-    return root() / "tests" / "graded" if is_checkout() else root() / "graded"
+def lab_folders() -> list[Path]:
+    """Return the folders of the labs that come with the harness. In a handout, some may have only helper modules."""
+    if is_checkout():
+        return sorted([*root().glob("tests/graded/*/"), *root().glob("examples/*/")])
+    return sorted([*root().glob("graded/*/"), *(file.parent for file in root().glob("*/manifest.toml"))])
 
 
 def runs_folder() -> Path:

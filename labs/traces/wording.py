@@ -10,7 +10,7 @@ import msgspec
 
 from common import protocol
 from common.wire import Record, Reply, Request, reply_type
-from labs.support.course import Course, course
+from labs.course import Course, inherited_course
 from labs.support.text import visible
 from labs.traces.events import Event, Kind
 
@@ -29,7 +29,7 @@ def _requests(chosen: Course) -> dict[str, type[Request[Any]]]:
     modules = [lab.load(lab.messages) for lab in chosen.main_labs]
     own = {each for module in modules for each in _defined_in(module)}
     counts = Counter(each.__name__ for each in own)
-    others = [each for module in (*chosen.load_messages(), protocol) for each in _defined_in(module)]
+    others = [each for module in (*chosen.load_modules(), protocol) for each in _defined_in(module)]
     return {each.__name__: each for each in (*others, *own) if counts[each.__name__] < 2}
 
 
@@ -48,7 +48,7 @@ class NamedMessage(NamedTuple):
 
 def content(event: Event) -> Any:
     """Return an event's body as a `NamedMessage` if it is an official message, otherwise unchanged."""
-    request = _requests(course()).get(event.method) if event.dst else None
+    request = _requests(inherited_course()).get(event.method) if event.dst else None
     if request is not None:
         return _named(event.body, request if event.kind in TO_CALLEE else reply_type(request))
     match event.body:

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from common.main import new_event_loop
+from labs.course import inherited_course
 from labs.processes.launcher import Launcher
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.layers import probe
@@ -20,7 +21,7 @@ LABS = Path(__file__).parents[1] / "simulation"
 
 @pytest.fixture(scope="session")
 def process():
-    launcher = Launcher(f"test-{uuid.uuid4().hex}")
+    launcher = Launcher(inherited_course(), f"test-{uuid.uuid4().hex}")
     with closing(launcher.keepers):
         yield launcher
 
@@ -30,7 +31,7 @@ def sandbox(tmp_path_factory):
     layers = [layer for layer in probe(tmp_path_factory.mktemp("probe")).layers if layer.name != "network"]
     if not any(layer.works for layer in layers if layer.name == "links"):
         pytest.skip("the layer links is missing")
-    launcher = ConfinedLauncher(f"test-{uuid.uuid4().hex}", Sandbox(layers, Limits()))
+    launcher = ConfinedLauncher(inherited_course(), f"test-{uuid.uuid4().hex}", Sandbox(layers, Limits()))
     with closing(launcher.keepers):
         yield launcher
 

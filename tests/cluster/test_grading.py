@@ -9,16 +9,17 @@ from types import ModuleType
 import pytest
 
 from labs.cluster.grading import GradingInfo, check_appends, expect_equal, grade_of, graded, token
+from labs.course import inherited_course
+from labs.course.manifest import Suite
 from labs.runner.discovery import graded_items
-from labs.support.course import course
-from labs.support.suites import OPTIONAL, SUITES, Suite, find_suites, suite_files
 
-LABS = sorted({suite.lab for suite in SUITES})
-ALL_SUITES = (*SUITES, *OPTIONAL)
+LABS = sorted({suite.lab for suite in inherited_course().main_suites})
+OPTIONAL = [suite for lab in inherited_course().labs if lab.optional for suite in lab.suites]
+ALL_SUITES = (*inherited_course().main_suites, *OPTIONAL)
 
 
 def module_in(file: Path) -> ModuleType:
-    course().load_messages()
+    inherited_course().load_modules()
     spec = importlib.util.spec_from_file_location(f"graded_{file.stem}", file)
     assert spec is not None
     assert spec.loader is not None
@@ -28,7 +29,7 @@ def module_in(file: Path) -> ModuleType:
 
 
 def functions_in(suite: Suite) -> list[tuple[str, object]]:
-    modules = [vars(module_in(file)) for file in suite_files(suite)]
+    modules = [vars(module_in(file)) for file in suite.files]
     return [(name, test) for module in modules for name, test in module.items() if name.startswith("test_")]
 
 
@@ -41,14 +42,14 @@ def grades_of(suite: Suite) -> Iterator[GradingInfo]:
 
 @pytest.mark.parametrize("lab", LABS)
 def test_a_lab_is_worth_100_points(lab: str) -> None:
-    assert sum(grade.points for suite in find_suites(lab) for grade in grades_of(suite)) == 100
+    assert sum(grade.points for suite in inherited_course().find_suites(lab) for grade in grades_of(suite)) == 100
 
 
 def test_optional_parts_have_points_of_their_own_and_only_run_if_they_are_named() -> None:
     assert [sum(grade.points for grade in grades_of(suite)) for suite in OPTIONAL] == [50, 24, 100]
     for suite in OPTIONAL:
-        assert suite.name == suite.package or suite not in find_suites(suite.package)
-        assert find_suites(suite.name) == (suite,)
+        assert suite.name == suite.package or suite not in inherited_course().find_suites(suite.package)
+        assert inherited_course().find_suites(suite.name) == (suite,)
 
 
 @pytest.mark.parametrize("suite", ALL_SUITES, ids=lambda suite: suite.name)
@@ -59,7 +60,7 @@ def test_titles_are_unique_within_a_suite(suite: Suite) -> None:
 
 @pytest.mark.parametrize("suite", ALL_SUITES, ids=lambda suite: suite.name)
 def test_each_module_declares_its_suite(suite: Suite) -> None:
-    assert {module_in(file).SUITE for file in suite_files(suite)} == {suite.name}
+    assert {module_in(file).SUITE for file in suite.files} == {suite.name}
 
 
 @pytest.mark.parametrize("suite", ALL_SUITES, ids=lambda suite: suite.name)
@@ -67,7 +68,7 @@ def test_names_of_tests_are_unique_within_a_suite(suite: Suite) -> None:
     """A suite can have several files, but users select a test without naming its file."""
     names = Counter(name for name, _ in functions_in(suite))
     assert not [name for name, times in names.items() if times > 1]
-    assert set(names) == set(graded_items(suite))
+    assert set(names) == set(graded_items(inherited_course(), suite))
 
 
 @pytest.mark.parametrize(
@@ -84,16 +85,16 @@ def test_names_of_tests_are_unique_within_a_suite(suite: Suite) -> None:
     ],
 )
 def test_all_tests_of_the_2015_course_exist(suite: str, count: int) -> None:
-    (found,) = find_suites(suite)
+    (found,) = inherited_course().find_suites(suite)
     assert len([grade for grade in grades_of(found) if not grade.part.endswith("+")]) == count
 
 
 def test_suites_are_found_by_lab_package_and_name() -> None:
-    both = tuple(suite for suite in SUITES if suite.lab == "lab1")
-    assert find_suites("lab1") == find_suites("lab1_pbservice") == both
-    assert [suite.name for suite in find_suites("viewservice")] == ["viewservice"]
+    both = tuple(suite for suite in inherited_course().main_suites if suite.lab == "lab1")
+    assert inherited_course().find_suites("lab1") == inherited_course().find_suites("lab1_pbservice") == both
+    assert [suite.name for suite in inherited_course().find_suites("viewservice")] == ["viewservice"]
     with pytest.raises(ValueError, match=r"there is no lab or suite named 'lab9'\. Choose one of .*viewservice"):
-        find_suites("lab9")
+        inherited_course().find_suites("lab9")
 
 
 def test_the_title_is_the_first_line_of_the_docstring() -> None:

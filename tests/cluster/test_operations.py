@@ -1,9 +1,9 @@
 """How long a test waits for an operation."""
 
 import pytest
+from kvpaxos_helpers import Service
 
 from labs.cluster.grading import graded
-from labs.services.kvpaxos import Service
 from labs.simulation.one_run import run
 
 

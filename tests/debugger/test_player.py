@@ -8,13 +8,13 @@ from typing import Final
 import pytest
 
 from labs.cluster.grading import GradingInfo
+from labs.course.manifest import Suite
 from labs.debugger.messages import StoppedRun
 from labs.debugger.player import WorkerPlayer
 from labs.debugger.session import CommandRefused, DebugSession
 from labs.runner.one_test import GradedItem
 from labs.simulation.choices import NEVER, Choice
 from labs.simulation.workers import SimWorker
-from labs.support.suites import Suite
 
 HERE: Final = Path(__file__).parent
 ECHO: Final = HERE.parent / "simulation"

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import pytest
 
+from labs.course import inherited_course
 from labs.debugger import shrinking
 from labs.debugger.cause import Simplest, search
 from labs.debugger.schedules import VERSION, Schedule, count, describe, find_test, listing
@@ -225,7 +226,9 @@ def test_an_interruption_saves_the_smallest_run_so_far(
     monkeypatch.setattr(Shrinker, "shrink", interrupt)
     console = StringIO()
     with redirect_stdout(console):
-        status = shrinking.shrink(TEST, Schedule.read(small).seed, place / "small.json", place / "mine")
+        status = shrinking.shrink(
+            inherited_course(), TEST, Schedule.read(small).seed, place / "small.json", place / "mine"
+        )
     assert status == INTERRUPTED
     assert "(interrupted)" in console.getvalue()
     (replay,) = re.findall("^replay  (.*)$", console.getvalue(), re.MULTILINE)
@@ -234,7 +237,7 @@ def test_an_interruption_saves_the_smallest_run_so_far(
 
 def test_a_shrunk_failure_is_small_and_replayed_exactly(mine: Path, small: Path, tmp_path: Path) -> None:
     schedule = Schedule.read(small)
-    assert schedule.item.name == "test_peers_in_a_storm"
+    assert schedule.item(inherited_course()).name == "test_peers_in_a_storm"
     assert len(schedule.choices) < 40
     assert "decided" in schedule.failure
     for attempt in range(2):
@@ -313,9 +316,9 @@ def test_bad_usage_is_one_line(tmp_path: Path) -> None:
 
 def test_a_test_is_found_by_each_of_its_names() -> None:
     for name in ("test_peers_in_a_storm", TEST, "tests/graded/lab2/test_paxos.py::test_peers_in_a_storm"):
-        assert find_test(name).suite.name == "paxos"
+        assert find_test(inherited_course(), name).suite.name == "paxos"
     with pytest.raises(BadUsage, match="Choose one of kvpaxos::test_basic, "):
-        find_test("test_basic")
+        find_test(inherited_course(), "test_basic")
 
 
 def test_a_long_list_of_choices_is_cut_off() -> None:

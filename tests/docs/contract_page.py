@@ -1,4 +1,4 @@
-"""Read the examples of docs/process-contract.md.
+"""Read the examples of docs/students/process-contract.md.
 
 A block of frames has two parts for each frame: a line that describes it, such as `request 1: GetView()`, and then its
 bytes in hex.
@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from common import protocol, storage, wire
 
-PAGE: Final = Path(__file__).parents[2] / "docs" / "process-contract.md"
+PAGE: Final = Path(__file__).parents[2] / "docs/students/process-contract.md"
 
 _BLOCK: Final = re.compile(r"^```(\w+) ?(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _FRAME: Final = re.compile(

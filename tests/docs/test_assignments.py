@@ -9,21 +9,20 @@ import pytest
 
 from docs.pictures import PICTURES, draw
 from labs import starter
+from labs.course import inherited_course
 from labs.runner.discovery import graded_items
-from labs.support.course import course
-from labs.support.suites import EVERY_SUITE, OPTIONAL, SUITES, suite_files
 from tests.commands import ROOT
 
 ASSIGNMENTS: Final = sorted(ROOT.glob("lab?_*/*.md"))
 TUTORIAL_TEXT: Final = ROOT / "examples/counter/README.md"
-STUDENT_TEXT: Final = ROOT / "labs/course/handout/student.md"
+STUDENT_TEXT: Final = ROOT / "labs/handout/student.md"
 PICTURE: Final = re.compile(r"!\[([^]]+)\]\((\S+)\)")
 TITLE: Final = re.compile(r'^async def test_\w+\(cluster: Cluster\) -> None:\n    """(.+?)\.?(?:"""|$)', re.MULTILINE)
 
 
 def titles(package: str) -> set[str]:
     """Return the titles of a lab's graded tests."""
-    files = [file for suite in EVERY_SUITE if suite.package == package for file in suite_files(suite)]
+    files = [file for suite in inherited_course().suites if suite.package == package for file in suite.files]
     return {title for file in files for title in TITLE.findall(file.read_text())}
 
 
@@ -35,12 +34,16 @@ def test_an_assignment_names_tests_that_exist(assignment: Path) -> None:
     assert not set(named) - titles(assignment.parent.name)
 
 
-@pytest.mark.parametrize("suite", [*SUITES, *OPTIONAL], ids=lambda suite: suite.name)
+@pytest.mark.parametrize(
+    "suite",
+    [suite for lab in inherited_course().labs if not lab.tutorial for suite in lab.suites],
+    ids=lambda suite: suite.name,
+)
 def test_an_assignment_has_the_rules_of_its_tests_and_names_the_essential_ones(suite):
-    files = starter.starting_files(course().lab_of(suite.package))
+    files = starter.starting_files(inherited_course(), inherited_course().lab_of(suite.package))
     text = files[Path("DURABILITY.md" if "durability" in suite.name else "README.md")].read_text()
     rules = set(re.findall(r"\*\*([A-Z]\d+)\.", text))
-    grades = [item.grade for item in graded_items(suite).values()]
+    grades = [item.grade for item in graded_items(inherited_course(), suite).values()]
     assert not [grade.title for grade in grades if not (grade.catches and grade.rules and rules >= {*grade.rules})]
     essential = [grade.title for grade in grades if grade.essential]
     assert len(essential) in ((0,) if suite.name == "viewservice" else (1, 2))
@@ -56,7 +59,7 @@ def test_an_assignment_has_no_lines_that_are_too_long_for_a_terminal(assignment:
 
 @pytest.mark.parametrize("lab", ["lab1", "lab2", "lab3", "counter", "transactions"])
 def test_an_assignment_is_handed_out_with_its_pictures(lab: str, tmp_path: Path) -> None:
-    text = (starter.new(lab, tmp_path) / "README.md").read_text()
+    text = (starter.new(inherited_course(), lab, tmp_path) / "README.md").read_text()
     shown = {picture for _, picture in PICTURE.findall(text)}
     there = {str(file.relative_to(file.parents[1])) for file in tmp_path.glob("*/pictures/*")}
     assert shown

@@ -1,4 +1,4 @@
-"""Check docs/process-contract.md: its examples have the bytes of `common.wire`, and real servers reply with them."""
+"""Check the process contract: its examples have the bytes of `common.wire`, and real servers reply with them."""
 
 import asyncio
 import json
@@ -23,10 +23,11 @@ from common.wire import (
     decode_frame,
     decode_result,
 )
+from labs.course import inherited_course
+from labs.course.submission import commands
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
 from labs.support.paths import packages_folder
-from labs.support.submission import commands
 from tests.docs.contract_page import PAGE, Block, Frame, blocks, exchanges
 
 SOON: Final = 20.0
@@ -81,7 +82,7 @@ def test_the_example_of_a_command_line_is_what_servers_are_started_with(tmp_path
     (written,) = [block.text for block in blocks("toml")]
     (line,) = [shlex.split(block.text) for block in blocks("console")]
     (tmp_path / "lab.toml").write_text(written.replace("node", "sh"))  # node may not be installed
-    command = commands(tmp_path)["lab1_pbservice"]
+    command = commands(inherited_course(), tmp_path)["lab1_pbservice"]
     arguments = {"viewserver": "vs"}
     assert ["sh", *line[1:]] == command.line("pbserver", "pb-1", Path("/tmp/run/net"), arguments)
 
@@ -104,7 +105,7 @@ def keeper(request: pytest.FixtureRequest) -> Iterator[ServerStarter]:
     else:
         if shutil.which("node") is None:
             pytest.skip("node is not installed, so no server in JavaScript can be started")
-        keeper = ServerStarter(package, run, command=commands(NODE)[package])
+        keeper = ServerStarter(package, run, command=commands(inherited_course(), NODE)[package])
     yield keeper
     keeper.close()
 

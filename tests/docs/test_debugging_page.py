@@ -1,12 +1,13 @@
-"""Check docs/debugging.md: its commands print the output that it shows."""
+"""Check docs/students/debugging.md: its commands print the output that it shows."""
 
 import re
 from pathlib import Path
 
 import pytest
 
+from labs.course import inherited_course
 from labs.course.mistakes import load_all
-from tests.docs.transcripts import PAGE, ROOT, Desk, Transcript, read
+from tests.docs.transcripts import PAGE, Desk, Transcript, read
 
 LABS = ("lab1", "lab2", "lab3")
 
@@ -24,7 +25,7 @@ def test_the_commands_print_what_the_page_shows(lab: str, tmp_path: Path) -> Non
 
 def test_the_page_shows_the_lines_with_the_mistakes() -> None:
     page = PAGE.read_text()
-    mistakes = load_all(ROOT / "tests" / "mistakes")
+    mistakes = load_all(inherited_course())
     for lab in LABS:
         (name,) = {transcript.mistake for transcript in read() if transcript.lab == lab}
         (planted,) = (each for each in mistakes[lab] if each.name == name)

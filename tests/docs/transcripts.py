@@ -1,4 +1,4 @@
-"""Run the commands of docs/debugging.md, and check that their output is what the page shows.
+"""Run the commands of docs/students/debugging.md, and check that their output is what the page shows.
 
 A `console` block contains commands, each after a `$`, with their output. A line `…` matches any number of lines, and
 `…` within a line matches any text. In a session of `lab debug`, the input follows the prompt. After a comment
@@ -21,11 +21,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from labs.course import inherited_course
 from labs.course.mistakes import load_all, plant
-from labs.support.suites import SUITES
 
 ROOT: Final = Path(__file__).parents[2]
-PAGE: Final = ROOT / "docs" / "debugging.md"
+PAGE: Final = ROOT / "docs/students/debugging.md"
 WIDTH: Final = 100
 
 _PART: Final = re.compile(r"<!-- mine: (\w+), (.+?) -->|^```console\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -118,8 +118,8 @@ class Desk:
     def _plant(self, lab: str, mistake: str) -> None:
         if self._planted == (lab, mistake):
             return
-        (meant,) = (each for each in load_all(ROOT / "tests" / "mistakes")[lab] if each.name == mistake)
-        package = next(suite.package for suite in SUITES if suite.lab == lab)
+        (meant,) = (each for each in load_all(inherited_course())[lab] if each.name == mistake)
+        package = next(suite.package for suite in inherited_course().main_suites if suite.lab == lab)
         shutil.rmtree(self.folder / "mine", ignore_errors=True)
         plant(meant, ROOT / package, self.folder / "mine")
         self._planted = lab, mistake

@@ -9,9 +9,9 @@ import msgspec
 import pytest
 
 from labs import starter
+from labs.course import inherited_course
 from labs.runner.discovery import graded_items
 from labs.scoring.results import RunResult
-from labs.support.suites import find_suites
 from tests import commands
 from tests.commands import ROOT
 
@@ -35,7 +35,7 @@ def lab(tmp_path: Path) -> Lab:
 @pytest.fixture
 def mine(tmp_path: Path) -> Path:
     """The submission that `lab new counter mine` creates."""
-    starter.new("counter", tmp_path / "mine")
+    starter.new(inherited_course(), "counter", tmp_path / "mine")
     return tmp_path / "mine"
 
 
@@ -74,7 +74,10 @@ def test_at_the_start_every_test_says_what_is_still_to_be_written(lab: Lab, mine
 
 def test_the_text_contains_the_titles_of_all_tests() -> None:
     named = set(re.findall(r"\*\*([A-Z].+?)\*\*", TEXT.replace("\n", " ")))
-    titles = {item.grade.title for item in graded_items(*find_suites("counter")).values()}
+    titles = {
+        item.grade.title
+        for item in graded_items(inherited_course(), *inherited_course().find_suites("counter")).values()
+    }
     assert titles == named
 
 

@@ -22,9 +22,10 @@ from common.protocol import GetView, View
 from common.tcp import ask_once
 from common.wire import encode_notification, encode_request
 from labs.cluster import ServerStopped
+from labs.course import inherited_course
+from labs.course.submission import commands
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
-from labs.support.submission import commands
 from tests.commands import LIMIT, ROOT, lab
 
 NODE: Final = ROOT / "examples" / "lab1-node"
@@ -90,7 +91,9 @@ def test_the_codec_explains_errors(data: bytes, complaint: str) -> None:
 @pytest.fixture
 async def cluster(tmp_path: Path) -> AsyncIterator[ProcessCluster]:
     """A cluster of servers in JavaScript."""
-    keeper = ServerStarter("lab1_pbservice", f"test-{uuid.uuid4().hex}", command=commands(NODE)["lab1_pbservice"])
+    keeper = ServerStarter(
+        "lab1_pbservice", f"test-{uuid.uuid4().hex}", command=commands(inherited_course(), NODE)["lab1_pbservice"]
+    )
     async with ProcessCluster("lab1_pbservice", keeper, folder=tmp_path) as cluster:
         yield cluster
     keeper.close()

@@ -8,9 +8,9 @@ import msgspec
 import pytest
 
 from common.protocol import Config, Done
-from labs.support.course import course
+from labs.course import inherited_course
 
-with patch.object(sys, "path", [str(course().known["transactions"].solution), *sys.path]):
+with patch.object(sys, "path", [str(inherited_course().known["transactions"].solution), *sys.path]):
     from transactions.core import Attempt, Group
     from transactions.messages import Decide, Execute, Finish, Given, NextConfig, Refused, Result, TxPrepare
     from transactions.shards import Store

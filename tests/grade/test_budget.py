@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from labs.course.grade import budget
-from labs.course.grade.budget import Parallelism
-from labs.course.grade.grades import Grade
+from labs.grade import budget
+from labs.grade.budget import Parallelism
+from labs.grade.grades import Grade
 from labs.processes import quota
 
 

@@ -13,12 +13,13 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from labs.course.grade import grader, grades, local, progress, scale
-from labs.course.grade.facts import Graded, JournalHeader, Selection
-from labs.course.grade.grading_run import GradeOptions, grade
-from labs.course.grade.job import GradingResult
-from labs.course.grade.journal import Journal
-from labs.course.grade.regrade import RegradeOptions, regrade
+from labs.course import inherited_course
+from labs.grade import grader, grades, local, progress, scale
+from labs.grade.facts import Graded, JournalHeader, Selection
+from labs.grade.grading_run import GradeOptions, grade
+from labs.grade.job import GradingResult
+from labs.grade.journal import Journal
+from labs.grade.regrade import RegradeOptions, regrade
 from labs.runner.suites_run import catalogue
 from labs.scoring.results import Failure
 from labs.support import space
@@ -31,7 +32,7 @@ CANVAS = "Student,ID,Section,Lab 1 draft (1),Lab 1 final (2)\nPoints Possible,,,
 
 @pytest.fixture(scope="module")
 def lab1():
-    return catalogue(("lab1",))
+    return catalogue(inherited_course(), ("lab1",))
 
 
 @pytest.fixture(autouse=True)
@@ -55,11 +56,11 @@ def today(lab1, tmp_path, monkeypatch):
 
 def lab_grade(roster="id\nann\nbob\ncem\n", **options):
     Path("class.csv").write_text(roster)
-    return grade(GradeOptions((Path("class"),), OUT, PLAN, Path("class.csv"), ("lab1",), **options))
+    return grade(GradeOptions(inherited_course(), (Path("class"),), OUT, PLAN, Path("class.csv"), ("lab1",), **options))
 
 
 def lab_regrade(**options):
-    return regrade(RegradeOptions(OUT, PLAN, **options))
+    return regrade(RegradeOptions(inherited_course(), OUT, PLAN, **options))
 
 
 def points():
@@ -123,9 +124,9 @@ def test_a_whole_lab_of_a_release_keeps_its_scale_until_a_full_regrade(today, la
 def test_mixed_maxima_from_a_release_are_corrected(today, capsys):
     lab_grade()
     doubled = [replace(test, points=2 * test.points) for test in today]
-    old = Journal(OUT).grades["ann"]
+    old = Journal(inherited_course(), OUT).grades["ann"]
     old = replace(old, tests=grades.on_scale(old.tests, doubled, "all"), points=200, max_points=200)
-    Journal(OUT).add(Graded(old, 0.0))
+    Journal(inherited_course(), OUT).add(Graded(old, 0.0))
     lab_grade()
     assert points()["ann"] == the_scale()[1] == 100
     assert "ann had 200 of 200 points" in capsys.readouterr().out
@@ -136,7 +137,7 @@ def test_mixed_maxima_from_a_release_are_corrected(today, capsys):
 )
 def test_reweighting_follows_the_policy_and_the_essential_marks(today, policy, essential, total):
     lab_grade()
-    old = Journal(OUT).grades["ann"]
+    old = Journal(inherited_course(), OUT).grades["ann"]
     old.tests[0] = replace(old.tests[0], status="failed", pass_rate=0.25, points=0, max_points=0)
     tests = [replace(today[0], points=4, essential=essential), replace(today[1], points=6)]
     assert grades.points(grades.on_scale(old.tests, tests, policy)) == total
@@ -167,7 +168,7 @@ def test_unmatched_work_needs_attention_until_it_is_renamed():
 def test_late_work_does_not_turn_unclear_work_into_no_points():
     shutil.make_archive("class/bob", "zip", right(Path("class/bob")))
     right(Path("late/cem"))
-    assert lab_grade() == grade(GradeOptions((Path("late"),), OUT, PLAN, Path("class.csv"))) == 3
+    assert lab_grade() == grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN, Path("class.csv"))) == 3
     assert exported()[1:] == ["100", "", "100"]
 
 
@@ -209,7 +210,7 @@ def test_a_full_disk_stops_the_grading_and_costs_no_points(monkeypatch):
     monkeypatch.setattr(shutil, "disk_usage", lambda _: Mock(total=2**30, free=0 if run.exists() else space.LEAST))
     with pytest.raises(BadUsage, match="the disk is full"):
         lab_grade()
-    assert "bob" not in Journal(OUT).grades
+    assert "bob" not in Journal(inherited_course(), OUT).grades
     assert not run.exists(), "its results would be taken over"
     assert lab_grade() == 0
     assert (events(OUT, "began"), points()["bob"]) == (["ann", "bob", "bob"], 100)
@@ -220,7 +221,7 @@ def late_work(name, roster=None):
     (right(Path("late", name)) / "notes.txt").write_text(name)
     if roster:
         Path("class.csv").write_text(roster)
-    return grade(GradeOptions((Path("late"),), OUT, PLAN, roster and Path("class.csv")))
+    return grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN, roster and Path("class.csv")))
 
 
 def test_work_that_is_no_longer_there_keeps_its_grade_unless_it_was_another_students(capsys):
@@ -229,7 +230,7 @@ def test_work_that_is_no_longer_there_keeps_its_grade_unless_it_was_another_stud
     assert points() == {"ann": 100, "bob": 100, "cem": 100}
     assert "bob: late/bob no longer has this work" in capsys.readouterr().out
     Path("late/cem").rename("late/bob")
-    assert grade(GradeOptions((Path("late"),), OUT, PLAN)) == 0
+    assert grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN)) == 0
     assert points() == {"ann": 100, "bob": 100, "cem": 0}
 
 
@@ -268,7 +269,7 @@ def test_work_that_waits_for_its_tests_needs_attention(monkeypatch, capsys):
 )
 def test_a_part_of_a_lab_does_not_have_the_name_of_the_lab(lab1, monkeypatch, labs, keyword, name):
     monkeypatch.setattr(scale, "course", lambda: Mock(settings=Mock(checkpoints={"week2": []})))
-    assert scale.name(JournalHeader(Mock(), lab1, 0.0, Selection(labs, keyword))) == name
+    assert scale.name(inherited_course(), JournalHeader(Mock(), lab1, 0.0, Selection(labs, keyword))) == name
 
 
 @pytest.mark.parametrize(
@@ -302,7 +303,7 @@ def test_a_wrong_row_of_corrections_changes_no_grade(row, complaint):
     Path("late.csv").write_text(f"student,add,reason\nann,-1,late\n{row}\n")
     with pytest.raises(BadUsage, match=complaint):
         lab_regrade(corrections=Path("late.csv"))
-    assert Journal(OUT).grades["ann"].points == 100
+    assert Journal(inherited_course(), OUT).grades["ann"].points == 100
 
 
 @pytest.mark.parametrize("cause", ["", "not loaded"])
@@ -350,7 +351,7 @@ def test_a_damaged_late_archive_replaces_nothing():
     lab_grade()
     Path("late").mkdir()
     Path("late/ann.zip").write_text("junk")
-    assert grade(GradeOptions((Path("late"),), OUT, PLAN)) == 3
+    assert grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN)) == 3
     assert (points()["ann"], exported()[1], (OUT / "submissions/ann").is_dir()) == (100, "", True)
     assert (lab_grade(), exported()[1]) == (0, "100")
 
@@ -358,7 +359,7 @@ def test_a_damaged_late_archive_replaces_nothing():
 def test_a_dry_run_notices_late_work_without_a_row(capsys):
     lab_grade()
     right(Path("late/zoe"))
-    assert grade(GradeOptions((Path("late"),), OUT, PLAN, dry_run=True)) == 3
+    assert grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN, dry_run=True)) == 3
     assert "no row for these submissions: zoe" in capsys.readouterr().out
 
 

@@ -14,12 +14,12 @@ import msgspec
 import psutil
 import pytest
 
-from labs.course.grade import dask_cluster
-from labs.course.grade.job import GradingJob, GradingResult
+from labs.archives import unpacking
+from labs.grade import dask_cluster
+from labs.grade.job import GradingJob, GradingResult
 from labs.sandbox.layers import Layer, Name
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
-from labs.starter import unpacking
 from tests.commands import LIMIT, lab
 from tests.grade.classes import QUICK, journal, results, right, runs_of, started, timeless, until, wrong
 

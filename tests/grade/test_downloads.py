@@ -6,9 +6,10 @@ import zipfile
 
 import pytest
 
-from labs.course.grade import intake
-from labs.starter import unpacking
-from labs.starter.apart import apart
+from labs.archives import unpacking
+from labs.archives.apart import apart
+from labs.course import inherited_course
+from labs.grade import intake
 from labs.support.usage import BadUsage
 
 ROLES = "lab1_pbservice/roles.py"
@@ -39,7 +40,7 @@ class Course:
         else:
             zipfile.ZipFile(io.BytesIO(zipped(files))).extractall(source)
         (self.folder / "class.csv").write_text(class_list)
-        found = intake.find([source], self.folder / "class.csv")
+        found = intake.find(inherited_course(), [source], self.folder / "class.csv")
         self.entries = {entry.name: entry for entry in found}
         for entry in found:
             assert not entry.team or len({(each.source, each.only) for each in found if each.team == entry.team}) == 1
@@ -49,7 +50,7 @@ class Course:
         if entry.unmatched or entry.source is None:
             return UNMATCHED if entry.unmatched else None
         target = self.folder / "out" / entry.folder
-        apart(unpacking.take, entry.source, target, entry.only, entry.trusted)
+        apart(unpacking.take, inherited_course(), entry.source, target, entry.only, entry.trusted)
         return (target / ROLES).read_text()
 
 
@@ -290,7 +291,7 @@ def test_ids_match_in_other_spellings_if_only_one_row_fits(folder):
 )
 def test_a_second_copy_of_a_lab_is_mentioned(tmp_path, others, remark):
     (tmp_path / "ann.zip").write_bytes(zipped(dict.fromkeys([f"mine/{ROLES}", *others], "")))
-    assert unpacking.take(tmp_path / "ann.zip", tmp_path / "out") == remark
+    assert unpacking.take(inherited_course(), tmp_path / "ann.zip", tmp_path / "out") == remark
 
 
 def test_a_download_is_not_listed_again_for_each_student(course, monkeypatch):

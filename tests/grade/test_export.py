@@ -8,9 +8,9 @@ import zipfile
 import openpyxl
 import pytest
 
-from labs.course.grade import export, result_files, roster
-from labs.course.grade import grades as shapes
-from labs.course.grade.grades import VERSION, ClassResult, Grade
+from labs.grade import export, result_files, roster
+from labs.grade import grades as shapes
+from labs.grade.grades import VERSION, ClassResult, Grade
 from labs.support.usage import BadUsage
 
 

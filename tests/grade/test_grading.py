@@ -12,8 +12,8 @@ from xml.etree import ElementTree
 
 import pytest
 
-from labs.course.grade.grading_run import _make_folder
-from labs.course.grade.journal import locked
+from labs.grade.grading_run import _make_folder
+from labs.grade.journal import locked
 from tests.commands import LIMIT, lab
 from tests.grade.classes import (
     QUICK,

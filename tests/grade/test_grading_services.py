@@ -10,8 +10,9 @@ from datetime import datetime
 import msgspec
 import pytest
 
-from labs.course.grade import classroom, gradescope
-from labs.course.handout import autograders
+from labs.course import inherited_course
+from labs.grade import classroom, gradescope
+from labs.handout import autograders
 from tests.commands import LIMIT, ROOT
 from tests.grade.test_regrade import entry, grade
 
@@ -33,7 +34,7 @@ def run_script(text, root):
 
 
 def run_autograder(folder, seconds):
-    with zipfile.ZipFile(autograders.gradescope(folder, ["lab1"], seconds)) as archive:
+    with zipfile.ZipFile(autograders.gradescope(inherited_course(), folder, ["lab1"], seconds)) as archive:
         return archive.read("run_autograder").decode()
 
 
@@ -118,6 +119,6 @@ def test_there_is_no_result_elsewhere_or_if_the_harness_failed(tmp_path, monkeyp
 
 @pytest.mark.parametrize(("status", "expected"), [(0, 0), (3, 0), (2, 2)])
 def test_the_guides_autograder_fails_only_without_a_grade(tmp_path, status, expected):
-    script = (ROOT / "docs/autograders.md").read_text().split("```python")[1].split("```")[0]
+    script = (ROOT / "docs/staff/autograders.md").read_text().split("```python")[1].split("```")[0]
     program(tmp_path / "lab", f"exit {status}")
     assert subprocess.call([sys.executable, "-c", script], cwd=tmp_path, env={"TMPDIR": str(tmp_path)}) == expected

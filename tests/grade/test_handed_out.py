@@ -11,9 +11,9 @@ from typing import Final
 
 import pytest
 
-from labs.course.handout import autograders
+from labs.course import inherited_course
+from labs.handout import autograders
 from labs.runner.discovery import graded_items
-from labs.support.suites import find_suites
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, ROOT, lab
 from tests.grade.classes import check_gradescope, right, wrong
@@ -25,7 +25,7 @@ SUITE: Final = ("viewservice",)
 def autograder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A folder like Gradescope's /autograder, with the unpacked autograder."""
     folder = tmp_path_factory.mktemp("autograder")
-    bundle = autograders.gradescope(folder / "staff", SUITE, seconds=250.0)
+    bundle = autograders.gradescope(inherited_course(), folder / "staff", SUITE, seconds=250.0)
     unpack(bundle, folder / "source")
     (folder / "run_autograder").write_bytes((folder / "source" / "run_autograder").read_bytes())
     (folder / "run_autograder").chmod(0o755)
@@ -75,7 +75,7 @@ def test_gradescope_runs_the_bundle(autograder: Path) -> None:
     assert status == 0
     check_gradescope(found)
     tests = {test["name"]: test for test in found["tests"]}  # type: ignore[attr-defined]
-    assert len(tests) == len(graded_items(*find_suites("viewservice")))
+    assert len(tests) == len(graded_items(inherited_course(), *inherited_course().find_suites("viewservice")))
     assert tests["viewservice: First primary"]["status"] == "passed"
     failed = tests["viewservice: Viewserver waits for primary to ack view"]
     assert (failed["status"], failed["score"]) == ("failed", 0)
@@ -91,7 +91,7 @@ def test_the_autograder_contains_no_solution(autograder: Path) -> None:
 
 
 def test_the_autograder_can_contain_the_reference_of_an_earlier_lab(tmp_path: Path) -> None:
-    bundle = autograders.gradescope(tmp_path, ["lab3"], None, references=["lab2"])
+    bundle = autograders.gradescope(inherited_course(), tmp_path, ["lab3"], None, references=["lab2"])
     with zipfile.ZipFile(bundle) as archive:
         names = set(archive.namelist())
         assert archive.read("project/lab2_kvpaxos/paxos/core.py") == (ROOT / "lab2_kvpaxos/paxos/core.py").read_bytes()
@@ -119,7 +119,7 @@ def test_options_that_do_not_fit_together_are_refused(tmp_path: Path, words: tup
 def test_an_existing_autograder_is_not_overwritten(tmp_path: Path) -> None:
     (tmp_path / "autograder.zip").touch()
     with pytest.raises(BadUsage, match="there is already an autograder"):
-        autograders.gradescope(tmp_path, ["lab1"], None)
+        autograders.gradescope(inherited_course(), tmp_path, ["lab1"], None)
 
 
 def test_the_workflow_is_in_the_students_repository(tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ HIDDEN: Final = '''
 from common.protocol import View
 from labs.cluster import Cluster
 from labs.cluster.grading import graded
-from labs.services.viewservice import Players, expect_view, play
+from viewservice_helpers import Players, expect_view, play
 
 SUITE = "viewservice"
 

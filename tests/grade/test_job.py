@@ -10,7 +10,8 @@ import msgspec
 import psutil
 import pytest
 
-from labs.course.grade.job import CRASHED, ENDED, GradingJob, Running, told
+from labs.course import inherited_course
+from labs.grade.job import CRASHED, ENDED, GradingJob, Running, told
 from labs.processes import logs
 from labs.processes.leftovers import KEEPERS
 from labs.scoring.results import ATTEMPTS, Attempt, Failure, Status
@@ -44,7 +45,7 @@ def without_failure_detection(folder: Path) -> Path:
 
 def test_finished_tests_count_after_a_timeout(tmp_path: Path) -> None:
     waits = job(FIRST, attempt("test_backup_takes_over"), attempt("test_first_backup"), patience=1000.0)
-    running = Running(waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1")
+    running = Running(inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1")
     try:
         until(lambda: running.attempts, "the first test to be over")
         assert running.poll() is None
@@ -65,7 +66,7 @@ def test_finished_tests_count_after_a_timeout(tmp_path: Path) -> None:
 
 def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_path: Path) -> None:
     waits = job(attempt("test_backup_takes_over"), patience=1000.0)
-    running = Running(waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1")
+    running = Running(inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "runs" / "1")
     assert running._process is not None
     harness = psutil.Process(running._process.pid)
     try:
@@ -82,7 +83,7 @@ def test_the_servers_of_a_killed_job_end_even_if_their_keeper_is_blocked(tmp_pat
 
 
 def test_a_repeated_test_gives_no_points_until_all_its_runs_are_over(tmp_path: Path) -> None:
-    running = Running(job(FIRST, repeat=1000), right(tmp_path / "alice"), tmp_path / "runs" / "1")
+    running = Running(inherited_course(), job(FIRST, repeat=1000), right(tmp_path / "alice"), tmp_path / "runs" / "1")
     try:
         until(lambda: told(tmp_path / "runs" / "1"), "the first run to be over")
         running.stop()
@@ -103,7 +104,7 @@ def earlier_run(folder: Path, status: Status, *tests: Attempt) -> Path:
 
 def test_the_first_result_of_earlier_runs_is_kept(tmp_path: Path) -> None:
     earlier = [earlier_run(tmp_path / "1", "failed", FIRST), earlier_run(tmp_path / "2", "passed", FIRST)]
-    came = Running(job(FIRST), right(tmp_path / "alice"), tmp_path / "3", earlier).wait()
+    came = Running(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "3", earlier).wait()
     assert (came.outcome, came.tests[0].status, came.tests[0].points) == ("graded", "failed", 0)
     assert not (tmp_path / "3").exists()
 
@@ -111,38 +112,38 @@ def test_the_first_result_of_earlier_runs_is_kept(tmp_path: Path) -> None:
 def test_earlier_results_of_other_tests_are_ignored(tmp_path: Path) -> None:
     """If the grading was interrupted during the hidden tests, the job for the public tests finds their results."""
     earlier = [earlier_run(tmp_path / "1", "passed", FIRST, attempt("test_hidden"))]
-    came = Running(job(FIRST), right(tmp_path / "alice"), tmp_path / "2", earlier).wait()
+    came = Running(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "2", earlier).wait()
     assert (came.outcome, came.points) == ("graded", 2)
 
 
 def test_a_repeated_test_runs_again_if_only_some_of_its_runs_are_known(tmp_path: Path) -> None:
     earlier = [earlier_run(tmp_path / "1", "failed", FIRST)]
-    came = Running(job(FIRST, repeat=2), right(tmp_path / "alice"), tmp_path / "2", earlier).wait()
+    came = Running(inherited_course(), job(FIRST, repeat=2), right(tmp_path / "alice"), tmp_path / "2", earlier).wait()
     assert (came.tests[0].runs, came.tests[0].status) == (2, "passed")
 
 
 def test_a_missing_lab_is_named(tmp_path: Path) -> None:
     paxos = attempt("test_basic", "paxos", "lab2")
-    came = Running(job(FIRST, paxos), right(tmp_path / "alice"), tmp_path / "1").wait()
+    came = Running(inherited_course(), job(FIRST, paxos), right(tmp_path / "alice"), tmp_path / "1").wait()
     assert (came.outcome, came.note) == ("graded", "lab2_kvpaxos is not in the submission")
     assert [(test.status, test.points, test.max_points) for test in came.tests] == [("passed", 2, 2), ("skipped", 0, 2)]
 
 
 def test_a_missing_optional_lab_is_no_failure_of_the_harness(tmp_path: Path) -> None:
     optional = attempt("test_basic_persistence", "durability", "durability")
-    came = Running(job(optional), right(tmp_path / "alice"), tmp_path / "runs" / "1").wait()
+    came = Running(inherited_course(), job(optional), right(tmp_path / "alice"), tmp_path / "runs" / "1").wait()
     assert (came.outcome, came.note) == ("graded", "lab2_kvpaxos is not in the submission")
 
 
 def test_an_invalid_lab_toml_is_refused(tmp_path: Path) -> None:
     (tmp_path / "lab.toml").write_text("[lab1_pbservice]\ncommand = 7\n")
-    came = Running(job(FIRST), tmp_path, tmp_path / "1").wait()
+    came = Running(inherited_course(), job(FIRST), tmp_path, tmp_path / "1").wait()
     assert came.outcome == "refused"
     assert came.note.startswith("lab.toml, [lab1_pbservice]: ")
 
 
 def test_a_run_whose_files_were_deleted_is_reported_as_broken(tmp_path: Path) -> None:
-    running = Running(job(FIRST), right(tmp_path / "alice"), tmp_path / "runs" / "1")
+    running = Running(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "runs" / "1")
     running.kill()
     shutil.rmtree(tmp_path / "runs")
     came = running.wait()
@@ -157,7 +158,7 @@ def test_damaged_results_are_ignored(tmp_path: Path) -> None:
 
 
 def test_a_run_that_is_killed_before_its_first_test_is_reported_as_broken(tmp_path: Path) -> None:
-    running = Running(job(FIRST), right(tmp_path / "alice"), tmp_path / "1")
+    running = Running(inherited_course(), job(FIRST), right(tmp_path / "alice"), tmp_path / "1")
     running.kill()
     came = running.wait()
     assert came.outcome == "broken"
@@ -170,7 +171,7 @@ def test_a_test_during_which_the_harness_is_killed_has_no_verdict_and_the_others
     """If the test simply ran again, a server that uses up the machine's memory could get another try."""
     killed = msgspec.structs.replace(attempt("test_backup_takes_over"), policy="weighted")  # this policy counts runs
     waits = job(killed, FIRST, patience=1000.0, policy="weighted")
-    running = Running(waits, without_failure_detection(tmp_path / "alice"), tmp_path / "1")
+    running = Running(inherited_course(), waits, without_failure_detection(tmp_path / "alice"), tmp_path / "1")
     try:
         until(lambda: any(tmp_path.glob("1/*/test_backup_takes_over/net/vs*/vs*")), "the view service to listen")
         log = next(tmp_path.glob("1/*/test_backup_takes_over/logs/vs*.log"))
@@ -189,7 +190,7 @@ def test_a_test_is_not_reported_before_all_its_repeats_are_over(
 ) -> None:
     """Gradescope counts the results so far if it stops the autograder."""
     monkeypatch.setattr(Running, "_start", lambda _: None)
-    running = Running(job(FIRST, repeat=2), right(tmp_path / "alice"), tmp_path)
+    running = Running(inherited_course(), job(FIRST, repeat=2), right(tmp_path / "alice"), tmp_path)
     for reported in (0, 2):
         jsonlines.append(tmp_path / ATTEMPTS, msgspec.structs.replace(FIRST, status="passed"))
         assert len(running.attempts) == reported
@@ -199,7 +200,7 @@ def test_a_test_is_not_reported_before_all_its_repeats_are_over(
 def test_a_crash_of_the_harness_gives_no_test_another_try(tmp_path: Path, repeat: int | None) -> None:
     waits = job(attempt("test_backup_takes_over"), attempt("test_dead_backup_is_removed"), repeat=repeat, patience=1e3)
     alice = without_failure_detection(tmp_path / "alice")
-    running = Running(waits, alice, tmp_path / "1")
+    running = Running(inherited_course(), waits, alice, tmp_path / "1")
 
     def crash(part: str) -> None:
         until(lambda: running.poll() or any(tmp_path.glob(f"{part}/*/*/net/vs*/vs*")), "the view service to listen")
@@ -214,7 +215,9 @@ def test_a_crash_of_the_harness_gives_no_test_another_try(tmp_path: Path, repeat
     finally:
         running.kill()
     assert (came.outcome, [(test.status, test.message) for test in came.tests]) == ("graded", [("error", CRASHED)] * 2)
-    assert Running(waits, alice, tmp_path / "2", [tmp_path / "1"]).poll()  # a later run has nothing left to do
+    assert Running(
+        inherited_course(), waits, alice, tmp_path / "2", [tmp_path / "1"]
+    ).poll()  # a later run has nothing left to do
 
 
 def test_a_crash_during_a_hidden_test_counts_too(tmp_path: Path) -> None:
@@ -224,7 +227,7 @@ def test_a_crash_during_a_hidden_test_counts_too(tmp_path: Path) -> None:
         "    'It crashes.'\n    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))\n    os.abort()"
     )
     hidden = msgspec.structs.replace(FIRST, test=f"{tmp_path}/test_secret.py::test_crash")
-    came = Running(job(hidden), right(tmp_path / "alice"), tmp_path / "1").wait()
+    came = Running(inherited_course(), job(hidden), right(tmp_path / "alice"), tmp_path / "1").wait()
     assert (came.outcome, came.tests[0].message) == ("graded", CRASHED)
 
 

@@ -17,14 +17,15 @@ from unittest.mock import Mock
 import msgspec
 import pytest
 
-from labs.course.grade import intake, result_files
-from labs.course.grade.corrections import Names
-from labs.course.grade.facts import HandedIn, JournalHeader, Settings, Work
-from labs.course.grade.grader import Grader, GradingResources
-from labs.course.grade.job import GradingResult
-from labs.course.grade.journal import GradingStarted, Journal, now
-from labs.course.grade.rules import Ledger, Run, Stage
+from labs.course import inherited_course
 from labs.course.version import version
+from labs.grade import intake, result_files
+from labs.grade.corrections import Names
+from labs.grade.facts import HandedIn, JournalHeader, Settings, Work
+from labs.grade.grader import Grader, GradingResources
+from labs.grade.job import GradingResult
+from labs.grade.journal import GradingStarted, Journal, now
+from labs.grade.rules import Ledger, Run, Stage
 from labs.runner.in_processes import PROOF
 from labs.runner.suites_run import catalogue
 from labs.sandbox.limits import Limits
@@ -99,12 +100,12 @@ def test_a_test_that_no_longer_exists_keeps_its_result(graded, tmp_path):
 def test_no_grade_changes_if_a_submission_no_longer_loads(graded, file, text, options, reason):
     correct_bob(graded)
     (graded / "submissions/alice" / file).write_text(text)
-    before = Journal(graded).grades, results(graded)
+    before = Journal(inherited_course(), graded).grades, results(graded)
     done = lab("regrade", graded, "-k", "waits_for_ack", *options, status=2)
     assert "loaded before and no longer do: alice\n" in done.stderr
     assert reason in done.stderr
-    assert (Journal(graded).grades, results(graded)) == before
-    assert not Journal(graded).begun, "the next regrade would take over the failures"
+    assert (Journal(inherited_course(), graded).grades, results(graded)) == before
+    assert not Journal(inherited_course(), graded).begun, "the next regrade would take over the failures"
 
 
 @pytest.mark.slow
@@ -178,13 +179,13 @@ def test_an_interrupted_regrade_continues_where_it_stopped(graded: Path, dry_run
 
 
 def test_a_grade_names_the_versions_of_its_tests(graded: Path) -> None:
-    assert {each["version"] for each in results(graded).values()} == {version()}
-    assert version() in (graded / "students" / "bob.html").read_text()
+    assert {each["version"] for each in results(graded).values()} == {version(inherited_course())}
+    assert version(inherited_course()) in (graded / "students" / "bob.html").read_text()
     journal = graded / "journal.jsonl"
-    journal.write_text(journal.read_text().replace(version(), "before"))
+    journal.write_text(journal.read_text().replace(version(inherited_course()), "before"))
     done = lab("regrade", graded, "--student", "bob", "-k", "first_primary")
     assert "1 of 2 grades are from an older version" in done.stdout
-    assert {each["version"] for each in results(graded).values()} == {"before", f"before {version()}"}
+    assert {each["version"] for each in results(graded).values()} == {"before", f"before {version(inherited_course())}"}
 
 
 def test_a_correction_by_hand_stays_and_is_shown(graded: Path) -> None:
@@ -291,7 +292,12 @@ def new_grader(out: Path, tests=(A_TEST,), reference=None) -> Grader:
     """Make a grader that has one submission, and 100 seconds for it."""
     ledger = Ledger(JournalHeader(Settings((), None, False, "all", 1.0, reference), list(tests), 0.0))
     ledger.note(HandedIn([WORK], 0.0))
-    return Grader(out, Journal(out), GradingResources(seconds=100.0), Mock(ledger=ledger, save=Mock(return_value=[])))
+    return Grader(
+        out,
+        Journal(inherited_course(), out),
+        GradingResources(seconds=100.0),
+        Mock(ledger=ledger, save=Mock(return_value=[])),
+    )
 
 
 def test_a_repetition_gets_only_the_remaining_time(tmp_path: Path) -> None:
@@ -304,7 +310,7 @@ def test_a_repetition_gets_only_the_remaining_time(tmp_path: Path) -> None:
 @pytest.mark.parametrize("has_lab_2", [False, True])
 def test_a_lab_2_that_is_graded_cannot_use_the_reference_that_lab_3_borrows(tmp_path: Path, has_lab_2: bool) -> None:
     """This also holds for a job that has only tests of lab 3, such as hidden ones."""
-    tests = catalogue(("kvpaxos", "shardmaster"), "test_basic")
+    tests = catalogue(inherited_course(), ("kvpaxos", "shardmaster"), "test_basic")
     grader = new_grader(tmp_path, tests, "lab2")
     folder = grader.folder(WORK)
     folder.mkdir(parents=True)
@@ -323,7 +329,9 @@ def test_other_users_cannot_read_the_file_for_gradescope(tmp_path: Path) -> None
 def find_again(out: Path, *sources: Path) -> set[Path]:
     """Find submissions as `lab grade` does. Return the files that a later call would close to the servers."""
     out.mkdir(exist_ok=True)
-    Journal(out).add_sources(intake.real_paths(sources, intake.find(sources, None)))
+    Journal(inherited_course(), out).add_sources(
+        intake.real_paths(sources, intake.find(inherited_course(), sources, None))
+    )
     return set(new_grader(out)._handed_in())
 
 
@@ -374,7 +382,7 @@ def test_public_tests_do_not_run_again_if_a_hidden_test_has_a_later_date(tmp_pat
     os.utime(hidden, (now() + 3600, now() + 3600))
     test = Attempt(f"{hidden}::test_x", "", "A", "viewservice", "lab1", "process", 1)
     grader = new_grader(tmp_path, [test])
-    grader._journal.add(GradingStarted("eve", "digest", "public", now(), version()))
+    grader._journal.add(GradingStarted("eve", "digest", "public", now(), version(inherited_course())))
     assert grader._earlier_runs("eve", "digest") == [tmp_path / "public"]
 
 

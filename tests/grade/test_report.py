@@ -11,8 +11,8 @@ import msgspec
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from labs.course.grade import result_files
-from labs.course.grade.grades import ClassResult, Grade
+from labs.grade import result_files
+from labs.grade.grades import ClassResult, Grade
 from tests.grade.test_regrade import entry
 
 

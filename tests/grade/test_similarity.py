@@ -1,4 +1,4 @@
-"""The script in docs/similarity.md."""
+"""The script in docs/staff/similarity.md."""
 
 import re
 
@@ -17,6 +17,6 @@ def test_a_team_is_compared_once_and_other_equal_work_is_compared_too(tmp_path, 
         (package / "a.py").write_bytes(b"# caf\xe9")
         (package / "b.py").write_text("b = 1")
     (tmp_path / "grades/results.json").write_bytes(msgspec.json.encode(result(*grades, grade("5", 0, "missing"))))
-    exec(re.search(r"```python(.*?)```", (ROOT / "docs/similarity.md").read_text(), re.DOTALL)[1], {})
+    exec(re.search(r"```python(.*?)```", (ROOT / "docs/staff/similarity.md").read_text(), re.DOTALL)[1], {})
     joined = {file.stem: file.read_text() for file in (tmp_path / "joined").iterdir()}
     assert joined == dict.fromkeys("134", "# caf\ufffd\nb = 1")

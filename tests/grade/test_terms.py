@@ -22,9 +22,10 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 from msgspec.structs import replace
 
-from labs.course.grade import grader, grades, intake, local, regrade, scale, submissions
-from labs.course.grade.grading_run import GradeOptions, grade
-from labs.course.grade.job import GradingResult
+from labs.course import inherited_course
+from labs.grade import grader, grades, intake, local, regrade, scale, submissions
+from labs.grade.grading_run import GradeOptions, grade
+from labs.grade.job import GradingResult
 from labs.scoring.results import Attempt
 
 STUDENTS = ("ann", "bob", "cem", "dan")
@@ -160,11 +161,13 @@ class Term(RuleBasedStateMachine):
         )
         given = {"limits": None, "seconds": seconds, "sandbox": False, "at_once": 1, "workers": 1, "cluster": None}
         plan = grader.GradingResources.taken_from(given)
-        request = GradeOptions((Path(source),), Path("out"), plan, Path("list.csv") if has_list else None, **options)
+        request = GradeOptions(
+            inherited_course(), (Path(source),), Path("out"), plan, Path("list.csv") if has_list else None, **options
+        )
         self.check(self.command(lambda: grade(request), interrupt))
 
     def regrade(self, interrupt=None, **options):
-        request = regrade.RegradeOptions(Path("out"), grader.GradingResources(at_once=1), **options)
+        request = regrade.RegradeOptions(inherited_course(), Path("out"), grader.GradingResources(at_once=1), **options)
         said = self.command(lambda: regrade.regrade(request), interrupt)
         if "median" in said:
             self.check(said)

@@ -16,15 +16,14 @@ import msgspec
 import pytest
 
 from labs import cli, starter
-from labs.course.handout import GUIDES, handout
-from labs.course.handout.autograders import gradescope
+from labs.course import inherited_course
 from labs.course.version import version
-from labs.starter import SKELETON
-from labs.support.course import course
+from labs.handout import handout
+from labs.handout.autograders import gradescope
 from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab_of
 
-PACKAGES: Final = {lab.name: lab.package for lab in course().main_labs}
+PACKAGES: Final = {lab.name: lab.package for lab in inherited_course().main_labs}
 COMMANDS: Final = {name: command for name, command in cli.lab.commands.items() if name not in cli.STAFF}
 """The commands that students can use."""
 GIVEN: Final = (("paxos", "server.py"), ("paxosrsm", "server.py"))
@@ -35,11 +34,11 @@ COMMAND_LINE: Final = re.compile(r"(?:\./lab|^ *lab|`lab) ([a-z]+)([^`#\n]*)", r
 OPTION: Final = re.compile(r"(?<!\S)--?[a-z][a-z-]*")
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
-SKELETONS: Final = sorted(SKELETON.rglob("*.py"))
+SKELETONS: Final = sorted(ROOT.glob("tests/graded/*/start/**/*.py"))
 TUTORIAL: Final = ROOT / "examples/counter"
 TEXTBOOK: Final = ROOT / "examples/lab2-textbook"
 PAIRS: Final = {
-    **{skeleton: ROOT / skeleton.relative_to(SKELETON) for skeleton in SKELETONS},
+    **{skeleton: ROOT.joinpath(*skeleton.relative_to(ROOT).parts[4:]) for skeleton in SKELETONS},
     **{file: TUTORIAL / "solution" / file.relative_to(TUTORIAL / "start") for file in TUTORIAL.glob("start/*/*.py")},
 }
 """Each file of the skeletons, with the same file of the reference solution."""
@@ -89,24 +88,24 @@ def _is_text(statement: ast.stmt) -> bool:
 
 
 def test_lab_new_does_not_overwrite_files(tmp_path: Path) -> None:
-    package = starter.new("lab1", tmp_path)
+    package = starter.new(inherited_course(), "lab1", tmp_path)
     assert package == tmp_path / "lab1_pbservice"
     assert (package / "README.md").is_file()
     (package / "roles.py").write_text("mine")
     with pytest.raises(BadUsage, match="there is already a lab1_pbservice"):
-        starter.new("lab1_pbservice", tmp_path)
+        starter.new(inherited_course(), "lab1_pbservice", tmp_path)
     assert (package / "roles.py").read_text() == "mine"
 
 
 def test_lab_new_refuses_an_unknown_lab(tmp_path: Path) -> None:
     with pytest.raises(BadUsage, match="there is no lab 'lab4'"):
-        starter.new("lab4", tmp_path)
+        starter.new(inherited_course(), "lab4", tmp_path)
 
 
 def test_a_handout_is_not_written_into_a_folder_with_files(tmp_path: Path) -> None:
     (tmp_path / "thesis.txt").write_text("mine")
     with pytest.raises(BadUsage, match="contains other files"):
-        handout(tmp_path)
+        handout(inherited_course(), tmp_path)
     assert [file.name for file in tmp_path.iterdir()] == ["thesis.txt"]
 
 
@@ -114,14 +113,14 @@ def test_a_handout_is_not_written_into_a_folder_with_files(tmp_path: Path) -> No
 def repository(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A student's repository."""
     folder = tmp_path_factory.mktemp("handout") / "course"
-    handout(folder)
+    handout(inherited_course(), folder)
     return folder
 
 
 def test_a_repository_contains_no_file_of_the_solution(repository: Path) -> None:
     check_no_solution(repository)
     for name in (
-        "tests/mistakes",
+        "tests/graded/lab1/mistakes",
         "tests/lab1_pbservice",
         "tests/lab2_kvpaxos",
         "tests/lab3_shardkv",
@@ -138,7 +137,7 @@ def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "-q"]
     subprocess.run([*pip, "wheel", "--no-deps", "--no-build-isolation", source, "-w", tmp_path], check=True)
     assert sorted(os.listdir(source)) == before, "an old build would get into the next package"
-    (wheel,) = tmp_path.glob(f"*+{version()}-*.whl")
+    (wheel,) = tmp_path.glob(f"*+{version(inherited_course())}-*.whl")
     installed = tmp_path / "installed"
     shutil.unpack_archive(wheel, installed, "zip")
     check_no_solution(installed)
@@ -150,7 +149,7 @@ def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_
 
 
 def test_lab_3_can_use_a_lab_2_without_source_code(tmp_path: Path) -> None:
-    handout(tmp_path / "course", ["lab2"], compiled=True)
+    handout(inherited_course(), tmp_path / "course", ["lab2"], compiled=True)
     check_no_solution(tmp_path / "course")
     assert (tmp_path / "course/labs/python-version").read_text() == "{}.{}\n".format(*sys.version_info)
     shutil.copytree(ROOT / "lab3_shardkv", tmp_path / "mine/lab3_shardkv")
@@ -179,8 +178,10 @@ def check_no_textbook(folder: Path) -> None:
 
 
 def test_the_textbook_solution_is_not_handed_out_with_the_reference(tmp_path: Path) -> None:
-    handout(tmp_path / "course", ["lab2"])
-    shutil.unpack_archive(gradescope(tmp_path, ["lab2", "lab3"], None, ["lab2"]), tmp_path / "autograder")
+    handout(inherited_course(), tmp_path / "course", ["lab2"])
+    shutil.unpack_archive(
+        gradescope(inherited_course(), tmp_path, ["lab2", "lab3"], None, ["lab2"]), tmp_path / "autograder"
+    )
     check_no_textbook(tmp_path)
 
 
@@ -204,8 +205,8 @@ def texts_of(repository: Path) -> Iterator[tuple[Path, str]]:
 
 
 def test_texts_for_students_refer_only_to_files_that_exist(repository: Path) -> None:
-    assert all((repository / "docs" / f"{guide}.md").is_file() for guide in GUIDES)
-    starter.new("counter", repository / "mine")  # the first step of the tutorial
+    assert (repository / "docs/students/testing.md").is_file()
+    starter.new(inherited_course(), "counter", repository / "mine")  # the first step of the tutorial
     missing = []
     for folder, text in texts_of(repository):
         links = [link.partition("#")[0] for link in LINK.findall(text) if "://" not in link]

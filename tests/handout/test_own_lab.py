@@ -9,15 +9,14 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from labs import starter
-from labs.course.grade import dask_cluster
-from labs.course.grade.job import GradingJob, GradingResult, told
-from labs.course.handout import given_code, handout
-from labs.course.handout.new_lab import new_lab
+from labs.course import VARIABLE, CourseSettings, inherited_course
+from labs.course.manifest import read_toml
 from labs.course.version import version
-from labs.support.course import VARIABLE, CourseSettings
-from labs.support.manifest import read_toml
-from labs.support.suites import find_suites
+from labs.grade import dask_cluster
+from labs.grade.job import GradingJob, GradingResult, told
+from labs.handout import given_code, handout
+from labs.handout.new_lab import new_lab
+from labs.support.files import all_files
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, ROOT, lab_of
 
@@ -57,20 +56,20 @@ def edit(old, new, file=Path("manifest.toml")):
 def test_a_slip_stops_the_handout_before_anything_is_written(slip, complaint):
     slip()
     with pytest.raises(BadUsage, match=complaint):
-        handout(Path("out"))
+        handout(inherited_course(), Path("out"))
     assert not Path("out").exists()
 
 
 def test_the_given_code_of_the_solution_is_named():
     edit('"roles.py"', '"*.py"')
-    assert given_code() == ["Given from the solution of lock: roles.py, server.py"]
+    assert given_code(inherited_course()) == ["Given from the solution of lock: roles.py, server.py"]
 
 
 def test_a_forgotten_course_is_pointed_out(tmp_path, monkeypatch):
     monkeypatch.delenv(VARIABLE)
     monkeypatch.chdir(tmp_path)
     with pytest.raises(ValueError, match="add --course lock"):
-        find_suites("lock")
+        inherited_course().find_suites("lock")
 
 
 def test_a_handout_has_only_the_labs_of_the_course_and_the_files_that_they_give():
@@ -78,8 +77,8 @@ def test_a_handout_has_only_the_labs_of_the_course_and_the_files_that_they_give(
         Path(name).write_text("for_staff_only = 1")
     Path("course.toml").write_text('labs = [".", "lab3"]\npoints."lock::A" = 5\ncheckpoints.first = ["lock"]')
     out = Path("out")
-    handout(out, ["lab2"])
-    assert not [file for file in starter.all_files(out) if b"for_staff_only" in file.read_bytes()]
+    handout(inherited_course(), out, ["lab2"])
+    assert not [file for file in all_files(out) if b"for_staff_only" in file.read_bytes()]
     assert {file.name for file in out.glob("mine/*")} == {"lock_service", "lab3_shardkv"}
     assert {file.parent.name for file in out.glob("tests/graded/*/test_*")} == {"lock", "lab3"}
     assert "(mine/lock_service/README.md)" in (out / "README.md").read_text()
@@ -95,7 +94,7 @@ def test_a_new_lab_needs_a_free_folder_and_name(folder, complaint):
 
 
 def test_a_dask_worker_grades_with_its_own_copy_of_the_course(tmp_path, monkeypatch):
-    identity = dask_cluster.identity()
+    identity = dask_cluster.identity(inherited_course())
     lab(ROOT, "test --course . -k numbered -n 0 --out run")
     job = GradingJob("ann", told(Path("run")), 1, None, LIMIT, None, False, "all", 1.0)
     archive = Path(shutil.make_archive("ann", "gztar", "solution")).read_bytes()
@@ -103,7 +102,7 @@ def test_a_dask_worker_grades_with_its_own_copy_of_the_course(tmp_path, monkeypa
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv(VARIABLE, "on-the-worker")
     monkeypatch.setattr(dask_cluster, "_is_wanted", lambda: lambda: True)
-    assert dask_cluster.identity() == identity
+    assert dask_cluster.identity(inherited_course()) == identity
     result = dask_cluster.work_on(msgspec.json.encode(job), archive)
     assert msgspec.json.decode(result, type=GradingResult).points == 40
 
@@ -119,8 +118,8 @@ def test_a_lab_is_handed_out_and_graded_with_only_a_wheel(tmp_path, monkeypatch)
     monkeypatch.chdir(tmp_path)
     subprocess.run([sys.executable, "-m", "pip", "-q", "wheel", "--no-deps", "--no-build-isolation", ROOT], check=True)
     shutil.unpack_archive(next(tmp_path.glob("*.whl")), "wheel", "zip")
-    assert version() in lab("wheel", "handout student --course lock")
-    assert handout(Path("student")).changed == [], "a checkout makes the same files"
+    assert version(inherited_course()) in lab("wheel", "handout student --course lock")
+    assert handout(inherited_course(), Path("student")).changed == [], "a checkout makes the same files"
 
     server = Path(shutil.copy(f"lock/{SOLUTION}", "student/mine/lock_service"))
     lab("student", "test --world sim --seeds 1 -n 0")

@@ -1,4 +1,4 @@
-"""A handout works with the usual Python tools, and the examples of docs/writing-tests.md run in it."""
+"""A handout works with the usual Python tools, and the examples of docs/students/writing-tests.md run in it."""
 
 import json
 import re
@@ -7,17 +7,18 @@ import shutil
 import pytest
 
 from labs import starter
-from labs.course.handout import handout
+from labs.course import inherited_course
+from labs.handout import handout
 from labs.starter.update import BEFORE, write_list
 from tests.commands import ROOT, python
 
-GUIDE = (ROOT / "docs/writing-tests.md").read_text()
+GUIDE = (ROOT / "docs/students/writing-tests.md").read_text()
 EXAMPLES = dict(re.findall(r"as `(mine/tests/\w+\.py)`.*?```python\n(.*?)```", GUIDE, re.DOTALL))
 
 
 @pytest.fixture
 def repository(tmp_path):
-    handout(tmp_path)
+    handout(inherited_course(), tmp_path)
     (tmp_path / "mine/tests").mkdir()
     for name, code in EXAMPLES.items():
         (tmp_path / name).write_text(code)
@@ -55,14 +56,14 @@ def test_the_examples_of_the_guide_pass_only_with_a_solution(repository):
 
 
 def test_mypy_accepts_the_skeletons_and_knows_their_types(repository):
-    starter.new("counter", repository / "mine")
+    starter.new(inherited_course(), "counter", repository / "mine")
     (repository / "mine/wrong.py").write_text("from lab2_kvpaxos.paxos.paxos import Paxos\nPaxos(1, [])\n")
     error, _summary = run(repository, "mypy", "--strict", ".", status=1).splitlines()
     assert re.match(r'mine/wrong.py:2: .*expected "Host"', error)
 
 
 def test_an_update_adds_editor_settings_but_keeps_the_students_own(tmp_path):
-    handout(tmp_path)
+    handout(inherited_course(), tmp_path)
     for file in (tmp_path / ".vscode").iterdir():
         file.unlink()
     write_list(tmp_path)
@@ -71,6 +72,6 @@ def test_an_update_adds_editor_settings_but_keeps_the_students_own(tmp_path):
         file.parent.mkdir(exist_ok=True)
         file.write_text("my own")
     for _ in range(2):
-        handout(tmp_path)
+        handout(inherited_course(), tmp_path)
     assert {file.read_text() for file in own} == {"my own"}
     assert (tmp_path / ".vscode/launch.json").is_file()

@@ -10,8 +10,8 @@ from typing import Final
 import pytest
 
 from labs.course.mistakes import Edit
+from tests.graded.lab1.mistakes.lab1 import REPLICA, VIEWS
 from tests.lab1_pbservice.explore import SCENARIOS, Exploration, Scenario, Violation
-from tests.mistakes.lab1 import REPLICA, VIEWS
 
 STATES: Final = 3_000
 SECONDS: Final = float(os.environ.get("LAB_EXPLORE_SECONDS", "0"))

@@ -1,11 +1,11 @@
 """Clerks and servers that get late answers or none, in the simulation."""
 
 import pytest
+from pbservice_helpers import Service
 
 from lab1_pbservice.pbservice.core import MAX_PART, Replica
 from lab1_pbservice.pbservice.messages import Read
 from labs.cluster.faults import Faults
-from labs.services.pbservice import Service
 
 pytestmark = pytest.mark.simulated("lab1_pbservice")
 

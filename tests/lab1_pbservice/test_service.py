@@ -1,11 +1,11 @@
 """The helpers that graded tests of the primary/backup service use."""
 
 import pytest
+from pbservice_helpers import Service
 
 from common.protocol import View
 from lab1_pbservice.pbservice.server import PBServer
 from labs.cluster import ForbiddenReply
-from labs.services.pbservice import Service
 from labs.simulation.one_run import run
 from tests.graded.lab1 import test_pbservice_data
 

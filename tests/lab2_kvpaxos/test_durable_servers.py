@@ -7,13 +7,13 @@ from functools import partial
 from typing import Any, Final
 
 import pytest
+from kvpaxos_helpers import Service
 
 from common.protocol import Decided, DoneUpTo, Min, Start, Status
 from labs.cluster import Clerk, Cluster
 from labs.cluster.disks import DiskFaults, ServerDisk
 from labs.cluster.faults import EVIL
 from labs.cluster.operations import ANSWER_WITHIN, use_shared_keys
-from labs.services.kvpaxos import Service
 from labs.simulation.one_run import run
 from labs.simulation.worker import checks
 

@@ -1,10 +1,10 @@
 """Liveness: a majority that answers makes progress, however slow its disks or links are."""
 
 import pytest
+from durability_helpers import DurableService
 
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
-from labs.services.durability import DurableService
 from tests.lab2_kvpaxos.test_durable_servers import VOTES_AGAIN
 
 pytestmark = pytest.mark.simulated("lab2_kvpaxos")

@@ -1,11 +1,11 @@
 """Liveness: masters and groups make progress, however slow their disks are."""
 
 import pytest
+from sharddurability_helpers import DurableShards
+from shardkv_helpers import A, B
 
 from common.protocol import DEFAULT_SHARDS, GetShards, Join, Leave
 from labs.cluster.disks import DiskFaults
-from labs.services.sharddurability import DurableShards
-from labs.services.shardkv import A, B
 
 
 @pytest.mark.simulated("lab3_shardkv")

@@ -3,17 +3,17 @@
 import pytest
 
 from common.protocol import Join, Put
+from labs.course import inherited_course
 from labs.live.layouts import requests_of, shape
 from labs.live.message_commands import read_request
 from labs.live.up import commands_of
 from labs.prompt.grammar import BadCommand, find
-from labs.support.suites import SUITES
 
 
-@pytest.mark.parametrize("suite", [each.name for each in SUITES])
+@pytest.mark.parametrize("suite", [each.name for each in inherited_course().main_suites])
 def test_commands_have_help_an_example_and_code_and_experiments_are_valid(suite: str) -> None:
-    layout = shape(suite)
-    commands = commands_of(layout)
+    layout = shape(inherited_course(), suite)
+    commands = commands_of(inherited_course(), layout)
     operations = {"put", "get", "append", "expect", "until", "send"}  # their code depends on their results
     for command in commands:
         assert command.does.endswith(".")
@@ -25,12 +25,14 @@ def test_commands_have_help_an_example_and_code_and_experiments_are_valid(suite:
 
 
 def test_the_examples_name_servers_of_the_cluster() -> None:
-    examples = {each.name: each.example for each in commands_of(shape("counter"))}
+    examples = {
+        each.name: each.example for each in commands_of(inherited_course(), shape(inherited_course(), "counter"))
+    }
     assert (examples["kill"], examples["cut"]) == ("kill counter", "cut ck-2 counter")
 
 
 def test_send_reads_each_field_by_its_type() -> None:
-    requests = requests_of(shape("lab3").suite)
+    requests = requests_of(shape(inherited_course(), "lab3").suite)
     assert read_request(requests, "Put", ["1", "true"]) == Put("1", "true")
     assert read_request(requests, "Join", ["1", '["a"]']) == Join(1, ["a"])
     for name, error in [("Leave", "GID must be of the type int"), ("Put", "Put KEY VALUE"), ("View", "no request")]:

@@ -14,6 +14,7 @@ import psutil
 import pytest
 
 from common.host import BadRequest
+from labs.course import inherited_course
 from labs.live.data_folder import DESCRIPTION, DataFolder
 from labs.live.layouts import shape
 from labs.store import NoAnswer, Store
@@ -21,7 +22,7 @@ from labs.support.usage import BadUsage
 from tests.commands import LIMIT, lab
 from tests.live.sessions import PATIENT, UP
 
-READY = "docs/store.md"
+READY = "docs/students/store.md"
 
 
 def until_said(tmp_path: Path, text: str) -> None:
@@ -144,7 +145,7 @@ def test_errors_are_reported(tmp_path: Path) -> None:
 
 def open_folder(folder: Path, command: str = "lab2", servers: int | None = None) -> DataFolder:
     """Open a folder as `lab up` does."""
-    return DataFolder(folder, f"lab up {command}", shape(command, servers), "no-run")
+    return DataFolder(folder, f"lab up {command}", shape(inherited_course(), command, servers), "no-run")
 
 
 @pytest.fixture

@@ -2,12 +2,14 @@
 
 from typing import Any
 
+from lab3_layout import ranges
+
 from common.protocol import Applied, Config, Number, Shard, Shards, View
 from labs.cluster import Held, Link
 from labs.cluster.faults import UNRELIABLE, Faults
+from labs.course import inherited_course
 from labs.live.cluster_state import ClusterPicture, Observed, ServerView, State, leader, odds_text, picture
 from labs.live.layouts import Start, shape
-from labs.live_labs.lab3 import ranges
 from labs.traces.history import History
 
 
@@ -15,7 +17,7 @@ def look(
     name: str, answers: dict[str, list[Any]], states: dict[str, State] | None = None, **more: Any
 ) -> ClusterPicture:
     """Return the picture of a suite's cluster whose servers give these answers."""
-    found = shape(name)
+    found = shape(inherited_course(), name)
     roles = {step.name: step.role for step in found.opening if isinstance(step, Start)}
     names: dict[Any, str] = {Number: "Min", View: "GetView", Applied: "GetApplied", Shards: "GetShards"}
     observed = {

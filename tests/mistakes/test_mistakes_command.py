@@ -14,11 +14,13 @@ import psutil
 import pytest
 from rich.console import Console
 
-from labs.course.mistakes import Edit, Mistake, planting
-from labs.course.mistakes.document import document
-from labs.course.mistakes.matrix import matrix
-from labs.course.mistakes.matrix_table import tables as tables_of
-from labs.course.mistakes.measuring import MeasuredCase, NoticeCount
+from labs.course import inherited_course
+from labs.course.mistakes import Edit, Mistake
+from labs.mistakes import planting
+from labs.mistakes.document import document
+from labs.mistakes.matrix import matrix
+from labs.mistakes.matrix_table import tables as tables_of
+from labs.mistakes.measuring import MeasuredCase, NoticeCount
 from labs.runner.discovery import find_item
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, ROOT, refused
@@ -178,7 +180,7 @@ def test_a_broken_table_is_reported_before_anything_is_measured(tmp_path: Path, 
     there = tables(tmp_path, "GOOD")
     (there / table).write_text("KINDS = MISTAKES = {")
     with pytest.raises(BadUsage, match=r"a table in .* cannot be read: SyntaxError"):
-        planting.run(planting.MistakesOptions(folder=there))
+        planting.run(planting.MistakesOptions(inherited_course(), folder=there))
 
 
 @pytest.mark.slow
@@ -203,7 +205,7 @@ def test_the_sandbox_measures_the_points_that_a_grade_would_lose(tmp_path: Path)
     assert status == 1
     assert "Points lost" in said
     assert found["worlds"] == ["sandbox"]
-    points = find_item("lab1", "test_death_after_five_intervals").grade.points
+    points = find_item(inherited_course(), "lab1", "test_death_after_five_intervals").grade.points
     assert [(each["sure"], each["worlds"]["sandbox"]["points"]) for each in found["mistakes"]] == [
         (True, points),
         (False, 0),
@@ -303,4 +305,8 @@ def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str
 def test_the_command_needs_a_checkout(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(planting, "is_checkout", lambda: False)
     with pytest.raises(BadUsage, match="needs a checkout"):
-        planting.run(planting.MistakesOptions())
+        planting.run(
+            planting.MistakesOptions(
+                inherited_course(),
+            )
+        )

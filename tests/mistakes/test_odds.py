@@ -2,7 +2,7 @@
 
 import pytest
 
-from labs.course.mistakes import odds
+from labs.mistakes import odds
 
 
 @pytest.mark.parametrize(

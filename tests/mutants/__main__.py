@@ -3,7 +3,7 @@
 \b
 python -m tests.mutants lab1                  all changes of a lab, by the rules in mutations.py
 python -m tests.mutants paxos --sample 50     some changes of a service
-python -m tests.mutants --planted TABLE.py    mistakes from a table like those in tests/mistakes
+python -m tests.mutants --planted TABLE.py    mistakes from a table like those of the labs
 
 The tests run in the simulation. All results are added to a file, and the same command continues an interrupted run.
 Changes that no test has to notice are listed in accepted.txt, each with its reason.
@@ -20,6 +20,7 @@ from typing import Final
 import click
 import msgspec
 
+from labs.course import inherited_course
 from labs.course.mistakes import Mistake, changed_files, load
 from labs.runner.discovery import graded_items
 from labs.runner.one_test import GradedItem
@@ -27,7 +28,6 @@ from labs.simulation import guard
 from labs.simulation.one_run import NOT_IMPORTED
 from labs.support import jsonlines
 from labs.support.paths import root
-from labs.support.suites import EVERY_SUITE, SUITES
 from tests.mutants.mutations import Mutant, mutants
 from tests.mutants.trials import Trial, Verdict, full_name, observe, try_all
 
@@ -66,9 +66,9 @@ def lab_items(package: str) -> list[GradedItem]:
     """Return the graded tests of a lab and of the later labs, which may use its code."""
     return [
         item
-        for suite in EVERY_SUITE
+        for suite in inherited_course().suites
         if suite.package.startswith("lab") and suite.package >= package
-        for item in graded_items(suite).values()
+        for item in graded_items(inherited_course(), suite).values()
     ]
 
 
@@ -126,7 +126,11 @@ def measure(chosen: Sequence[Mutant], seeds: int, workers: int, file: Path) -> b
 def planted(mistakes: Sequence[Mistake], seeds: int) -> Iterator[tuple[Mistake, Trial]]:
     """Try mistakes with all tests of their lab. The tests that should notice them come first."""
     for mistake in mistakes:
-        package = next(suite.package for suite in SUITES if (root() / suite.package / mistake.suite).is_dir())
+        package = next(
+            suite.package
+            for suite in inherited_course().main_suites
+            if (root() / suite.package / mistake.suite).is_dir()
+        )
         items = [item for item in lab_items(package) if item.suite.package == package]
         items.sort(key=lambda item: (item.name not in mistake.caught_by, item.suite.name != mistake.suite))
         try:

@@ -22,7 +22,7 @@ from typing import IO, Any, Final, NamedTuple, TypeVar
 
 import msgspec
 
-from labs.course.mistakes.measuring import gist
+from labs.mistakes.measuring import gist
 from labs.processes import system
 from labs.runner.one_test import GradedItem
 from labs.simulation.errors import SimulationError

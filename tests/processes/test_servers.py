@@ -11,18 +11,18 @@ import psutil
 import pytest
 from toy_lab.messages import Add, Crash, Echo, Leave, Numbers, Peak
 from toy_lab.roles import BOMBER
+from viewservice_helpers import Players
 
 from common import links
 from common.host import CallFailed
 from labs.cluster import NotInTime, ServerStopped
 from labs.cluster.grading import live_memory, until_freed
 from labs.cluster.storm import Storm
+from labs.course.submission import SubmissionCommand
 from labs.processes import process_cluster
 from labs.processes.leftovers import belonging
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import PackageNotImported, ServerStarter
-from labs.services.viewservice import Players
-from labs.support.submission import SubmissionCommand
 from tests.clocks import Hurried
 
 pytestmark = pytest.mark.anyio

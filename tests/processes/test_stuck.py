@@ -10,10 +10,10 @@ from toy_lab.messages import Add, Crash, Echo, Lend, Numbers, Send, Spin
 
 from common.snapshot import Place, Snapshot, Task
 from labs.cluster import stuck
+from labs.course.submission import SubmissionCommand
 from labs.processes import snapshots
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
-from labs.support.submission import SubmissionCommand
 
 pytestmark = pytest.mark.anyio
 

@@ -15,12 +15,13 @@ from toy_lab.messages import Echo, Send
 from common.host import CallFailed
 from labs.cluster import Cluster
 from labs.cluster.grading import GradingInfo, Inconclusive
+from labs.course import inherited_course
+from labs.course.manifest import Suite
 from labs.processes import busyness, process_cluster, snapshots
 from labs.processes.busyness import Watch
 from labs.runner import in_processes, options
 from labs.runner.one_test import GradedItem, Runner, WorldReport
 from labs.support.runfolders import RunLock
-from labs.support.suites import Suite
 from labs.traces.events import FILE, Event, Header, read
 from labs.traces.history import History
 
@@ -42,7 +43,7 @@ class Bench:
         """Run a test. `more` are options of `lab test`."""
         item = GradedItem("test_x", Path(__file__), test, GradingInfo("x", "A", 1, within), TOY)  # type: ignore[arg-type]
         turns = RunLock(self.folder)
-        asked_for = options.TestOptions(submission=HERE, record=record, **more)
+        asked_for = options.TestOptions(course=inherited_course(), submission=HERE, record=record, **more)
         runner = Runner("verdicts", asked_for, turns=turns)
         try:
             return runner.run(item, "process", [1], self.folder / "test_x")
@@ -381,7 +382,7 @@ def test_the_large_trace_of_a_test_that_passed_is_deleted(bench: Bench, monkeypa
 
 
 def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path) -> None:
-    runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
+    runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=HERE, record=False))
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
     runner.processes._room = 2000
     try:
@@ -411,7 +412,7 @@ def test_files_also_count_if_the_harness_fails_after_the_test(tmp_path: Path, mo
         raise MemoryError
 
     monkeypatch.setattr(in_processes, "verdict_of", runs_out_of_memory)
-    runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
+    runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=HERE, record=False))
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
     runner.processes._room = 0
     with contextlib.closing(runner), pytest.raises(MemoryError):
@@ -430,7 +431,7 @@ def test_the_import_does_not_count_towards_the_time_of_the_first_test(tmp_path: 
 
     suite = Suite("slow", "slow", "slow_lab", "Slow servers")
     item = GradedItem("test_x", Path(__file__), needs_the_lab, GradingInfo("x", "A", 1, within=3.0), suite)
-    runner = Runner("verdicts", options.TestOptions(submission=tmp_path, record=False))
+    runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=tmp_path, record=False))
     try:
         assert runner.run(item, "process", [1], tmp_path / "test_x").status == "passed"
     finally:
@@ -443,7 +444,7 @@ def test_a_test_does_not_start_without_free_ports(
 ) -> None:
     """An earlier submission may have occupied them for a long time."""
     monkeypatch.setattr(in_processes, "wait_for_ports", lambda: has_ports)
-    runner = Runner("verdicts", options.TestOptions(submission=HERE, record=False))
+    runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=HERE, record=False))
     runner.processes._launcher.shares_ports = True
     item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
     try:

@@ -5,14 +5,14 @@ import re
 
 import pytest
 
-from labs.support.course import built_in
+from labs.course import built_in
 from labs.support.paths import LABS
 
-NOT_GENERAL = ("services", "live_labs", "benchmark", "starter/skeleton", "old_names.py", "course/grade/old_suites.py")
+NOT_GENERAL = ("benchmark", "old_names.py", "grade/old_suites.py")
 NAMES = {name for lab in built_in() for name in (lab.name, lab.package, *(suite.name for suite in lab.suites))}
 ORDINARY_WORDS = {"counter", "durability", "transactions"}
 """These only count as a whole string, or as a part of a path or of a module's name."""
-ANYWHERE = re.compile(rf"(?<![a-z])({'|'.join(NAMES - ORDINARY_WORDS)}|lab [123]\b|live_labs)", re.IGNORECASE)
+ANYWHERE = re.compile(rf"(?<![a-z])({'|'.join(NAMES - ORDINARY_WORDS)}|lab [123]\b)", re.IGNORECASE)
 
 
 def mentions(source):

@@ -2,26 +2,29 @@
 
 import ast
 import re
+import sys
 from collections.abc import Iterator
+from graphlib import TopologicalSorter
 from pathlib import Path
 from typing import Final
 
 import pytest
 
 import labs
+from labs import layout, testing
 from tests.commands import ROOT
 
 LABS: Final = ("lab1_pbservice", "lab2_kvpaxos", "lab3_shardkv")
 
 BORROWS: Final = {"lab3_shardkv": ("lab2_kvpaxos.durable", "lab2_kvpaxos.paxos", "lab2_kvpaxos.paxosrsm")}
 """The labs that may import another lab, and the packages that they may import."""
-SKELETONS: Final = "labs/starter/skeleton/**/*.py"
-"""The files with which students begin. They are stored in the harness, but are not part of it."""
 PACKAGES: Final = (
-    *("support", "traces", "cluster", "services", "processes", "sandbox", "simulation", "linearizability", "scoring"),
-    *("report", "runner", "prompt", "debugger", "live", "live_labs", "starter", "course", "benchmark"),
+    *("support", "course", "traces", "cluster", "processes", "sandbox", "simulation", "linearizability", "scoring"),
+    *("report", "runner", "prompt", "debugger", "live", "starter", "archives", "grade", "handout", "mistakes"),
+    "benchmark",
 )
 """The packages of the harness. Each one imports only itself and the packages before it."""
+BESIDE_MANIFESTS: Final = ("tests/graded/*/*.py", "tests/graded/*/mistakes/*.py", "examples/*/*.py")
 DATA_TOOLS: Final = (
     *("__future__", "bisect", "collections", "copy", "dataclasses", "enum", "functools", "hashlib", "heapq"),
     *("itertools", "math", "operator", "types", "typing", "zlib", "msgspec", "common.wire", "common.protocol"),
@@ -91,15 +94,16 @@ def test_common_imports_neither_labs_nor_the_harness(file: Path) -> None:
     assert not forbidden_imports(file, forbidden=["labs", "tests", *LABS])
 
 
-@pytest.mark.parametrize("file", sorted(set(files("labs/**/*.py")) - set(files(SKELETONS))), ids=name_of)
+@pytest.mark.parametrize("file", files("labs/**/*.py"), ids=name_of)
 def test_the_harness_imports_no_lab(file: Path) -> None:
     assert not forbidden_imports(file, forbidden=["tests", *LABS])
 
 
 @pytest.mark.parametrize("package", PACKAGES)
 def test_a_package_of_the_harness_imports_only_those_before_it(package: str) -> None:
-    allowed = [f"labs.{each}" for each in PACKAGES[: PACKAGES.index(package) + 1]]
-    later = sorted(set(files(f"labs/{package}/**/*.py")) - set(files(SKELETONS)))
+    allowed = [f"labs.{each}" for each in ("old_names", *PACKAGES[: PACKAGES.index(package) + 1])]
+    allowed += ["labs.testing"] * (PACKAGES.index(package) > PACKAGES.index("cluster"))
+    later = files(f"labs/{package}/**/*.py")
     assert later
     assert not [
         offence
@@ -115,12 +119,46 @@ def test_the_packages_are_listed_in_their_order() -> None:
     assert {file.parent.name for file in files("labs/*/__init__.py")} == set(PACKAGES)
 
 
-@pytest.mark.parametrize("file", files("tests/graded/**/*.py"), ids=name_of)
-def test_a_graded_test_imports_the_protocol_but_no_solution(file: Path) -> None:
-    rest_of_common = [
-        f"common.{module.stem}" for module in files("common/*.py") if module.stem not in ("protocol", "__init__")
-    ]
-    assert not forbidden_imports(file, forbidden=[*LABS, "tests", *rest_of_common])
+@pytest.mark.parametrize("file", files(*BESIDE_MANIFESTS), ids=name_of)
+def test_a_lab_imports_only_the_public_names_and_no_solution(file: Path) -> None:
+    public = [f"{module.__name__}.{name}" for module in (testing, layout) for name in module.__all__]
+    helpers = [each.stem for each in files(*BESIDE_MANIFESTS)]
+    official = ["common.protocol", "common.wire", "common.host.CallFailed", "common.host.CallRefused"]
+    assert not forbidden_imports(file, allowed=[*public, *helpers, *official, *sys.stdlib_module_names])
+
+
+@pytest.mark.parametrize("module", [testing, layout])
+def test_a_public_module_has_exactly_the_names_that_it_lists(module) -> None:
+    assert sorted(name for name in vars(module) if not name.startswith("_")) == sorted(module.__all__)
+
+
+def test_only_the_start_of_a_process_reads_the_course_from_the_environment() -> None:
+    users = {file.stem for file in files("labs/**/*.py") if "inherited_course()" in file.read_text()}
+    assert users == {
+        "__init__",
+        "cli",
+        "options",
+        "pytest_plugin",
+        "forkserver",
+        "worker",
+        "dask_cluster",
+        "measuring",
+        "wording",
+    }
+
+
+@pytest.mark.parametrize("package", PACKAGES)
+def test_no_modules_import_each_other_in_a_circle(package: str) -> None:
+    modules = {f"labs.{package}.{file.stem}": file for file in files(f"labs/{package}/*.py")}
+    graph = {
+        module: {other for _, name in imported(file) for other in modules if within(name, other)}
+        for module, file in modules.items()
+    }
+    assert len([*TopologicalSorter(graph).static_order()]) == len(modules)
+
+
+def test_nothing_imports_the_private_parts_of_pytest() -> None:
+    assert not [each for file in files("labs/**/*.py") for each in forbidden_imports(file, forbidden=["_pytest"])]
 
 
 def test_the_patterns_match_files() -> None:

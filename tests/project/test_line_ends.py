@@ -4,15 +4,17 @@ import subprocess
 
 import pytest
 
-from labs.course.handout import handout
-from labs.starter import all_files, update
+from labs.course import inherited_course
+from labs.handout import handout
+from labs.starter import update
+from labs.support.files import all_files
 
 
 @pytest.fixture
 def course(tmp_path, monkeypatch):
     (tmp_path / "config").write_text("[core]\nautocrlf = true\n[user]\nname = test\nemail = test@example.org\n")
     monkeypatch.setenv("GIT_CONFIG_GLOBAL", str(tmp_path / "config"))
-    handout(tmp_path / "course", ["lab2"], compiled=True)
+    handout(inherited_course(), tmp_path / "course", ["lab2"], compiled=True)
     return tmp_path / "course"
 
 

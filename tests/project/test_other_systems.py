@@ -14,10 +14,11 @@ import pytest
 
 from common import platforms
 from labs import doctor
+from labs.archives import unpacking
+from labs.archives.apart import MachineFailed, apart
+from labs.course import inherited_course
 from labs.runner.in_processes import HARNESS_FAILED
 from labs.sandbox import layers
-from labs.starter import unpacking
-from labs.starter.apart import MachineFailed, apart
 from labs.support.usage import BAD_USAGE, INCONCLUSIVE, PASSED
 from tests.commands import ROOT, lab
 
@@ -99,7 +100,7 @@ def test_grading_does_not_succeed_if_the_harness_fails_in_a_test(submission, tmp
 def test_a_submission_is_not_refused_for_a_fault_of_the_machine(submission, tmp_path, monkeypatch, call, error):
     monkeypatch.setattr(call, Mock(side_effect=error))
     with pytest.raises(MachineFailed, match="no way"):
-        apart(unpacking.take, submission, tmp_path / "out")
+        apart(unpacking.take, inherited_course(), submission, tmp_path / "out")
 
 
 def test_only_macos_may_refuse_a_signal_to_a_group(monkeypatch):

@@ -24,7 +24,7 @@ def test_setup_cfg_lists_every_package(config: configparser.ConfigParser) -> Non
         file.parent
         for top in ("common", "labs", "lab?_*", "tests/graded", "examples/counter", "examples/transactions")
         for file in ROOT.glob(f"{top}/**/*.py")
-        if "skeleton" not in file.parts  # the skeleton is copied, never imported
+        if not file.is_relative_to(ROOT / "tests") or not {"start", "mistakes"} & {*file.parts}  # these are data
     }
     there = {".".join(folder.relative_to(ROOT).parts) for folder in folders}
     moved = {name.replace("tests.graded", "labs.graded").replace("examples.counter", "labs.tutorial") for name in there}

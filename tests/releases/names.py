@@ -69,7 +69,7 @@ def problem(line):
 
 
 def _top_level():
-    """Yield the names that `common` and `labs.store` define, and those that graded tests and mistakes import."""
+    """Yield the names that `common` and `labs.store` define, and those for the tests and layouts of labs."""
     for file in [*Path("common").glob("[!_]*.py"), *Path("labs").glob("store.py")]:
         for node in ast.parse(file.read_text()).body:
             match node:
@@ -77,14 +77,20 @@ def _top_level():
                     pass
                 case ast.AnnAssign(target=ast.Name(name)) | ast.Assign(targets=[ast.Name(name)]) | ast.AST(name=name):
                     yield f"{file.parent}.{file.stem}:{name}"
-    yield "labs.traces.events:read"  # see docs/traces.md
-    for module, names in pkgutil.resolve_name("labs.live.scripts:IMPORTS").items():  # tests saved by `lab up`
-        yield from (f"{module}:{name}" for name in names)
-    tables = [*Path("tests/mistakes").glob("lab*.py"), Path("tests/mistakes/kinds.py")]
-    for file in [*Path("tests/graded").rglob("*.py"), *tables]:
+    yield "labs.traces.events:read"  # see docs/students/traces.md
+    for module in ("labs.testing", "labs.layout"):
+        yield from (f"{module}:{name}" for name in pkgutil.resolve_name(module).__all__)
+    course = pkgutil.resolve_name("labs.course:read_course")("")
+    course.load_modules()
+    helpers = {file.stem for lab in course.labs for file in lab.tests.glob("*.py")}
+    for file in (file for lab in course.labs for file in lab.tests.glob("*.py")):
         for node in ast.walk(ast.parse(file.read_text())):
-            if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("labs"):
+            if isinstance(node, ast.ImportFrom) and node.module in helpers:
                 yield from (f"{node.module}:{each.name}" for each in node.names)
+
+
+def _is_ours(kind):
+    return kind.__module__.partition(".")[0] not in (*sys.stdlib_module_names, "msgspec")
 
 
 def lines():
@@ -93,7 +99,7 @@ def lines():
         yield " ".join(["lab", command, *sorted(flags)])
     for top in _top_level():
         thing = pkgutil.resolve_name(top)
-        members = vars(thing).items() if inspect.isclass(thing) else ()
+        members = [item for each in getattr(thing, "__mro__", ()) if _is_ours(each) for item in vars(each).items()]
         methods = [f"{top}.{name}" for name, each in members if inspect.isroutine(each) or isinstance(each, property)]
         for name in (top, *methods):
             if not re.search("[:.]_", name):

@@ -10,7 +10,7 @@ from typing import Final
 
 import pytest
 
-from labs.course import mistakes
+from labs.course import inherited_course, mistakes
 from labs.report.gathering import gather
 from labs.runner.discovery import find_item
 from labs.traces import events
@@ -40,7 +40,7 @@ def trace(tmp_path: Path) -> Path:
 
 
 def test_a_failed_test_has_a_report_with_all_details(lab: Lab, tmp_path: Path) -> None:
-    (mistake,) = (each for each in mistakes.load(ROOT / "tests/mistakes/lab1.py") if each.name == MISTAKE)
+    (mistake,) = (each for each in mistakes.load(ROOT / "tests/graded/lab1/mistakes/lab1.py") if each.name == MISTAKE)
     mistakes.plant(mistake, ROOT / "lab1_pbservice", tmp_path / "mine")
     words = ["-k", "old_primary_serves_no_gets or basic_fail", "--world", "sim", "--seeds", 2, "--submission", "mine"]
     done = lab("test", "pbservice", *words, "--out", tmp_path / "run", status=1)
@@ -51,7 +51,7 @@ def test_a_failed_test_has_a_report_with_all_details(lab: Lab, tmp_path: Path) -
         "./lab test pbservice -k",
         "lab debug",
         "What happened",
-        f"0/{find_item('lab1', 'test_old_primary_serves_no_gets').grade.points:g}",
+        f"0/{find_item(inherited_course(), 'lab1', 'test_old_primary_serves_no_gets').grade.points:g}",
         "late_get(ck_old",
     ):
         assert part.removeprefix("./") in whole, part

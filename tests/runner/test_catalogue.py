@@ -2,13 +2,13 @@
 
 import pytest
 
-from labs.course.handout import handout
-from labs.course.handout.new_lab import new_lab
+from labs.course import VARIABLE, inherited_course
+from labs.handout import handout
+from labs.handout.new_lab import new_lab
 from labs.runner import suites_run
 from labs.runner.discovery import current_id, read_tests
 from labs.runner.selection import load_course
 from labs.runner.suites_run import catalogue
-from labs.support.course import VARIABLE
 from labs.support.usage import BadUsage
 from tests.commands import lab
 
@@ -39,7 +39,7 @@ def write(tmp_path, monkeypatch):
 
 
 def names(*targets):
-    return [test.test.rpartition("::")[2] for test in catalogue(targets)]
+    return [test.test.rpartition("::")[2] for test in catalogue(inherited_course(), targets)]
 
 
 def test_a_comment_may_follow_the_suite(write):
@@ -63,10 +63,10 @@ def test_a_comment_may_follow_the_suite(write):
 def test_a_test_that_cannot_be_graded_is_refused_by_name(write, tmp_path, file, text, complaint):
     path = write(file, HEAD + graded("test_two") + text)
     with pytest.raises(BadUsage, match=complaint):
-        catalogue(("queue", path))
+        catalogue(inherited_course(), ("queue", path))
     if file.startswith("queue"):
         with pytest.raises(BadUsage, match=complaint):
-            handout(tmp_path / "students")
+            handout(inherited_course(), tmp_path / "students")
 
 
 def test_two_hidden_files_cannot_use_the_same_name(write):
@@ -94,7 +94,7 @@ def test_a_listing_that_fails_is_an_error(write, monkeypatch):
 
 def test_a_file_without_a_suite_is_not_run(write, tmp_path):
     with pytest.raises(BadUsage, match="is not a file of graded tests"):
-        read_tests(write("server.py", "raise SystemExit"))
+        read_tests(inherited_course(), write("server.py", "raise SystemExit"))
 
 
 def test_a_student_can_keep_unit_tests_beside_scenarios(write, tmp_path):
@@ -107,8 +107,10 @@ def test_a_student_can_keep_unit_tests_beside_scenarios(write, tmp_path):
 def test_a_stored_test_is_found_in_another_file_of_its_suite(write):
     write("queue/test_queue_more.py", HEAD + graded("test_moved") + "# async def test_gone(cluster):\n")
     old = "course/queue/test_queue.py"
-    assert current_id(f"{old}::test_moved", "queue") == "course/queue/test_queue_more.py::test_moved"
-    assert current_id(f"{old}::test_gone", "queue") is None
+    assert (
+        current_id(inherited_course(), f"{old}::test_moved", "queue") == "course/queue/test_queue_more.py::test_moved"
+    )
+    assert current_id(inherited_course(), f"{old}::test_gone", "queue") is None
 
 
 def test_an_optional_part_cannot_have_a_history_check_that_would_never_run(write):
@@ -117,12 +119,12 @@ def test_an_optional_part_cannot_have_a_history_check_that_would_never_run(write
     manifest = 'name = "bonus"\ntitle = "B"\npackage = "queue_service"\noptional = true\nhistory = "rule.py"\n'
     write("bonus/manifest.toml", manifest + 'suites = [{name = "bonus", title = "B"}]\n')
     with pytest.raises(BadUsage, match="use the `history` of queue"):
-        load_course()
+        load_course(inherited_course())
 
 
 def test_an_assignment_states_the_points_of_the_course(write, tmp_path):
     write("course.toml", 'labs = ["queue", "lab1", "lab2"]\npoints = {queue = 12, pbservice = 35}\n')
-    handout(tmp_path / "students")
+    handout(inherited_course(), tmp_path / "students")
     for package, note in (("queue_service", "`queue`: 12 points"), ("lab1_pbservice", "`pbservice`: 35 points")):
         pages = tmp_path.glob(f"students/**/{package}/README.md")
         assert [note in page.read_text() for page in pages] == [True, True]  # the second is for `lab new`

@@ -6,12 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from labs.course.grade.job import GradingJob, Running
+from labs.course import inherited_course
+from labs.course.submission import lent_labs
+from labs.grade.job import GradingJob, Running
 from labs.runner.options import lab_names
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
 from labs.scoring.results import Attempt
-from labs.support.submission import lent_labs
 from tests.commands import lab
 
 TEST = """
@@ -86,9 +87,9 @@ def test_a_harness_without_memory_ends_like_a_crash(tmp_path):
 @pytest.mark.parametrize("reference", ["", "lab2", "lab3", "lab2,lab3"])
 def test_exactly_the_named_labs_are_lent(tmp_path, reference):
     names = lab_names(reference)
-    lent = lent_labs("transactions", [tmp_path], names)
+    lent = lent_labs(inherited_course(), "transactions", [tmp_path], names)
     assert {each.name for each in lent} == {*names}
-    plan = Sandbox([], Limits(), names).plan("transactions", [tmp_path], None)
+    plan = Sandbox([], Limits(), names).plan(inherited_course(), "transactions", [tmp_path], None)
     assert [Path(folder).name for folder in plan.solutions] == [each.package for each in lent]
 
 
@@ -104,7 +105,7 @@ def test_grading_without_the_sandbox_lends_only_on_request(tmp_path, reference, 
     prepare(tmp_path, f"import lab2_kvpaxos.paxos\n{SERVES}", suite="shardmaster", package="lab3_shardkv")
     test = Attempt(f"{tmp_path}/test_it.py::test_it", "It starts", "A", "shardmaster", "lab3", "process", 1)
     job = GradingJob("x", [test], 1, None, 100.0, None, False, "all", 1.0, reference)
-    came = Running(job, tmp_path / "work", tmp_path / "run").wait()
+    came = Running(inherited_course(), job, tmp_path / "work", tmp_path / "run").wait()
     assert (came.points, came.tests[0].cause) == (0 if cause else 1, cause)
 
 
@@ -118,6 +119,6 @@ def test_essential_tests_run_first_in_a_job(tmp_path, workers):
     ids = {name: f"{tmp_path}/test_it.py::test_{name}" for name in marks}
     tests = [Attempt(ids[name], "", "A", "viewservice", "lab1", "process", 1, essential=name in "de") for name in marks]
     job = GradingJob("x", tests, workers, None, 100.0, None, False, "all", 1.0)
-    running = Running(job, tmp_path / "work", tmp_path / "run")
+    running = Running(inherited_course(), job, tmp_path / "work", tmp_path / "run")
     assert running.wait().points == 5
     assert running.attempts[0].essential

@@ -15,6 +15,7 @@ from xml.etree import ElementTree
 import pytest
 
 from labs import cli
+from labs.course import inherited_course
 from labs.processes import quota
 from labs.runner import options, suites_run
 from tests import commands
@@ -62,7 +63,7 @@ def test_options_can_be_turned_back_into_arguments(words: str) -> None:
     """Replays, `--watch` and grading turn the options back into arguments and start `lab test` with them."""
     read = cli.lab.commands["test"].make_context("test", words.split()).params
     assert (read.pop("watch"), read.pop("seconds")) == (False, None)
-    assert options.TestOptions(**read).words() == words.split()
+    assert options.TestOptions(course=inherited_course(), **read).words() == words.split()
 
 
 # --- which tests -----------------------------------------------------------------------------------------------------
@@ -80,7 +81,7 @@ def test_options_can_be_turned_back_into_arguments(words: str) -> None:
     ],
 )
 def test_a_test_is_found_by_its_name_or_title(target: str, keyword: str | None) -> None:
-    assert [test.title for test in suites_run.catalogue((target,), keyword)] == ["First backup"]
+    assert [test.title for test in suites_run.catalogue(inherited_course(), (target,), keyword)] == ["First backup"]
 
 
 def test_a_folder_given_as_a_suite_leads_to_a_hint_about_submission(lab: Lab, broken: Path) -> None:
@@ -167,7 +168,9 @@ def test_the_number_of_worker_processes(
 ) -> None:
     monkeypatch.setattr(quota, "cores", lambda: 8)
     monkeypatch.setattr(quota, "memory", lambda: math.inf)
-    assert suites_run._workers(options.TestOptions(world=world, workers=asked), tests) == shared
+    assert (
+        suites_run._workers(options.TestOptions(course=inherited_course(), world=world, workers=asked), tests) == shared
+    )
 
 
 def test_seeds_of_one_test_run_in_parallel_and_their_rate_is_shown(lab: Lab, tmp_path: Path) -> None:
@@ -263,9 +266,15 @@ def test_until_confident_repeats_a_test_until_it_is_known_to_be_reliable(lab: La
 
 
 def test_the_full_name_of_a_test_selects_only_that_test() -> None:
-    names = {each.test.rpartition("::")[2] for each in suites_run.catalogue(("pbservice",), "test_at_most_once")}
+    names = {
+        each.test.rpartition("::")[2]
+        for each in suites_run.catalogue(inherited_course(), ("pbservice",), "test_at_most_once")
+    }
     assert names == {"test_at_most_once"}
-    names = {each.test.rpartition("::")[2] for each in suites_run.catalogue(("pbservice",), "at_most_once")}
+    names = {
+        each.test.rpartition("::")[2]
+        for each in suites_run.catalogue(inherited_course(), ("pbservice",), "at_most_once")
+    }
     assert names >= {"test_at_most_once", "test_at_most_once_with_backup"}
 
 
@@ -426,4 +435,7 @@ def test_a_file_with_the_name_of_a_suite_is_ignored(tmp_path: Path, monkeypatch:
     """Staff may grade in the folder of the submissions, where a student can put such a file."""
     (tmp_path / "viewservice").touch()
     monkeypatch.chdir(tmp_path)
-    assert suites_run._find(options.TestOptions(targets=("viewservice",)))[0][0].name == "viewservice"
+    assert (
+        suites_run._find(options.TestOptions(course=inherited_course(), targets=("viewservice",)))[0][0].name
+        == "viewservice"
+    )

@@ -6,11 +6,10 @@ import shutil
 
 import pytest
 
-from labs.course.grade.journal import Journal
+from labs.course import VARIABLE, inherited_course
+from labs.grade.journal import Journal
 from labs.runner.discovery import graded_items
 from labs.runner.selection import course_tests
-from labs.support.course import VARIABLE, course
-from labs.support.suites import find_suites
 from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab, python
 
@@ -103,7 +102,7 @@ def test_own_check_judges_a_live_session(staff):
 def test_only_the_original_tests_are_graded(staff):
     words = "grade", "wrong", "--course", ".", "--out", "grades", "--no-sandbox", "--original"
     done = lab(*words, folder=staff, status=0)
-    assert [test.title for test in Journal(staff / "grades").grades["wrong"].tests] == ["Draw once"]
+    assert [test.title for test in Journal(inherited_course(), staff / "grades").grades["wrong"].tests] == ["Draw once"]
     assert "out of 100: 100 to 100, median 100" in done.stdout
     assert "(100 out of 100)" in (staff / "grades/students/wrong.html").read_text()
 
@@ -143,20 +142,30 @@ def test_only_the_chosen_tests_run(staff, settings, text, word):
 
 def test_new_points_need_no_new_runs_and_the_lab_may_move(staff):
     done = lab("grade", "wrong", "--course", ".", "--out", "grades", "--no-sandbox", "--workers=1", folder=staff)
-    assert "sold twice" in Journal(staff / "grades").grades["wrong"].for_student().tests[1].message, done.stdout
+    assert (
+        "sold twice" in Journal(inherited_course(), staff / "grades").grades["wrong"].for_student().tests[1].message
+    ), done.stdout
     shutil.move(staff / "own", staff / "moved")
     (staff / "course.toml").write_text('labs = ["moved"]\npoints = {tickets = 50, "draw::test_once" = 30}')
-    runs = Journal(staff / "grades").runs
+    runs = Journal(inherited_course(), staff / "grades").runs
     done = lab("regrade", "grades", "--points", folder=staff)
-    journal = Journal(staff / "grades")
+    journal = Journal(inherited_course(), staff / "grades")
     grade = journal.grades["wrong"]
     assert (grade.before, grade.points, grade.max_points, journal.runs) == (10, 30, 50, runs), done.stderr
 
 
 def test_a_total_is_shared_exactly_among_the_remaining_tests(settings):
     settings('essential = false\nleave_out = ["viewservice::A+"]\npoints.lab1 = 33.33')
-    items = [item for suite in find_suites("lab1") for item in graded_items(suite).values()]
-    grades = [course_tests().grade(item) for item in items if not course_tests().is_left_out(item)]
+    items = [
+        item
+        for suite in inherited_course().find_suites("lab1")
+        for item in graded_items(inherited_course(), suite).values()
+    ]
+    grades = [
+        course_tests(inherited_course()).grade(item)
+        for item in items
+        if not course_tests(inherited_course()).is_left_out(item)
+    ]
     assert {grade.part for grade in grades} == {"A", "B", "B+"}
     assert sum(grade.points for grade in grades) == pytest.approx(33.33)
     assert not any(grade.essential for grade in grades)
@@ -179,7 +188,7 @@ def test_a_total_is_shared_exactly_among_the_remaining_tests(settings):
 def test_a_mistake_in_the_course_is_explained(settings, text, error):
     settings(text)
     with pytest.raises(BadUsage, match=re.escape(error)):
-        course_tests()
+        course_tests(inherited_course())
 
 
 @pytest.mark.parametrize(
@@ -189,7 +198,7 @@ def test_a_mistake_in_the_course_is_explained(settings, text, error):
 def test_a_mistake_in_a_manifest_is_explained(staff, settings, line, error):
     (staff / "own/manifest.toml").write_text(FILES["own/manifest.toml"] + line)
     with pytest.raises(BadUsage, match=error):
-        course()
+        inherited_course()
 
 
 @pytest.mark.parametrize(
@@ -198,7 +207,7 @@ def test_a_mistake_in_a_manifest_is_explained(staff, settings, line, error):
 def test_a_mistake_in_the_own_check_is_explained(staff, settings, code, error):
     (staff / "own/unique.py").write_text(code)
     with pytest.raises(BadUsage, match=error):
-        course().history_check("ticketing")
+        inherited_course().history_check("ticketing")
 
 
 def test_plain_pytest_accepts_a_package_as_the_submission_and_reads_no_course_there(staff):

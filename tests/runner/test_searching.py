@@ -13,6 +13,7 @@ from typing import Final
 import psutil
 import pytest
 
+from labs.course import inherited_course
 from labs.processes import system
 from labs.runner import options, searching
 from labs.runner.searching import EXTRA, turns
@@ -87,7 +88,7 @@ def test_a_search_also_stops_if_it_is_interrupted_while_its_threads_start(monkey
     monkeypatch.setattr(searching, "_selected", lambda _: {})
     monkeypatch.setattr(ThreadPoolExecutor, "submit", interrupt)
     monkeypatch.setattr(system, "kill", lambda _: None)
-    search = searching._Search(options.TestOptions(world="sim"))
+    search = searching._Search(options.TestOptions(course=inherited_course(), world="sim"))
     with pytest.raises(KeyboardInterrupt):
         search.run(0.0, print)
     assert search._over, "the threads that have started would run for ever"

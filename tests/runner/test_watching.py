@@ -15,6 +15,7 @@ from uuid import uuid4
 import psutil
 import pytest
 
+from labs.course import inherited_course
 from labs.runner.watching import WatchPlan, syntax_errors, watched
 from labs.scoring.results import Attempt
 from tests.commands import LIMIT, ROOT
@@ -73,15 +74,15 @@ def test_after_a_run_without_results_nothing_runs_until_the_next_change() -> Non
 
 def test_the_tested_packages_are_watched(tmp_path: Path) -> None:
     (tmp_path / "lab3_shardkv").mkdir()
-    assert watched(None, ["lab1_pbservice"]) == [ROOT / "lab1_pbservice"]
+    assert watched(inherited_course(), None, ["lab1_pbservice"]) == [ROOT / "lab1_pbservice"]
     both = ["lab3_shardkv", "lab2_kvpaxos"]
-    assert watched(tmp_path, both) == [tmp_path / "lab3_shardkv", ROOT / "lab2_kvpaxos"], (
+    assert watched(inherited_course(), tmp_path, both) == [tmp_path / "lab3_shardkv", ROOT / "lab2_kvpaxos"], (
         "lab 3 uses the Paxos of the reference solution"
     )
     (tmp_path / "lab2_kvpaxos").mkdir()
-    assert watched(tmp_path, both) == [tmp_path / "lab3_shardkv", tmp_path / "lab2_kvpaxos"]
+    assert watched(inherited_course(), tmp_path, both) == [tmp_path / "lab3_shardkv", tmp_path / "lab2_kvpaxos"]
     (tmp_path / "lab.toml").write_text('[lab1_pbservice]\ncommand = ["sh"]\n')
-    assert watched(tmp_path, ["lab1_pbservice"]) == [tmp_path]
+    assert watched(inherited_course(), tmp_path, ["lab1_pbservice"]) == [tmp_path]
 
 
 def test_syntax_errors_are_found_without_executing_the_code(tmp_path: Path) -> None:

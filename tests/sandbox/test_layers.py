@@ -27,6 +27,7 @@ import psutil
 import pytest
 
 from labs import doctor
+from labs.course import inherited_course
 from labs.processes import files, measuring, system
 from labs.sandbox import (
     confined_forkserver,
@@ -582,7 +583,7 @@ def test_the_harness_writes_no_core_file_if_a_server_makes_it_crash(offered: Off
 
 def test_the_keeper_does_not_look_for_modules_in_the_submission(tmp_path: Path, offered: Offered) -> None:
     """The keeper is not confined, so it must not import anything from there, not even by mistake."""
-    plan = Sandbox(list(offered.values()), Limits()).plan("lab1_pbservice", [tmp_path], None)
+    plan = Sandbox(list(offered.values()), Limits()).plan(inherited_course(), "lab1_pbservice", [tmp_path], None)
     ours, theirs = socket.socketpair()
     ours.shutdown(socket.SHUT_WR)  # the keeper ends at once
 

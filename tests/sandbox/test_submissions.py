@@ -19,6 +19,7 @@ import pytest
 from common.host import CallFailed
 from common.protocol import GetView
 from labs.cluster import ServerStopped
+from labs.course import inherited_course
 from labs.processes.leftovers import Leftovers, sweep
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.layers import Layer
@@ -206,7 +207,7 @@ def test_without_the_sandbox_the_same_things_work(pry: Callable[[bool], Graded])
 def why_stopped(submission: Path, limits: str, offered: Offered) -> str:
     """Run a view service in the sandbox until it is stopped. This is much quicker than `lab test`."""
     sandbox = Sandbox([layer for layer in offered.values() if layer.name != "network"], Limits.parse(limits))
-    launcher = ConfinedLauncher(f"test-{secrets.token_hex(8)}", sandbox)
+    launcher = ConfinedLauncher(inherited_course(), f"test-{secrets.token_hex(8)}", sandbox)
 
     async def run() -> None:
         keeper = launcher.keepers.get("lab1_pbservice", [submission])

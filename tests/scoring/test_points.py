@@ -5,7 +5,7 @@ import json
 import pytest
 
 from labs.cluster.grading import GradingInfo
-from labs.course.grade import classpage, classroom, grades, studentpage
+from labs.grade import classpage, classroom, grades, studentpage
 from labs.runner.watching import WatchPlan
 from labs.scoring.points import limits, max_points, total
 from labs.scoring.results import Attempt, assume

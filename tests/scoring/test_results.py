@@ -7,12 +7,12 @@ import msgspec
 import pytest
 
 from labs.cluster.grading import GradingInfo
+from labs.course import inherited_course
 from labs.runner.failures import line_of_test, parse_traceback
 from labs.runner.one_test import GradedItem
 from labs.runner.suites_run import _status
 from labs.scoring.confidence import Policy, RunCounts
 from labs.scoring.results import Attempt, Failure, Status, folder_name, summarise, tally_of
-from labs.support.suites import SUITES
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED
 
 
@@ -180,7 +180,9 @@ async def helper() -> None:
 
 def test_a_failure_in_a_helper_is_shown_at_the_line_of_the_test() -> None:
     here = Path(__file__)
-    item = GradedItem("example_test", here, example_test, GradingInfo("Example", "A", 1, 1.0), SUITES[0])
+    item = GradedItem(
+        "example_test", here, example_test, GradingInfo("Example", "A", 1, 1.0), inherited_course().main_suites[0]
+    )
     line = example_test.__code__.co_firstlineno + 2
     text = f'Traceback (most recent call last):\n  File "{here}", line {line}, in example_test\n'
     _, frames = parse_traceback(f'{text}  File "{here}", line {line + 5}, in helper\nAssertionError: no\n')

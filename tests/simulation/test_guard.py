@@ -14,10 +14,10 @@ from echo_lab import mischief
 from echo_lab.roles import Echo, Misbehave
 from plays import passes, play
 
+from labs.course.tracebacks import is_own_code
 from labs.simulation import event_loop, guard
 from labs.simulation.one_run import Outcome
 from labs.simulation.sim_cluster import SimCluster
-from labs.support.tracebacks import is_own_code
 
 with guard.installed():  # a worker also installs the guard before it imports a lab
     importlib.reload(mischief)

@@ -5,10 +5,10 @@ from typing import Final
 
 import pytest
 
-from labs.course.mistakes import load, plant
+from labs.course import inherited_course
 from labs.debugger.schedules import Schedule
 from labs.simulation.workers import SimWorker
-from tests.commands import ROOT
+from tests.commands import ROOT, planted
 
 FOLDER: Final = ROOT / "tests" / "schedules"
 MISTAKES: Final = {
@@ -28,19 +28,16 @@ def test_each_file_has_its_mistake() -> None:
 @pytest.mark.parametrize("file", MISTAKES)
 def test_the_reference_passes(file: str) -> None:
     with SimWorker() as worker:
-        outcome = Schedule.read(FOLDER / file).play(worker)
+        outcome = Schedule.read(FOLDER / file).play(inherited_course(), worker)
     assert outcome.status == "passed", outcome.message
 
 
 @pytest.mark.parametrize("file", MISTAKES)
 def test_the_mistake_fails(file: str, tmp_path: Path) -> None:
     schedule = Schedule.read(FOLDER / file)
-    suite = schedule.item.suite
-    table = ROOT / "tests" / "mistakes" / f"{suite.lab}.py"
-    (mistake,) = (each for each in load(table) if each.name == MISTAKES[file])
-    plant(mistake, ROOT / suite.package, tmp_path)
+    planted(schedule.item(inherited_course()).suite.package, MISTAKES[file], tmp_path)
     with SimWorker() as worker:
-        outcome = schedule.play(worker, [tmp_path])
+        outcome = schedule.play(inherited_course(), worker, [tmp_path])
     assert outcome.status == "failed", (
         f"the mistake passes {file} now. The README beside it explains how to create the file again"
     )

@@ -11,10 +11,11 @@ from plays import passes
 from labs.cluster import Situation
 from labs.cluster.faults import Faults
 from labs.cluster.grading import GradingInfo
+from labs.course import inherited_course
+from labs.course.manifest import Suite
 from labs.runner import options
 from labs.runner.one_test import GradedItem, Runner
 from labs.simulation.sim_cluster import SimCluster
-from labs.support.suites import Suite
 from labs.traces.history import History
 
 HERE = Path(__file__).parent
@@ -25,7 +26,7 @@ ECHO = Suite("echo", "lab0", "echo_lab", "Echoes")
 @pytest.fixture
 def runner() -> Iterator[Runner]:
     """A runner with two processes that share the seeds."""
-    runner = Runner("test", options.TestOptions(submission=HERE), sim_workers=2)
+    runner = Runner("test", options.TestOptions(course=inherited_course(), submission=HERE), sim_workers=2)
     yield runner
     runner.close()
 

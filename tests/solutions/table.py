@@ -8,8 +8,8 @@ Language models wrote the solutions in the folders `lab*` from the assignments a
 
 from pathlib import Path
 
+from labs.course import inherited_course
 from labs.course.mistakes import Edit, load_all
-from labs.support.suites import find_suites
 from tests.solutions.variant import Variant
 
 HERE = Path(__file__).parent
@@ -72,7 +72,7 @@ def counter(file, old, new, *tests):
 
 def planted():
     """Yield the mistakes of the tables that `lab mistakes` measures."""
-    for lab, mistakes in load_all(HERE.parent / "mistakes").items():
+    for lab, mistakes in load_all(inherited_course()).items():
         for mistake in mistakes:
             expected = dict.fromkeys(mistake.caught_by, "noticed")
             yield Variant(f"{mistake.suite}-{mistake.name}", lab, mistake.edits, expected, seeds=range(1, 51))
@@ -142,10 +142,13 @@ TUTORIAL = [
 INDEPENDENT = [
     Variant(folder.name, suite.name, source=folder)
     for folder in sorted(HERE.glob("lab*"))
-    for suite in find_suites("durability" if folder.name == "lab2_registers" else folder.name.partition("_")[0])
+    for suite in inherited_course().find_suites(
+        "durability" if folder.name == "lab2_registers" else folder.name.partition("_")[0]
+    )
 ]
 TEXTBOOK = [
-    Variant("textbook", suite.name, source=HERE.parents[1] / "examples/lab2-textbook") for suite in find_suites("lab2")
+    Variant("textbook", suite.name, source=HERE.parents[1] / "examples/lab2-textbook")
+    for suite in inherited_course().find_suites("lab2")
 ]
 PLANTED = list(planted())
 VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *TUTORIAL, *INDEPENDENT, *TEXTBOOK, *PLANTED]

@@ -4,11 +4,10 @@ import re
 
 import pytest
 
+from labs.course import inherited_course
 from labs.course.mistakes import Edit, Mistake, plant
 from labs.runner.discovery import graded_items
 from labs.simulation.workers import SimWorker
-from labs.support.course import course
-from labs.support.suites import find_suites
 
 NONSENSE = """
     import inspect
@@ -73,10 +72,14 @@ CRASH = re.compile(r"\b(Key|Index|Value|Type|Attribute|Runtime|ZeroDivision)Erro
 @pytest.mark.parametrize("everything", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["some", "all"])
 @pytest.mark.parametrize(("name", "roles", "some"), CASES, ids=[f"{name}-{roles}" for name, roles, _ in CASES])
 def test_nonsense_fails_a_test_without_a_crash(name, roles, some, everything, tmp_path):
-    (suite,) = find_suites(name)
+    (suite,) = inherited_course().find_suites(name)
     edits = [Edit("roles.py", "", NONSENSE.replace("CONFUSED", repr(roles.split())))]
-    plant(Mistake("", "nonsense", "", edits, ()), course().lab_of(suite.package).solution / suite.package, tmp_path)
-    items = graded_items(suite)
+    plant(
+        Mistake("", "nonsense", "", edits, ()),
+        inherited_course().lab_of(suite.package).solution / suite.package,
+        tmp_path,
+    )
+    items = graded_items(inherited_course(), suite)
     statuses = set()
     with SimWorker() as worker:
         for test in items if everything else some.split():

@@ -6,26 +6,27 @@ from functools import cache
 
 import pytest
 
+from labs.course import inherited_course
 from labs.course.mistakes import Mistake, changed_files, plant
 from labs.runner.discovery import find_item, graded_items
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions as Options
 from labs.simulation.workers import SimWorker
-from labs.support.course import course
-from labs.support.suites import find_suites
 from tests.solutions.table import HERE, NOT_REPLICATED, QUICK, VARIANTS
 
 
 def changes(variant):
     """Return the changes of a variant, and the package to which they apply."""
-    package = find_suites(variant.suite)[0].package
-    reference = course().lab_of(package).solution
+    package = inherited_course().find_suites(variant.suite)[0].package
+    reference = inherited_course().lab_of(package).solution
     return Mistake("", variant.name, "", variant.edits, ()), (variant.source or reference) / package
 
 
 @cache
 def item_of(suite, test):
-    return graded_items(find_suites(suite)[0]).get(test) or find_item(suite, test)
+    return graded_items(inherited_course(), inherited_course().find_suites(suite)[0]).get(test) or find_item(
+        inherited_course(), suite, test
+    )
 
 
 def results(variant, item, worker, folder):
@@ -50,7 +51,9 @@ def results(variant, item, worker, folder):
 )
 def test_a_solution_gets_its_expected_results(variant, tmp_path):
     plant(*changes(variant), tmp_path / "mine")
-    tests = variant.expected or dict.fromkeys(graded_items(*find_suites(variant.suite)), "passed")
+    tests = variant.expected or dict.fromkeys(
+        graded_items(inherited_course(), *inherited_course().find_suites(variant.suite)), "passed"
+    )
     with SimWorker() as worker:
         for test, expected in tests.items():
             with closing(results(variant, item_of(variant.suite, test), worker, tmp_path / "mine")) as runs:

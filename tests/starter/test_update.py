@@ -7,10 +7,11 @@ from typing import Final
 
 import pytest
 
-from labs.course.grade import intake
-from labs.course.handout import handout
+from labs.archives import unpacking
+from labs.course import inherited_course
 from labs.course.version import version
-from labs.starter import unpacking
+from labs.grade import intake
+from labs.handout import handout
 from labs.starter.update import BEFORE, apply, write_list
 from tests.commands import lab_of
 
@@ -24,7 +25,7 @@ LATER: Final = "mine/lab3_shardkv/shardkv/server.py"
 def first(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The handout at the beginning of the term."""
     folder = tmp_path_factory.mktemp("term") / "first"
-    handout(folder)
+    handout(inherited_course(), folder)
     return folder
 
 
@@ -36,7 +37,7 @@ def repository(first: Path, tmp_path: Path) -> Path:
     (folder / OWN).write_text("my code")
     (folder / "mine/lab1_pbservice/viewservice/core.py").write_text("my other code")
     (folder / "README.md").write_text("my notes")
-    (folder / "docs/asyncio.md").unlink()
+    (folder / "docs/students/asyncio.md").unlink()
     return folder
 
 
@@ -47,8 +48,8 @@ def corrected(first: Path, tmp_path: Path) -> Path:
     shutil.copytree(first, folder)
     for name in (TEST, GUIDE, OWN, LATER, "docs/new.md"):
         (folder / name).write_text("corrected")
-    (folder / "docs/traces.md").unlink()
-    (folder / "setup.cfg").write_text((folder / "setup.cfg").read_text().replace(version(), "newer"))
+    (folder / "docs/students/traces.md").unlink()
+    (folder / "setup.cfg").write_text((folder / "setup.cfg").read_text().replace(version(inherited_course()), "newer"))
     write_list(folder)
     return folder
 
@@ -82,11 +83,11 @@ def test_an_update_changes_the_handout_but_not_the_students_code(
     for name in (TEST, GUIDE, LATER, "docs/new.md"):
         assert (repository / name).read_text() == "corrected"
         assert f"changed: {name}" in done.stdout
-    assert not (repository / "docs/traces.md").exists()
+    assert not (repository / "docs/students/traces.md").exists()
     assert (repository / OWN).read_text() == "my code"
     assert "left alone, because you have changed it: mine/lab1_pbservice\n" in done.stdout
     assert (repository / "README.md").read_text() == "my notes"
-    assert f"version 0.1.0+newer (before: 0.1.0+{version()})" in done.stdout
+    assert f"version 0.1.0+newer (before: 0.1.0+{version(inherited_course())})" in done.stdout
     assert (repository / "lab").stat().st_mode & 0o100
 
     assert "To undo this" not in lab_of(repository, "update", source).stdout  # a second update has nothing to do
@@ -110,7 +111,7 @@ def test_an_official_lab_2_does_not_replace_the_students_lab_2(repository: Path,
     own = repository / "mine/lab2_kvpaxos"
     if begun:
         (own / "paxos/paxos.py").write_text("my Paxos")
-    handout(tmp_path / "later", ["lab2"])
+    handout(inherited_course(), tmp_path / "later", ["lab2"])
     apply(tmp_path / "later", repository)
     assert (repository / "lab2_kvpaxos/paxos/core.py").is_file()
     assert own.exists() == begun  # lab 3 uses the official lab 2 only if the student has none
@@ -121,11 +122,11 @@ def test_an_official_lab_2_does_not_replace_the_students_lab_2(repository: Path,
 @pytest.mark.parametrize("form", ["folder", "zip"])
 def test_a_whole_repository_is_graded_by_the_students_own_code(repository: Path, tmp_path: Path, form: str) -> None:
     """The repository can also contain an official solution, and the files from before the last update."""
-    handout(tmp_path / "later", ["lab2"])
+    handout(inherited_course(), tmp_path / "later", ["lab2"])
     assert lab_of(repository, "update", tmp_path / "later").returncode == 0
     source = repository if form == "folder" else Path(shutil.make_archive(str(tmp_path / "x"), form, repository))
-    (entry,) = intake.find([source], None)
-    unpacking.take(entry.source or source, tmp_path / "taken")
+    (entry,) = intake.find(inherited_course(), [source], None)
+    unpacking.take(inherited_course(), entry.source or source, tmp_path / "taken")
     assert {file.name for file in (tmp_path / "taken").iterdir()} == {"lab1_pbservice", "lab3_shardkv", "transactions"}
     assert (tmp_path / "taken" / OWN.removeprefix("mine/")).read_text() == "my code"
 
@@ -144,8 +145,8 @@ def test_an_invalid_handout_changes_nothing(repository: Path, tmp_path: Path) ->
 def test_lab_handout_also_updates_an_existing_handout(first: Path, tmp_path: Path) -> None:
     folder = tmp_path / "course"
     (folder / ".git").mkdir(parents=True)
-    handout(folder)
+    handout(inherited_course(), folder)
     assert contents(folder) == contents(first)
     (folder / TEST).write_text("old")
-    assert handout(folder).changed == [TEST]
+    assert handout(inherited_course(), folder).changed == [TEST]
     assert contents(folder) == contents(first)

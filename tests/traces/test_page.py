@@ -1,4 +1,4 @@
-"""Check docs/traces.md: its examples are lines of a real trace, and it describes every kind of event and field."""
+"""Check traces.md: its examples are lines of a real trace, and it describes every kind of event and field."""
 
 import re
 from pathlib import Path

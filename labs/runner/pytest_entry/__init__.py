@@ -19,7 +19,8 @@ from typing import Final
 import pytest
 
 GRADED: Final = re.compile(
-    rb"^(from|import) labs\.(cluster\.grading|graded)\b|@(\w+\.)*graded\(\s*(part|points|within)\s*=", re.MULTILINE
+    rb"^(from|import) labs\.(testing|cluster\.grading|graded)\b|@(\w+\.)*graded\(\s*(part|points|within)\s*=",
+    re.MULTILINE,
 )
 
 

@@ -6,10 +6,9 @@ synced, unless it is lost as a whole.
 
 import asyncio
 
-from labs.cluster import Clerk, Cluster
-from labs.cluster.faults import UNRELIABLE
-from labs.cluster.grading import check_appends, graded, token
-from labs.services.durability import A_MOMENT, DurableService, Notebook
+from durability_helpers import A_MOMENT, DurableService, Notebook
+
+from labs.testing import UNRELIABLE, Clerk, Cluster, check_appends, graded, token
 
 SUITE = "durability"
 

@@ -4,19 +4,12 @@ import asyncio
 from contextlib import suppress
 from itertools import count
 
-from labs.cluster import Clerk, Cluster, ServerStopped
-from labs.cluster.attack import Attack
-from labs.cluster.disks import DiskFaults
-from labs.cluster.faults import Faults
-from labs.cluster.grading import check_appends, expect_equal, graded, token
-from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, use_shared_keys
-from labs.services.durability import (
+from durability_helpers import (
     A_MOMENT,
     RECOVERY,
     SHORT_SYNC,
     DurableService,
     Notebook,
-    Remains,
     flip_bit_of,
     kill_during_sync,
     next_requests,
@@ -25,7 +18,24 @@ from labs.services.durability import (
     restart_twice,
     until_new_file,
 )
-from labs.services.paxos import Peers, part
+from paxos_helpers import Peers, part
+
+from labs.testing import (
+    A_WHILE,
+    ANSWER_WITHIN,
+    Attack,
+    Clerk,
+    Cluster,
+    DiskFaults,
+    Faults,
+    Remains,
+    ServerStopped,
+    check_appends,
+    expect_equal,
+    graded,
+    token,
+    use_shared_keys,
+)
 
 SUITE = "durability"
 

@@ -1,12 +1,9 @@
 """Servers with disks: promises, votes and executed requests after a sudden death, two restarts, or a lost disk."""
 
-from labs.cluster import Cluster
-from labs.cluster.disks import DiskFaults
-from labs.cluster.faults import Faults
-from labs.cluster.grading import graded
-from labs.cluster.operations import ANSWER_WITHIN
-from labs.services.durability import A_MOMENT, DurableService, next_step, replace_disk, restart_twice
-from labs.services.paxos import Peers, part
+from durability_helpers import A_MOMENT, DurableService, next_step, replace_disk, restart_twice
+from paxos_helpers import Peers, part
+
+from labs.testing import ANSWER_WITHIN, Cluster, DiskFaults, Faults, graded
 
 SUITE = "durability"
 

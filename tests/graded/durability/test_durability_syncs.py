@@ -1,10 +1,8 @@
 """Servers with disks: which disks have the data, and when."""
 
-from labs.cluster import Cluster
-from labs.cluster.disks import DiskFaults
-from labs.cluster.grading import graded
-from labs.cluster.operations import A_LONG_WHILE, A_WHILE
-from labs.services.durability import SLOW_SYNC, DurableService, Notebook, expect_sync
+from durability_helpers import SLOW_SYNC, DurableService, Notebook, expect_sync
+
+from labs.testing import A_LONG_WHILE, A_WHILE, Cluster, DiskFaults, graded
 
 SUITE = "durability"
 

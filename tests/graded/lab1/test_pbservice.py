@@ -8,10 +8,10 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final
 
+from pbservice_helpers import A_WHILE, Service, concurrent_appends, not_stale, two_clerks
+
 from common.protocol import DEAD_PINGS, PING_INTERVAL
-from labs.cluster import Clerk, Cluster
-from labs.cluster.grading import check_appends, expect_equal, graded, token
-from labs.services.pbservice import A_WHILE, Service, concurrent_appends, not_stale, two_clerks
+from labs.testing import Clerk, Cluster, check_appends, expect_equal, graded, token
 
 SUITE = "pbservice"
 

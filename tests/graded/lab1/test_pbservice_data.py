@@ -7,16 +7,14 @@ import asyncio
 from collections.abc import Callable, Collection
 from typing import Final
 
-from common.protocol import DEAD_PINGS, PING_INTERVAL, Ping, View
-from labs.cluster import Clerk, Cluster, NotInTime
-from labs.cluster.faults import Faults
-from labs.cluster.grading import check_appends, expect_equal, graded, token
-from labs.cluster.operations import ANSWER_WITHIN
-from labs.services.pbservice import (
+from pbservice_helpers import (
     A_WHILE,
     VIEW_WITHIN,
     Service,
 )
+
+from common.protocol import DEAD_PINGS, PING_INTERVAL, Ping, View
+from labs.testing import ANSWER_WITHIN, Clerk, Cluster, Faults, NotInTime, check_appends, expect_equal, graded, token
 
 SUITE = "pbservice"
 

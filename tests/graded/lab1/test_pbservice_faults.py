@@ -7,14 +7,7 @@ import asyncio
 import math
 from typing import Final
 
-from common.protocol import PING_INTERVAL, View
-from labs.cluster import Clerk, Cluster, NotInTime
-from labs.cluster.attack import Attack
-from labs.cluster.faults import Faults
-from labs.cluster.grading import Inconclusive, check_appends, expect_equal, graded, token
-from labs.cluster.operations import ANSWER_WITHIN, use_shared_keys
-from labs.cluster.storm import Storm
-from labs.services.pbservice import (
+from pbservice_helpers import (
     A_WHILE,
     VIEW_WITHIN,
     Service,
@@ -24,7 +17,24 @@ from labs.services.pbservice import (
     not_stale,
     two_clerks,
 )
-from labs.services.viewservice import ATTEMPTS
+from viewservice_helpers import ATTEMPTS
+
+from common.protocol import PING_INTERVAL, View
+from labs.testing import (
+    ANSWER_WITHIN,
+    Attack,
+    Clerk,
+    Cluster,
+    Faults,
+    Inconclusive,
+    NotInTime,
+    Storm,
+    check_appends,
+    expect_equal,
+    graded,
+    token,
+    use_shared_keys,
+)
 
 SUITE = "pbservice"
 

@@ -3,11 +3,10 @@
 The starting state is the same as in `test_pbservice.py`.
 """
 
+from pbservice_helpers import Service
+
 from common.protocol import PING_INTERVAL
-from labs.cluster import Cluster
-from labs.cluster.grading import graded, random_text
-from labs.cluster.operations import A_LONG_WHILE
-from labs.services.pbservice import Service
+from labs.testing import A_LONG_WHILE, Cluster, graded, random_text
 
 SUITE = "pbservice"
 

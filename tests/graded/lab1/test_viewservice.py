@@ -5,10 +5,10 @@ The servers ck1 to ck4 are simulated by the test: they send Pings and do nothing
 
 from typing import Final
 
+from viewservice_helpers import NEWEST, Players, differs, expect_view, play
+
 from common.protocol import DEAD_PINGS, View
-from labs.cluster import Cluster
-from labs.cluster.grading import expect_equal, graded
-from labs.services.viewservice import NEWEST, Players, differs, expect_view, play
+from labs.testing import Cluster, expect_equal, graded
 
 SUITE = "viewservice"
 

@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 from itertools import pairwise
 from typing import Final
 
+from viewservice_helpers import NEWEST, QUIET_ROUNDS, ROUNDS, Players, differs, expect_view, play
+
 from common.protocol import DEAD_PINGS, PING_INTERVAL, View
-from labs.cluster import Cluster
-from labs.cluster.grading import Inconclusive, expect_equal, graded, live_memory, random_text
-from labs.services.viewservice import NEWEST, QUIET_ROUNDS, ROUNDS, Players, differs, expect_view, play
+from labs.testing import Cluster, Inconclusive, expect_equal, graded, live_memory, random_text
 
 SUITE = "viewservice"
 

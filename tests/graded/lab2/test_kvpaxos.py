@@ -6,12 +6,20 @@ checked for linearizability.
 
 import asyncio
 
-from labs.cluster import Clerk, Cluster
-from labs.cluster.faults import UNRELIABLE
-from labs.cluster.grading import check_appends, expect_equal, graded, live_memory, random_text
-from labs.cluster.operations import append_tokens
-from labs.services.kvpaxos import MEGABYTE, Service, slack
-from labs.services.paxos import shows_freed_memory, until_shrunk
+from kvpaxos_helpers import MEGABYTE, Service, slack
+from paxos_helpers import shows_freed_memory, until_shrunk
+
+from labs.testing import (
+    UNRELIABLE,
+    Clerk,
+    Cluster,
+    append_tokens,
+    check_appends,
+    expect_equal,
+    graded,
+    live_memory,
+    random_text,
+)
 
 SUITE = "kvpaxos"
 

@@ -2,10 +2,20 @@
 
 import asyncio
 
-from labs.cluster import Clerk, Cluster, NotInTime
-from labs.cluster.attack import Attack
-from labs.cluster.faults import EVIL, Faults
-from labs.cluster.grading import (
+from kvpaxos_helpers import MEGABYTE, Service, slack
+from paxos_helpers import leak_limits
+
+from labs.testing import (
+    A_LONG_WHILE,
+    A_WHILE,
+    ANSWER_WITHIN,
+    EVIL,
+    Attack,
+    Clerk,
+    Cluster,
+    Faults,
+    NotInTime,
+    Storm,
     check_appends,
     expect_equal,
     graded,
@@ -14,11 +24,8 @@ from labs.cluster.grading import (
     random_text,
     token,
     until_freed,
+    use_shared_keys,
 )
-from labs.cluster.operations import A_LONG_WHILE, A_WHILE, ANSWER_WITHIN, use_shared_keys
-from labs.cluster.storm import Storm
-from labs.services.kvpaxos import MEGABYTE, Service, slack
-from labs.services.paxos import leak_limits
 
 SUITE = "kvpaxos"
 

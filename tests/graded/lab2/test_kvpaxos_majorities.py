@@ -1,8 +1,8 @@
-"""An answered write is known to a majority of the servers. The scenarios are in labs/services/majorities.py."""
+"""An answered write is known to a majority of the servers. The scenarios are in majority_scenarios.py."""
 
-from labs.cluster import Cluster
-from labs.cluster.grading import graded
-from labs.services.kvpaxos import Service
+from kvpaxos_helpers import Service
+
+from labs.testing import Cluster, graded
 
 SUITE = "kvpaxos"
 

@@ -1,10 +1,6 @@
 """The course's original tests of Paxos as a library of its own."""
 
-from common.protocol import Decided, Forgotten
-from labs.cluster import Cluster
-from labs.cluster.faults import UNRELIABLE
-from labs.cluster.grading import expect_equal, graded, live_memory, random_text
-from labs.services.paxos import (
+from paxos_helpers import (
     A_WHILE,
     DECIDE_WITHIN,
     MEGABYTE,
@@ -17,6 +13,9 @@ from labs.services.paxos import (
     slack,
     until_shrunk,
 )
+
+from common.protocol import Decided, Forgotten
+from labs.testing import UNRELIABLE, Cluster, expect_equal, graded, live_memory, random_text
 
 SUITE = "paxos"
 

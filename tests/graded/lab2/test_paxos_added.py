@@ -7,13 +7,25 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
+from paxos_helpers import A_WHILE, MEGABYTE, Peers, leak_limits, many_instances, part, slack
+
 from common.protocol import Forgotten
-from labs.cluster import CallFailed, Cluster
-from labs.cluster.attack import Attack
-from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
-from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
-from labs.cluster.storm import Storm, expect_dead
-from labs.services.paxos import A_WHILE, MEGABYTE, Peers, leak_limits, many_instances, part, slack
+from labs.testing import (
+    EVIL,
+    NONE,
+    UNRELIABLE,
+    Attack,
+    CallFailed,
+    Cluster,
+    Faults,
+    Storm,
+    expect_dead,
+    expect_equal,
+    graded,
+    live_memory,
+    random_text,
+    until_freed,
+)
 
 SUITE = "paxos"
 

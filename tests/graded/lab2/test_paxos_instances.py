@@ -1,10 +1,9 @@
 """Which instances a Paxos peer counts in Max(), and which ones it frees."""
 
+from paxos_helpers import A_WHILE, MEGABYTE, Peers, leak_limits, part, slack
+
 from common.protocol import Pending
-from labs.cluster import Cluster
-from labs.cluster.faults import Faults
-from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
-from labs.services.paxos import A_WHILE, MEGABYTE, Peers, leak_limits, part, slack
+from labs.testing import Cluster, Faults, expect_equal, graded, live_memory, random_text, until_freed
 
 SUITE = "paxos"
 

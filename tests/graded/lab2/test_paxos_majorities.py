@@ -1,8 +1,8 @@
-"""A decided value is known to a majority of the peers. The scenarios are in labs/services/majorities.py."""
+"""A decided value is known to a majority of the peers. The scenarios are in majority_scenarios.py."""
 
-from labs.cluster import Cluster
-from labs.cluster.grading import expect_equal, graded
-from labs.services.paxos import Peers
+from paxos_helpers import Peers
+
+from labs.testing import Cluster, expect_equal, graded
 
 SUITE = "paxos"
 

@@ -11,12 +11,25 @@ from collections import Counter
 from contextlib import suppress
 from typing import Final
 
-from labs.cluster import CallFailed, Cluster, NotInTime
-from labs.cluster.attack import Attack
-from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
-from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
-from labs.cluster.storm import Storm, expect_dead
-from labs.services.paxosrsm import A_WHILE, ANSWER_WITHIN, MEGABYTE, Replicas
+from paxosrsm_helpers import A_WHILE, ANSWER_WITHIN, MEGABYTE, Replicas
+
+from labs.testing import (
+    EVIL,
+    NONE,
+    UNRELIABLE,
+    Attack,
+    CallFailed,
+    Cluster,
+    Faults,
+    NotInTime,
+    Storm,
+    expect_dead,
+    expect_equal,
+    graded,
+    live_memory,
+    random_text,
+    until_freed,
+)
 
 SUITE = "paxosrsm"
 

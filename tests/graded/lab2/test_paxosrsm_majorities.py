@@ -1,8 +1,8 @@
-"""An answered operation is known to a majority of the replicas. The scenarios are in labs/services/majorities.py."""
+"""An answered operation is known to a majority of the replicas. The scenarios are in majority_scenarios.py."""
 
-from labs.cluster import Cluster
-from labs.cluster.grading import graded
-from labs.services.paxosrsm import Replicas
+from paxosrsm_helpers import Replicas
+
+from labs.testing import Cluster, graded
 
 SUITE = "paxosrsm"
 

@@ -1,16 +1,15 @@
 """The course's original tests of the sharded key/value service."""
 
-from labs.cluster import Cluster
-from labs.cluster.faults import UNRELIABLE
-from labs.cluster.grading import graded
-from labs.services.shard_scenarios import (
+from shard_scenarios import (
     GROUPS,
     append_and_move,
     join_and_leave,
     join_and_leave_with_dead_replicas,
     move_half,
 )
-from labs.services.shardkv import Service
+from shardkv_helpers import Service
+
+from labs.testing import UNRELIABLE, Cluster, graded
 
 SUITE = "shardkv"
 

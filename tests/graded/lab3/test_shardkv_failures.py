@@ -3,14 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
 
-from common.protocol import Join
-from labs.cluster import Clerk, Cluster
-from labs.cluster.attack import Attack
-from labs.cluster.faults import EVIL, Faults
-from labs.cluster.grading import expect_equal, graded
-from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, use_shared_keys
-from labs.cluster.storm import Storm
-from labs.services.shardkv import (
+from shardkv_helpers import (
     KEYS,
     LARGE,
     SETTLE_WITHIN,
@@ -23,7 +16,22 @@ from labs.services.shardkv import (
     has_state,
     shards_of,
 )
-from labs.services.shardmaster import BUSY_LOOP, expect_retries
+from shardmaster_helpers import BUSY_LOOP, expect_retries
+
+from common.protocol import Join
+from labs.testing import (
+    A_WHILE,
+    ANSWER_WITHIN,
+    EVIL,
+    Attack,
+    Clerk,
+    Cluster,
+    Faults,
+    Storm,
+    expect_equal,
+    graded,
+    use_shared_keys,
+)
 
 SUITE = "shardkv"
 

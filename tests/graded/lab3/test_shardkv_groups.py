@@ -1,9 +1,8 @@
 """Each group of the sharded service is a replicated key/value service, and needs nobody else for its own shards."""
 
-from labs.cluster import Cluster
-from labs.cluster.grading import graded, random_text
-from labs.cluster.operations import A_WHILE
-from labs.services.shardkv import KEYS, LARGE, A, B, C, Service
+from shardkv_helpers import KEYS, LARGE, A, B, C, Service
+
+from labs.testing import A_WHILE, Cluster, graded, random_text
 
 SUITE = "shardkv"
 

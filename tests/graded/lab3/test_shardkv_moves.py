@@ -2,12 +2,23 @@
 
 import asyncio
 
+from shardkv_helpers import KEYS, MEGABYTE, SETTLE_WITHIN, A, B, C, Service, shards_of
+
 from common.protocol import DEFAULT_SHARDS, Join, Move, Shards, shard_of
-from labs.cluster import Clerk, Cluster
-from labs.cluster.faults import Faults
-from labs.cluster.grading import check_appends, expect_equal, graded, live_memory, random_text, token, until_freed
-from labs.cluster.operations import A_WHILE, ANSWER_WITHIN
-from labs.services.shardkv import KEYS, MEGABYTE, SETTLE_WITHIN, A, B, C, Service, shards_of
+from labs.testing import (
+    A_WHILE,
+    ANSWER_WITHIN,
+    Clerk,
+    Cluster,
+    Faults,
+    check_appends,
+    expect_equal,
+    graded,
+    live_memory,
+    random_text,
+    token,
+    until_freed,
+)
 
 SUITE = "shardkv"
 

@@ -4,10 +4,10 @@ In the course, the first seven tests ran one after the other on the same masters
 and begins with the groups that the earlier tests left behind.
 """
 
+from shardmaster_helpers import Change, Clerk, Masters, SharedClerk, said, shown
+
 from common.protocol import DEFAULT_SHARDS, Join, Leave, Move
-from labs.cluster import Cluster
-from labs.cluster.grading import expect_equal, graded
-from labs.services.shardmaster import Change, Clerk, Masters, SharedClerk, said, shown
+from labs.testing import Cluster, expect_equal, graded
 
 SUITE = "shardmaster"
 

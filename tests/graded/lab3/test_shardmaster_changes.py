@@ -1,11 +1,9 @@
 """The shard master: which configurations it makes when clerks ask for changes, one by one or at the same time."""
 
+from shardmaster_helpers import Change, Clerk, Masters, Turns, check_shared_out, five_clerks, shown
+
 from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Join, Leave, Move
-from labs.cluster import Cluster
-from labs.cluster.faults import EVIL, UNRELIABLE
-from labs.cluster.grading import expect_equal, graded
-from labs.cluster.operations import ANSWER_WITHIN
-from labs.services.shardmaster import Change, Clerk, Masters, Turns, check_shared_out, five_clerks, shown
+from labs.testing import ANSWER_WITHIN, EVIL, UNRELIABLE, Cluster, expect_equal, graded
 
 SUITE = "shardmaster"
 

@@ -2,14 +2,7 @@
 
 import asyncio
 
-from common.protocol import DEFAULT_SHARDS, Config, Join, Leave, Move
-from labs.cluster import Cluster, NotInTime
-from labs.cluster.attack import Attack
-from labs.cluster.faults import Faults
-from labs.cluster.grading import expect_equal, graded, live_memory, random_text, until_freed
-from labs.cluster.operations import A_LONG_WHILE, A_WHILE, ANSWER_WITHIN
-from labs.cluster.storm import Storm
-from labs.services.shardmaster import (
+from shardmaster_helpers import (
     BUSY_LOOP,
     MEGABYTE,
     NEWEST,
@@ -21,6 +14,23 @@ from labs.services.shardmaster import (
     expect_retries,
     five_clerks,
     said,
+)
+
+from common.protocol import DEFAULT_SHARDS, Config, Join, Leave, Move
+from labs.testing import (
+    A_LONG_WHILE,
+    A_WHILE,
+    ANSWER_WITHIN,
+    Attack,
+    Cluster,
+    Faults,
+    NotInTime,
+    Storm,
+    expect_equal,
+    graded,
+    live_memory,
+    random_text,
+    until_freed,
 )
 
 SUITE = "shardmaster"

@@ -1,11 +1,9 @@
 """The shard master is replicated: a majority knows each answered change, and no single master is needed."""
 
+from shardmaster_helpers import Masters
+
 from common.protocol import Leave
-from labs.cluster import Cluster
-from labs.cluster.faults import Faults
-from labs.cluster.grading import expect_equal, graded
-from labs.cluster.operations import A_WHILE, ANSWER_WITHIN
-from labs.services.shardmaster import Masters
+from labs.testing import A_WHILE, ANSWER_WITHIN, Cluster, Faults, expect_equal, graded
 
 SUITE = "shardmaster"
 

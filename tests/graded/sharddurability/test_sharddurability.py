@@ -4,17 +4,16 @@ They repeat the tests of lab 3 with servers that have disks. No server restarts,
 names: stored grades refer to them. The tests with restarts are in the other files of this folder.
 """
 
-from labs.cluster import Cluster
-from labs.cluster.faults import UNRELIABLE
-from labs.cluster.grading import graded
-from labs.services.shard_scenarios import (
+from shard_scenarios import (
     GROUPS,
     append_and_move,
     join_and_leave,
     join_and_leave_with_dead_replicas,
     move_half,
 )
-from labs.services.sharddurability import DurableShards
+from sharddurability_helpers import DurableShards
+
+from labs.testing import UNRELIABLE, Cluster, graded
 
 SUITE = "sharddurability"
 

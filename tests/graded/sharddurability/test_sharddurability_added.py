@@ -2,16 +2,24 @@
 
 import asyncio
 
+from durability_helpers import RECOVERY, drop_held, rage_with_deaths
+from sharddurability_helpers import DurableShards, Stage
+from shardkv_helpers import KEYS, SETTLE_WITHIN, A, B, change_at_random, state_of
+
 from common.protocol import Query
-from labs.cluster import Cluster
-from labs.cluster.attack import Attack
-from labs.cluster.disks import DiskFaults
-from labs.cluster.faults import Faults
-from labs.cluster.grading import check_appends, expect_equal, graded, token
-from labs.cluster.operations import A_WHILE, ANSWER_WITHIN, use_shared_keys
-from labs.services.durability import RECOVERY, drop_held, rage_with_deaths
-from labs.services.sharddurability import DurableShards, Stage
-from labs.services.shardkv import KEYS, SETTLE_WITHIN, A, B, change_at_random, state_of
+from labs.testing import (
+    A_WHILE,
+    ANSWER_WITHIN,
+    Attack,
+    Cluster,
+    DiskFaults,
+    Faults,
+    check_appends,
+    expect_equal,
+    graded,
+    token,
+    use_shared_keys,
+)
 
 SUITE = "sharddurability"
 

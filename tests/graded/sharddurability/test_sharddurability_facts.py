@@ -1,13 +1,11 @@
 """The sharded service with disks: moves and executed requests after two restarts, or after lost disks."""
 
+from durability_helpers import RECOVERY, drop_held, replace_disk, restart_twice
+from sharddurability_helpers import DurableShards, Stage
+from shardkv_helpers import KEYS, A, B
+
 from common.protocol import Move, Query
-from labs.cluster import Clerk, Cluster
-from labs.cluster.faults import Faults
-from labs.cluster.grading import expect_equal, graded
-from labs.cluster.operations import A_WHILE, ANSWER_WITHIN
-from labs.services.durability import RECOVERY, drop_held, replace_disk, restart_twice
-from labs.services.sharddurability import DurableShards, Stage
-from labs.services.shardkv import KEYS, A, B
+from labs.testing import A_WHILE, ANSWER_WITHIN, Clerk, Cluster, Faults, expect_equal, graded
 
 SUITE = "sharddurability"
 

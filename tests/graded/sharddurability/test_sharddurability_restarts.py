@@ -1,13 +1,10 @@
 """The sharded service with disks: what masters and groups must have on their disks when they restart."""
 
-from labs.cluster import Clerk, Cluster
-from labs.cluster.disks import DiskFaults
-from labs.cluster.faults import UNRELIABLE
-from labs.cluster.grading import expect_equal, graded
-from labs.cluster.operations import A_WHILE, ANSWER_WITHIN
-from labs.services.durability import expect_sync
-from labs.services.sharddurability import DurableShards
-from labs.services.shardkv import KEYS, A, B
+from durability_helpers import expect_sync
+from sharddurability_helpers import DurableShards
+from shardkv_helpers import KEYS, A, B
+
+from labs.testing import A_WHILE, ANSWER_WITHIN, UNRELIABLE, Clerk, Cluster, DiskFaults, expect_equal, graded
 
 SUITE = "sharddurability"
 

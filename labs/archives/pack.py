@@ -1,0 +1,113 @@
+"""`lab pack`: make the archive that a student hands in, and read it back with the grader's code."""
+
+import ast
+import shutil
+import stat
+import time
+import zipfile
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from labs.archives import unpacking
+from labs.archives.apart import SubmissionRefused, apart
+from labs.course import Course
+from labs.course.submission import check_offered, commands, packages
+from labs.support.paths import short
+from labs.support.usage import FAILED, PASSED, BadUsage
+
+
+def pack(course: Course, lab: str, submission: Path | None, out: Path | None) -> int:
+    """Pack a lab, and return an exit status. If this raises `BadUsage`, an earlier archive stays as it is."""
+    suite = course.find_suites(lab)[0]
+    if submission is None:
+        raise BadUsage("name the folder with your code, for example with --submission mine")
+    out = out or Path(f"{suite.lab}.zip")
+    if out.suffix.lower() != ".zip":
+        raise BadUsage(f"the name of the archive must end in .zip, and {out} does not")
+    check_offered(course, submission, suite.package, "process")
+    names = {
+        path.name
+        for path in submission.iterdir()
+        if not unpacking.LEFT_OUT.search(path.name) and path.resolve() != out.resolve()
+    }
+    # We cannot know which files a program in another language needs.
+    parts, warnings = (
+        (names, []) if suite.package in commands(course, submission) else _needed(course, submission, suite.package)
+    )
+    with TemporaryDirectory() as scratch:
+        archive = Path(scratch, out.name)
+        files = (item for item in _files(submission, parts) if (submission / item.name).resolve() != out.resolve())
+        warnings += _write(files, archive)
+        try:
+            warnings += _check(course, archive, suite.package)
+        except (SubmissionRefused, BadUsage) as error:
+            raise BadUsage(" ".join([*warnings, f"Nothing was packed. The grader would say: {error}"])) from None
+        out.parent.mkdir(parents=True, exist_ok=True)
+        Path(shutil.copyfile(archive, out.with_name(f".{out.name}.new"))).replace(out)
+    print(f"Packed from {submission}: {', '.join(sorted(parts))}")
+    if others := sorted(name for name in names - parts if not name.startswith(".")):
+        print(f"Not packed, because {suite.package} does not import them: {', '.join(others)}")
+    for warning in warnings:
+        print(f"Warning: {warning}")
+    advice = "Check the warnings before you hand it in." if warnings else "Hand in this file."
+    print(f"The grader can read {out} ({out.stat().st_size:,} bytes). No tests were run. {advice}")
+    return FAILED if warnings else PASSED
+
+
+def _files(submission: Path, parts: Iterable[str]) -> Iterator[unpacking.Item]:
+    return unpacking.items(submission, tuple(f"{part}/" for part in parts))
+
+
+def _needed(course: Course, submission: Path, package: str) -> tuple[set[str], list[str]]:
+    """Return the files and folders at the top of a submission that a package needs, and their syntax errors."""
+    parts: set[str] = set()
+    errors = []
+    modules = {package, *course.borrows(package)}
+    there = {path.name for path in submission.iterdir()} - {"common", "labs"}  # the grader has its own
+    while new := {name for name in there - parts if name.removesuffix(".py") in modules}:
+        parts |= new
+        for item in _files(submission, new):
+            file = submission / item.name
+            if file.suffix == ".py" and file.is_file():
+                try:
+                    modules.update(name.partition(".")[0] for name in _imports(file))
+                except (SyntaxError, ValueError) as error:
+                    errors.append(f"Python cannot read {short(file)}: {error}. Files that it imports may be missing.")
+    return parts, errors
+
+
+def _imports(file: Path) -> Iterator[str]:
+    for node in ast.walk(ast.parse(file.read_bytes(), file)):
+        if isinstance(node, ast.Import):
+            yield from (alias.name for alias in node.names)
+        elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
+            yield node.module
+
+
+def _write(files: Iterable[unpacking.Item], archive: Path) -> list[str]:
+    """Write a zip archive. Return a warning for each file that is left out."""
+    warnings = []
+    with zipfile.ZipFile(archive, "w") as zipped:
+        for item in files:
+            content = item.open() if stat.S_ISREG(item.mode) else None
+            if content is None:
+                warnings.append(f"{item.name} is left out, because it is a link or a device. Replace it by a copy.")
+                continue
+            info = zipfile.ZipInfo(item.name, time.localtime()[:6])
+            info.external_attr = item.mode << 16
+            with content:  # one byte too many is enough for `_check` to refuse the archive
+                zipped.writestr(info, content.read(unpacking.MOST_BYTES + 1), zipfile.ZIP_DEFLATED)
+    return warnings
+
+
+def _check(course: Course, archive: Path, package: str) -> list[str]:
+    """Read an archive as `lab grade` does, and return its remarks. Raises `SubmissionRefused` or `BadUsage`."""
+    folder = archive.with_name("unpacked")
+    remark = apart(unpacking.take, course, archive, folder)
+    try:
+        packages(course, folder)
+        check_offered(course, folder, package, "process")
+    except BadUsage as error:
+        raise SubmissionRefused(str(error).replace(str(folder), archive.name)) from None
+    return [remark] if remark else []

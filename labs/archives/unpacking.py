@@ -1,0 +1,445 @@
+"""Copy or unpack a submission into a folder that has the labs at its top.
+
+Submissions are not trusted. Only regular files are written, always inside the target folder, and with names that are
+safe to print. Links and devices are left out.
+"""
+
+import hashlib
+import itertools
+import os
+import re
+import stat
+import tarfile
+import zipfile
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from pathlib import Path
+from shutil import rmtree
+from typing import IO, Final, NamedTuple, NoReturn
+
+from common import platforms
+from labs.archives.apart import SubmissionRefused, is_fault_of_machine
+from labs.course import Course
+from labs.course.submission import FILE
+from labs.starter.update import HARNESS, LIST
+from labs.support.text import readable, shown_part
+
+MOST_BYTES: Final = 100 * 2**20
+"""The greatest total size of an unpacked submission."""
+MOST_FILES: Final = 5000
+"""The greatest number of files and folders in an unpacked submission."""
+LONGEST_NAME: Final = 500
+"""The greatest length of a path, in bytes. This also limits how deeply folders are nested."""
+MOST_NESTED: Final = 3
+"""How many archives may be nested in each other."""
+MOST_SHOWN: Final = 3
+"""A message contains at most this many names of files or folders."""
+
+ENDINGS: Final = (".zip", ".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
+OTHER_ENDINGS: Final = (".rar", ".7z", ".tar.zst")
+"""Archives that cannot be unpacked here. They are recognised so that students get a clear message."""
+LEFT_OUT: Final = re.compile(
+    r"(^|/)(\.git|\.hg|\.venv|venv|__pycache__|\.mypy_cache|\.idea|__MACOSX|\.DS_Store|\._[^/]*"
+    r"|runs/(latest|\d{8}-\d{6}-\w{4}))(/|$)"
+)
+"""Paths that are not part of a student's work."""
+EVERY_PART: Final = ("",)
+"""With this value for `only`, `items` returns the files of all students in the download of a class."""
+_IMPORT: Final = re.compile(r"^[ \t]*(?:from|import) (\w+)", re.MULTILINE)
+
+
+class Item(NamedTuple):
+    """A file in an archive or a folder."""
+
+    name: str
+    """The path of the file in the target folder. It cannot lead out of this folder, and is safe to print."""
+    mode: int
+    """Its type and permissions, as in `os.stat`."""
+    open: Callable[[], IO[bytes] | None]
+
+
+def is_archive(file: Path) -> bool:
+    """Whether the file has the name of an archive."""
+    return file.name.lower().endswith(ENDINGS + OTHER_ENDINGS) and os.path.isfile(file)
+
+
+def stem(file: Path) -> str:
+    """Return the name of a file. For an archive, leave out its ending."""
+    endings = [each for each in ENDINGS + OTHER_ENDINGS if file.name.lower().endswith(each)]
+    return file.name[: -len(max(endings, key=len))] if is_archive(file) else file.name
+
+
+def take(course: Course, source: Path, target: Path, only: tuple[str, ...] = (), trusted: Path | None = None) -> str:
+    """Copy or unpack `source` into the new folder `target`. If `only` is not empty, take only these parts.
+
+    The staff have made the path `trusted`, which is by default the folder of `source`. Links below it are refused.
+
+    Return a text about files that were left out and other copies of a lab, or "". Raises `SubmissionRefused`.
+    """
+    with _opened(source, source if only else trusted or source.parent) as opened:
+        tree = _Tree(target.with_name(f"{target.name}.tree"))
+        tree.add(items(opened, only))
+    for _ in range(MOST_NESTED):
+        archives = [file for file in tree.folder.rglob("*") if is_archive(file)]
+        if not archives or _labs_in(course, tree.folder):
+            break
+        for archive in archives:
+            tree.unpack(archive)
+    labs = _labs_in(course, tree.folder)
+    _check_unused(course, tree, only, [folder for folder, _ in labs])
+    copies = _other_copies(course, tree.folder, labs)
+    for folder, name in labs or [(tree.folder, "")]:
+        (target / name).parent.mkdir(parents=True, exist_ok=True)
+        folder.rename(target / name)
+    discard(tree.folder)
+    return "; ".join(filter(None, (tree.remark(), copies)))
+
+
+def read_file(source: Path, name: str) -> bytes:
+    """Return the content of one file in a download."""
+    for item in items(source, (f"{name}/",)):
+        if file := item.open():
+            with file:
+                return file.read()
+    raise SubmissionRefused(f"{name} is missing")
+
+
+def extract(archive: Path, target: Path) -> None:
+    """Unpack an archive into the new folder `target`. Unlike `take`, this moves nothing and opens no inner archives.
+
+    Backslashes stay in the names, so that the files are exactly those that were packed.
+    """
+    _Tree(target).add(items(archive, EVERY_PART))
+
+
+def digest(folder: Path) -> str:
+    """Return the SHA-256 of the names, contents and executable bits of all files."""
+    found = hashlib.sha256()
+    for file in sorted(path for path in folder.rglob("*") if path.is_file()):
+        name, status = os.fsencode(file.relative_to(folder)), file.stat()
+        found.update(b"%d %d %d " % (len(name), status.st_size, bool(status.st_mode & stat.S_IXUSR)) + name)
+        with file.open("rb") as content:  # in pieces, so that large files do not make the grader grow
+            hashlib.file_digest(content, lambda: found)
+    return found.hexdigest()
+
+
+def discard(folder: Path) -> None:
+    """Delete a folder, if it exists."""
+    rmtree(folder, ignore_errors=True)
+
+
+# --- reading ---------------------------------------------------------------------------------------------------------
+
+
+@contextmanager
+def _opened(source: Path, trusted: Path) -> Iterator[Path]:
+    """Open `source` without following links below `trusted`. Yield a path that keeps leading to the same file.
+
+    A student could replace a part of the path by a link to the work of another student, even while we read.
+    """
+    with ExitStack() as stack:
+        descriptor = None
+        for part in (str(trusted), *Path(os.path.relpath(source, trusted)).parts):
+            flags = platforms.ONLY_THE_PLACE | (0 if descriptor is None else os.O_NOFOLLOW)
+            descriptor = os.open(part, flags, dir_fd=descriptor)
+            stack.callback(os.close, descriptor)
+            if stat.S_ISLNK(os.fstat(descriptor).st_mode):
+                raise SubmissionRefused("the submission is a symbolic link: hand in the folder or the archive itself")
+        yield Path(f"/proc/self/fd/{descriptor}") if platforms.LINUX else source
+
+
+def items(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
+    """Return the files in a folder or an archive. If `only` is not empty, return only files in these parts.
+
+    Some programs on Windows write backslashes for slashes into an archive. The download of a class is not read in
+    this way, because a student with a backslash in the name could then put files into the part of another student.
+    """
+    if source.is_dir():
+        return _in_folder(str(source), only)
+    if not source.is_file():  # opening a pipe, for example, would block forever
+        raise SubmissionRefused("there is no folder and no file: hand in a .zip of the lab's folder")
+    is_tar = not _begins_like_zip(source) and tarfile.is_tarfile(source)
+    if not is_tar and not zipfile.is_zipfile(source):
+        raise SubmissionRefused("the archive is damaged, or of a kind that cannot be unpacked: hand in a new .zip")
+    separator = "/" if only else "\\"
+    found = _in_tar(source, separator) if is_tar else _in_zip(source, separator, only)
+    return (item for item in found if _is_wanted(item.name, only))
+
+
+def _begins_like_zip(file: Path) -> bool:
+    """Whether a file has the first bytes of a zip archive.
+
+    Such a file can also be a valid tar archive. The student whose file comes first in the zip of a whole class could
+    use this trick. The tar archive would then decide which files everybody has handed in.
+    """
+    with file.open("rb") as opened:
+        return opened.read(4) == b"PK\3\4"
+
+
+def _is_wanted(name: str, only: tuple[str, ...]) -> bool:
+    return not LEFT_OUT.search(name) and (not only or f"{name}/".startswith(only))
+
+
+def _safe_name(name: str) -> str:
+    """Make a path from an archive safe to print, and keep it inside the folder with which it begins.
+
+    In the download of a class, `..` could lead into the folder of another student.
+    """
+    return readable("/".join(part for part in name.split("/") if part not in ("", ".", "..")))
+
+
+def _in_folder(path: str, only: tuple[str, ...], above: str = "", parent: int | None = None) -> Iterator[Item]:
+    """Yield the files below a folder. `parent` is the open folder that contains it, or None for the first one.
+
+    The student may still be able to replace any file or folder by a link, for example to the hidden tests. So each is
+    opened through its parent, and without following links.
+    """
+    flags = os.O_DIRECTORY | (0 if parent is None else os.O_NOFOLLOW)
+    try:
+        folder = os.open(path, flags, dir_fd=parent)
+    except OSError as error:
+        yield Item(above or Path(path).name, stat.S_IFREG, partial(_fail, error))
+        return
+    try:
+        for entry in _names_in(folder, () if above else only):
+            name = above + readable(entry)
+            if not _is_wanted(name, only):
+                continue
+            mode = os.lstat(entry, dir_fd=folder).st_mode
+            if stat.S_ISDIR(mode) and not _is_too_long(name):
+                yield from _in_folder(entry, only, f"{name}/", folder)
+            else:
+                yield Item(name, mode, partial(_read, entry, folder))
+    finally:
+        os.close(folder)
+
+
+def _names_in(folder: int, only: tuple[str, ...]) -> list[str]:
+    """Return the names in an open folder. Avoid listing a whole class to find the parts of one student."""
+    wanted = {part.partition("/")[0] for part in only}
+    are_there = wanted and all(os.access(name, os.F_OK, dir_fd=folder) for name in wanted)
+    return sorted(wanted if are_there else os.listdir(folder))  # `readable` may have changed a name
+
+
+def _read(name: str, folder: int) -> IO[bytes]:
+    return os.fdopen(os.open(name, os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder), "rb")
+
+
+def _fail(error: OSError) -> NoReturn:
+    raise error
+
+
+def _in_tar(file: Path, separator: str) -> Iterator[Item]:
+    files = set()
+    with tarfile.open(file) as archive:
+        for member in archive:
+            if member.isfile():
+                files.add(member.name)
+            if not member.isdir():
+                # A hard link to a file counts as a file. One to a symbolic link could lead to another student's work.
+                is_file = member.isfile() or (member.islnk() and member.linkname in files)
+                kind = stat.S_IFREG if is_file else stat.S_IFLNK
+                name = _safe_name(member.name.replace(separator, "/"))
+                yield Item(name, kind | member.mode & 0o777, partial(archive.extractfile, member))
+        while archive.fileobj and archive.fileobj.read(2**20):  # the checksum is only checked at the end
+            pass
+
+
+class _ZipIndex:
+    """The table of contents of the download of a class, sorted by name."""
+
+    def __init__(self, file: Path) -> None:
+        with file.open("rb") as opened:
+            self.archive = zipfile.ZipFile(opened)
+        self._infos = sorted(self.archive.infolist(), key=self._key)
+
+    @staticmethod
+    def _key(info: zipfile.ZipInfo) -> str:
+        return f"{_safe_name(_name_of(info))}/"
+
+    def below(self, parts: Iterable[str]) -> Iterator[zipfile.ZipInfo]:
+        """Yield the members in these parts."""
+        for part in parts:
+            start, end = (bisect_left(self._infos, each, key=self._key) for each in (part, part + "\U0010ffff"))
+            yield from self._infos[start:end]
+
+
+_indexes: Final[dict[tuple[int, ...], _ZipIndex]] = {}
+
+
+def remember(download: Path) -> None:
+    """Keep the table of contents of a zip file, so that `take` does not read it again for each student.
+
+    The processes of `apart` inherit it. Call this only after one of them has read the file within its limits.
+    """
+    _indexes.clear()
+    if _begins_like_zip(download):
+        _indexes[_identity(download)] = _ZipIndex(download)
+
+
+def _identity(file: Path) -> tuple[int, ...]:
+    status = file.stat()
+    return status.st_dev, status.st_ino, status.st_size, status.st_ctime_ns
+
+
+def _in_zip(file: Path, separator: str, only: tuple[str, ...]) -> Iterator[Item]:
+    index = _indexes.get(_identity(file)) if only and only != EVERY_PART else None
+    with file.open("rb") as opened:
+        archive = index.archive if index else zipfile.ZipFile(opened)
+        archive.fp = opened  # processes must not share a position in the file
+        for info in index.below(only) if index else archive.infolist():
+            if info.flag_bits & 1:
+                raise SubmissionRefused("the archive needs a password: hand in one without")
+            name = _name_of(info).replace(separator, "/")
+            if not name.endswith("/"):
+                mode = info.external_attr >> 16 or 0o755  # archives made on Windows have no mode
+                yield Item(_safe_name(name), mode, partial(archive.open, info))
+
+
+def _name_of(info: zipfile.ZipInfo) -> str:
+    """Return the name of a file in a zip archive. Some programs on macOS use UTF-8 without setting its flag."""
+    try:
+        return info.filename.encode("cp437").decode()
+    except UnicodeError:
+        return info.filename
+
+
+def _is_too_long(name: str) -> bool:
+    return len(name.encode()) > LONGEST_NAME
+
+
+# --- writing ---------------------------------------------------------------------------------------------------------
+
+
+class _Tree:
+    """Collects the files of a submission in a folder."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self._left_out: list[str] = []
+        self._files = 0
+        self._bytes = 0
+        discard(folder)
+        folder.mkdir(parents=True)
+
+    def add(self, found: Iterable[Item], below: str = "") -> None:
+        """Write these files, and note those that are left out.
+
+        Raises `SubmissionRefused` if there are too many, or if they are too large.
+        """
+        for item in found:
+            name = f"{below}{item.name}"
+            try:
+                reason = self._write(name, item)
+            except OSError as error:
+                if is_fault_of_machine(error):
+                    raise
+                reason = error.strerror or str(error)
+            if reason:
+                self.leave_out(name, reason)
+
+    def leave_out(self, name: str, reason: str, first: bool = False) -> None:
+        """Note that a file is not used. Only the first few notes are shown."""
+        self._left_out.insert(0 if first else len(self._left_out), f"{shown_part(name)} ({reason})")
+
+    def _write(self, name: str, item: Item) -> str | None:
+        """Write a file, or return the reason why it is left out."""
+        if _is_too_long(name):
+            return "its name is too long"
+        if name.startswith("/") or ".." in name.split("/"):  # `_safe_name` prevents this, but a mistake would be fatal
+            return "its name leads out of the submission"
+        content = item.open() if stat.S_IFMT(item.mode) in (0, stat.S_IFREG) else None
+        if content is None:
+            return "a link or a device"
+        with content:
+            data = content.read(MOST_BYTES - self._bytes + 1)
+        path = self.folder / name
+        new_folders = itertools.takewhile(lambda folder: not folder.exists(), path.parents)
+        self._files += 1 + sum(1 for _ in new_folders)  # an empty folder also takes space
+        self._bytes += len(data)
+        if self._files > MOST_FILES or self._bytes > MOST_BYTES:
+            most = f"{MOST_FILES:,} files and folders or {MOST_BYTES // 2**20} MiB"
+            raise SubmissionRefused(f"it has more than {most}: hand in only the lab's folder")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(data)
+        path.chmod(0o755 if item.mode & stat.S_IXUSR else 0o644)
+        return None
+
+    def unpack(self, archive: Path) -> None:
+        """Replace an archive by a folder with the same name and the archive's files."""
+        packed = archive.rename(self.folder.with_suffix(".packed"))
+        self._bytes -= packed.stat().st_size
+        self.add(items(packed), f"{archive.relative_to(self.folder)}/")
+        packed.unlink()
+
+    def remark(self) -> str:
+        """Describe the files that were left out, or return "" if there are none."""
+        more = len(self._left_out) - MOST_SHOWN
+        told = ", ".join(self._left_out[:MOST_SHOWN]) + (f" and {more} more" if more > 0 else "")
+        return f"left out: {told}" if told else ""
+
+
+def _labs_in(course: Course, tree: Path) -> list[tuple[Path, str]]:
+    """Find the folders that belong to the submission. Return each with its new name in the submission.
+
+    Usually this is one folder that contains the labs. Its content is moved to the top of the submission, so the folder
+    gets the empty name. But some students hand in the content of a lab's folder, or rename that folder. Then this
+    folder gets the name of the lab's package. Raises `SubmissionRefused` if it is not clear which folders are meant.
+    """
+    roles = [file for file in tree.rglob("roles.py") if file.is_file()]
+    found = {file.parent: name for file in roles if (name := _own_package(course, file))}
+    found |= {file.parents[1]: "" for file in roles if file.parent.name in course.packages}
+    found |= {file.parent: "" for file in tree.rglob(FILE)}
+    found = {folder: name for folder, name in found.items() if not (folder / LIST).is_file()}  # official solutions
+    ranked = sorted((len(folder.parts), name != "", folder, name) for folder, name in found.items())
+    nearest = [each[2:] for each in ranked if each[:2] == ranked[0][:2]]
+    if len({name for _, name in nearest}) < len(nearest):
+        told = ", ".join(shown_part(str(folder.relative_to(tree))) for folder, _ in nearest[:MOST_SHOWN])
+        raise SubmissionRefused(f"it has labs in several folders ({told}): hand in one of them")
+    return nearest
+
+
+def _other_copies(course: Course, tree: Path, labs: list[tuple[Path, str]]) -> str:
+    """Name the folders that have a lab but are not graded, or return "". The student may have meant one of them."""
+    used = {folder for folder, _ in labs}
+    found = sorted(file.parent for file in tree.rglob("roles.py") if file.is_file())
+    graded = [
+        folder for folder in found if folder in used or (folder.parent in used and folder.name in course.packages)
+    ]
+    packages = {folder.name for folder in graded} | {name for _, name in labs if name}
+    handouts = [folder for file in tree.rglob(str(LIST)) for folder in file.parents if folder / LIST == file]
+    official = [handout / name for handout in handouts for name in (*HARNESS, *course.packages, "examples", "runs")]
+    others = [
+        folder
+        for folder in found
+        if folder not in graded
+        and (folder.name in packages or _own_package(course, folder / "roles.py") in packages)
+        and not any(map(folder.is_relative_to, official))
+    ]
+    told = ", ".join(shown_part(str(folder.relative_to(tree))) for folder in others[:MOST_SHOWN])
+    return told and f"a second copy of a lab was not graded: {told}"
+
+
+def _check_unused(course: Course, tree: _Tree, parts: Iterable[str], used: list[Path]) -> None:
+    """Refuse a submission if a lab in one of its parts would not be graded. Note the parts that were not unpacked.
+
+    Somebody could have put a file with the name of this student beside the real one. Staff have to notice that.
+    """
+    for part in (tree.folder / each for each in parts if used):
+        if any(folder.is_relative_to(part) for folder in used):
+            continue
+        name = str(part.relative_to(tree.folder))
+        if part.is_dir() and _labs_in(course, part):
+            told = f"{shown_part(name)}, {shown_part(str(used[0].relative_to(tree.folder)))}"
+            raise SubmissionRefused(f"it has labs in several files ({told}): hand in one of them")
+        if any(map(is_archive, (part, *part.rglob("*")))):
+            tree.leave_out(name, "another file of this student has a lab", first=True)
+
+
+def _own_package(course: Course, roles: Path) -> str:
+    """Return the package that a `roles.py` belongs to, judging by its imports, or "" if they do not show it."""
+    named = _IMPORT.findall(roles.read_text(errors="replace"))
+    ours = set(named).intersection(course.packages)
+    return max(ours.difference(*map(course.borrows, ours)), default="")

@@ -1,0 +1,328 @@
+"""The links between servers: their state, and the faults that a test causes. The two worlds carry them out."""
+
+from abc import abstractmethod
+from collections.abc import (
+    AsyncIterator,
+    Callable,
+    Collection,
+    Coroutine,
+    Iterable,
+    Iterator,
+    Sequence,
+)
+from contextlib import asynccontextmanager, contextmanager
+from itertools import permutations
+from typing import Any, Final
+
+import msgspec
+
+from labs.cluster.errors import ForbiddenReply
+from labs.cluster.faults import NONE, Faults, Slowdown
+from labs.cluster.recording import Recording
+from labs.traces.recorder import Recorder
+
+CLOSED_WITHIN: Final = 0.05
+"""Seconds in which the calls that were in progress at a cut usually end."""
+ONE_WAY: Final = 0.05
+"""Seconds between the two steps of `Cluster.reconnect`."""
+
+ReplyCheck = Callable[[str, str | None, bytes | msgspec.Raw], None]
+"""Gets the name of the caller, and the error and the encoded result of a reply. Raises `ForbiddenReply`."""
+
+
+class Link(msgspec.Struct, frozen=True):
+    """The state of the one-way link from one server to another."""
+
+    up: bool = True
+    """Whether the socket file exists, so that new calls can start."""
+    tap: Faults | None = None
+    """The odds of the faults that the tap on this link causes, or None if there is no tap."""
+    held: bool = False
+    """Whether the tap holds back every request until the link is released."""
+
+
+class Held(msgspec.Struct):
+    """A request that a tap holds back."""
+
+    number: int
+    """The number of the request on this link, counted from 1 over the whole run."""
+    method: str
+    params: str
+    """The parameters as readable text."""
+
+
+class Links(Recording):
+    """The part of a `Cluster` that connects its servers."""
+
+    def __init__(self, recorder: Recorder | None) -> None:
+        super().__init__(recorder)
+        self.names: list[str] = []
+        """Every server and clerk that was ever started, in the order of their first start."""
+        self._links: dict[tuple[str, str], Link] = {}
+        self._clerks: dict[str, Collection[str] | None] = {}
+        """For each clerk, the servers that it knows, or None if it finds its servers by itself."""
+        self._taps: dict[str, Faults] = {}
+        """For each tapped server, the odds of faults on all links to it.
+
+        They also apply to servers that are started later.
+        """
+        self._restricted: dict[str, ReplyCheck] = {}
+        self._forbidden = ""
+        """A message about the first reply that was not allowed."""
+
+    def _add_links(self, name: str) -> None:
+        """Add the links between a new server and all others."""
+        others = list(self.names)
+        self.names.append(name)
+        for other in (*others, name):
+            for src, dst in ((name, other), (other, name)):
+                up = self.may_call(src, dst)
+                self._links[src, dst] = link = Link(up, self._taps.get(dst) if up and src != dst else None)
+                self._record_link(src, dst, Link(up), link)
+
+    def may_call(self, src: str, dst: str) -> bool:
+        """Whether src can call dst while no link is cut. Nobody but the harness can call a clerk.
+
+        A clerk whose arguments contain `servers` can call only these. Partitions only separate servers. So if servers
+        could call clerks, or clerks each other, a clerk could keep all data and answer from any side of a partition.
+        """
+        if src == dst:
+            return True
+        known = self._clerks.get(src)
+        return dst not in self._clerks and src not in self._restricted and (known is None or dst in known)
+
+    def restrict(self, name: str, check: ReplyCheck) -> None:
+        """Let a server call nobody, and check all its replies to servers and clerks. Call this before it starts."""
+        self._restricted[name] = check
+
+    def _check_reply(self, src: str, dst: str, error: str | None, result: bytes | msgspec.Raw) -> None:
+        """Check a reply of dst to src. The network calls this, so a failure is raised later, by `check`."""
+        if dst in self._restricted and not self._forbidden:
+            try:
+                self._restricted[dst](src, error, result)
+            except ForbiddenReply as forbidden:
+                self._forbidden = str(forbidden)
+
+    def link(self, src: str, dst: str) -> Link:
+        """Return the state of a link."""
+        return self._links[src, dst]
+
+    def cut(self, src: str, dst: str) -> None:
+        """Cut the link from src to dst: src cannot start new calls to dst. The other direction is not affected.
+
+        Calls that have already begun go on, and get their replies. Held requests stay held.
+        """
+        self._change(src, dst, up=False)
+
+    def join(self, src: str, dst: str) -> None:
+        """Let src call dst again."""
+        self._change(src, dst, up=True)
+
+    def partition(self, *groups: Iterable[str]) -> None:
+        """Join the links within each group, and cut those between the groups. Links of other servers do not change."""
+        parts = [list(group) for group in groups]
+        for number, part in enumerate(parts):
+            for src in part:
+                for other_number, other_part in enumerate(parts):
+                    for dst in other_part:
+                        self._change(src, dst, up=number == other_number)
+
+    async def cut_off(self, name: str, group: Collection[str]) -> None:
+        """Cut all links between a server and the others of its group. Wait a moment for the calls in progress."""
+        self.partition([name], [other for other in group if other != name])
+        await self.sleep(CLOSED_WITHIN)
+
+    async def reconnect(self, name: str, group: Collection[str]) -> None:
+        """Connect a server that was cut off with its group again, first only the links from it, then those to it.
+
+        Until the second step, the others cannot tell it what it has missed. So if it does not ask them, it uses its old
+        data.
+        """
+        for other in group:
+            self.join(name, other)
+        await self.sleep(ONE_WAY)
+        self.partition(group)
+
+    def heal(self) -> None:
+        """Join every link. Taps stay."""
+        for (src, dst), link in list(self._links.items()):
+            if not link.up:
+                self._change(src, dst, up=True)
+
+    def deafen(self, name: str) -> None:
+        """Cut every link to `name`, even the link from itself. It can still call other servers."""
+        for src in self.names:
+            self._change(src, name, up=False)
+
+    def undeafen(self, name: str) -> None:
+        """Let every server call `name` again."""
+        for src in self.names:
+            self._change(src, name, up=True)
+
+    def tap(self, dst: str, faults: Faults = NONE, sources: Iterable[str] | None = None) -> None:
+        """Put a tap with these odds on the links to `dst` from `sources`.
+
+        If `sources` is None, tap the links from all servers, even from servers that are started later. Taps count
+        requests, even if they cause no faults. A server's link to itself is never tapped.
+        """
+        if sources is None:
+            self._taps[dst] = faults
+        for src in self.names if sources is None else sources:
+            if src != dst:
+                self._change(src, dst, tap=faults)
+
+    def untap(self, dst: str) -> None:
+        """Remove the taps from the links to `dst`, and release what they hold. The counts of the taps are kept."""
+        self._taps.pop(dst, None)
+        for src in self.names:
+            if src != dst:
+                self._change(src, dst, tap=None)
+
+    def hold(self, src: str, dst: str) -> None:
+        """Hold back all new requests from src to dst until `release`, even if src or dst dies in the meantime."""
+        self._change(src, dst, tap=self._links[src, dst].tap or NONE, held=True)
+
+    def release(self, src: str, dst: str) -> None:
+        """Let the held requests arrive, and hold back no further requests."""
+        self._change(src, dst, held=False)
+
+    @contextmanager
+    def silence(self, servers: Sequence[str]) -> Iterator[None]:
+        """Let these servers hear nothing from each other until the end of the `with` block.
+
+        Their requests are held back, and arrive afterwards. Replies to earlier requests are lost, if these requests
+        went through a tap. Otherwise two servers could still talk, by answering requests that they had kept waiting.
+        """
+        links = list(permutations(servers, 2))
+        for src, dst in links:
+            self.hold(src, dst)
+            self._slow_down(src, dst, Slowdown(is_over=True))
+        try:
+            yield
+        finally:
+            for src, dst in links:
+                self._slow_down(src, dst, None)
+                self.release(src, dst)
+
+    @asynccontextmanager
+    async def slowly(self, operation: Coroutine[Any, Any, Any], servers: Sequence[str]) -> AsyncIterator[str]:
+        """Carry out an operation, while each message between these servers takes at least 10 ms.
+
+        When the operation is done, the messages that have not arrived yet are lost, and so are all further ones until
+        the end of the `async with` block. So a test can stop a server before it can tell the others anything else. The
+        value of the `async with` is the server that has sent the most requests. If there is a leader, this is it.
+        """
+        taps = {(src, dst): self.link(src, dst).tap for src in servers for dst in servers if src != dst}
+        slowdown = Slowdown()
+        for link, tap in taps.items():
+            self._change(*link, tap=tap or NONE)
+            self._slow_down(*link, slowdown)
+        before = self.calls_among(servers)
+        try:
+            await operation
+            slowdown.is_over = True
+            yield self.busiest(before)
+            await self.sleep(slowdown.delay)  # until the taps have read everything that a dead server has sent
+        finally:
+            for link, tap in taps.items():
+                self._slow_down(*link, None)
+                self._change(*link, tap=tap)
+
+    @abstractmethod
+    def _slow_down(self, src: str, dst: str, slowdown: Slowdown | None) -> None:
+        """Begin or end a slowdown of the requests from src to dst, and of the replies to them. The link has a tap."""
+
+    @abstractmethod
+    def held(self, src: str, dst: str) -> list[Held]:
+        """Return the requests that are held back on a link, oldest first."""
+
+    def deliver(self, src: str, dst: str, number: int) -> None:
+        """Let one held request arrive, even before older ones. Raises `ValueError` if there is no such request.
+
+        The faults of the tap can still affect this request.
+        """
+        with self._if_held(src, dst, number):
+            self._deliver(src, dst, number)
+
+    def drop(self, src: str, dst: str, number: int) -> None:
+        """Drop one held request, and tell `src` that no reply will come. Raises `ValueError` as `deliver` does."""
+        with self._if_held(src, dst, number):
+            self._drop(src, dst, number)
+
+    @contextmanager
+    def _if_held(self, src: str, dst: str, number: int) -> Iterator[None]:
+        try:
+            yield
+        except KeyError:
+            there = ", ".join(str(each.number) for each in self.held(src, dst)) or "none"
+            raise ValueError(f"request {number} is not held from {src} to {dst}. Held requests: {there}.") from None
+
+    @abstractmethod
+    def _deliver(self, src: str, dst: str, number: int) -> None:
+        """Deliver a held request. Raises `KeyError` if it is not held."""
+
+    @abstractmethod
+    def _drop(self, src: str, dst: str, number: int) -> None:
+        """Drop a held request. Raises `KeyError` if it is not held."""
+
+    @abstractmethod
+    def calls(self, dst: str, src: str = "") -> int:
+        """Return how many requests the taps on links to `dst` have counted since the start, including lost ones.
+
+        Count requests from all servers and clerks, or only from `src`.
+        """
+
+    @abstractmethod
+    def bytes_to(self, dst: str, src: str = "") -> int:
+        """Return the size of the requests that `calls` counts: their fields as MessagePack, in bytes."""
+
+    def calls_among(self, servers: Sequence[str]) -> dict[str, int]:
+        """Return for each of these servers how many requests it has sent to the others, as counted by the taps."""
+        return {name: sum(self.calls(other, name) for other in servers if other != name) for name in servers}
+
+    def busiest(self, before: dict[str, int]) -> str:
+        """Return the server that has sent the most requests since `calls_among` returned `before`."""
+        now = self.calls_among(list(before))
+        return max(now, key=lambda name: now[name] - before[name])
+
+    async def until_sent(self, src: str, dst: str, count: int, within: float) -> None:
+        """Wait until `src` has sent `count` more requests to `dst`. Raises `NotInTime`."""
+        tap = self.link(src, dst).tap
+        self._change(src, dst, tap=tap or NONE)
+        before = self.calls(dst, src)
+        try:
+            await self.until(
+                lambda: self.calls(dst, src) >= before + count, within, f"{count} more requests from {src} to {dst}"
+            )
+        finally:
+            self._change(src, dst, tap=tap)
+
+    def _relink_all(self, name: str) -> None:
+        for other in self.names:
+            if other != name:
+                self._relink(name, other)
+                self._relink(other, name)
+
+    def _change(self, src: str, dst: str, **changes: Any) -> None:
+        old = self._links[src, dst]
+        new = msgspec.structs.replace(old, **changes)
+        if new.tap is None:  # without a tap, nothing can hold requests back
+            new = Link(new.up)
+        if new != old and self.may_call(src, dst):
+            self._links[src, dst] = new
+            self._record_link(src, dst, old, new)
+            self._relink(src, dst)
+
+    @abstractmethod
+    def _relink(self, src: str, dst: str) -> None:
+        """Apply the state `self.link(src, dst)` to the real or simulated network."""
+
+    def _record_link(self, src: str, dst: str, old: Link, new: Link) -> None:
+        if self.recorder is None:
+            return
+        if new.up != old.up:
+            self.record("join" if new.up else "cut", src, dst)
+        if new.tap != old.tap:
+            self.record("tap", src, dst, text="" if new.tap is None else new.tap.in_words())
+        if new.held != old.held:
+            self.record("hold" if new.held else "release", src, dst)

@@ -1,0 +1,85 @@
+"""What a cluster writes down: the trace, and the history of its clerks."""
+
+from collections.abc import (
+    Mapping,
+)
+from dataclasses import dataclass, field
+from typing import Any
+
+from labs.cluster.timing import Timing
+from labs.traces.bodies import MOST, cut_text
+from labs.traces.events import Event, Kind
+from labs.traces.history import History, Operation
+from labs.traces.recorder import Recorder
+
+LastMessage = tuple[float, bool, type, str]
+"""When a message was sent, whether it was a reply, the type of the request, and the receiver."""
+
+
+@dataclass(slots=True)
+class MessageCounts:
+    """What the simulated network has seen. With real processes, nothing is counted."""
+
+    repeated: int = 0
+    """Requests that a clerk sent again because the reply to the first one was lost."""
+    duplicates: int = 0
+    """Requests that reached a server again because the network duplicated them."""
+    last: dict[str, LastMessage] = field(default_factory=dict)
+    """The last message of each server and clerk. Replies to the test do not count."""
+
+
+def _cut_values(values: Mapping[str, str | None]) -> dict[str, Any]:
+    """Shorten long texts for a trace, and leave out None."""
+    return {name: cut_text(value, MOST) for name, value in values.items() if value is not None}
+
+
+class Recording(Timing):
+    """The part of a `Cluster` that records."""
+
+    def __init__(self, recorder: Recorder | None) -> None:
+        self.last_answer: float | None = None
+        """When a clerk last answered an operation of the test, or None if none has."""
+        self.recorder = recorder
+        """Receives every event of the run. None if the run is not recorded, or the recording has stopped."""
+        self.recorded_until = 0.0
+        """The time when the recording was stopped."""
+        self.last_messages: dict[str, LastMessage] = {}
+        """`seen.last` at the end of the test. Afterwards, the questions of the harness may cause more messages."""
+        self.history = History()
+        """The operations of all clerks so far."""
+        self.history.on_event = self._record_operation
+        self.seen = MessageCounts()
+        """What the simulated network has counted, such as `repeated` and `duplicates`."""
+
+    def record(
+        self, kind: Kind, src: str, dst: str = "", number: int = 0, method: str = "", body: Any = None, text: str = ""
+    ) -> None:
+        """Add an event to the trace, with the current time. See `labs.traces.events.Event`."""
+        if self.recorder is not None:
+            self.recorder.add(Event(self.now(), kind, src, dst, number, method, body, text))
+
+    def stop_recording(self) -> None:
+        """End the recording, because the test is over. Calling this again does nothing."""
+        self.last_messages = self.last_messages or dict(self.seen.last)
+        if self.recorder is not None:
+            self.recorded_until = self.now()
+            self.recorder = None
+
+    def _record_operation(self, number: int, operation: Operation) -> None:
+        if operation.return_ is not None:
+            self.last_answer = self.now()
+        if self.recorder is None:
+            return
+        if operation.return_ is None:
+            asked = {"key": operation.key, "expected": operation.expected, "value": operation.value}
+            body = _cut_values(asked)
+            if operation.reads:
+                body["reads"] = [cut_text(key, MOST) for key in operation.reads]
+            if operation.writes:
+                body["writes"] = _cut_values(operation.writes)
+            self.record("call", operation.client, "", number, operation.op, body)
+        elif operation.reads:
+            self.record("answer", operation.client, "", number, operation.op, _cut_values(operation.reads))
+        else:
+            result = None if operation.result is None else cut_text(operation.result, MOST)
+            self.record("answer", operation.client, "", number, operation.op, result)

@@ -1,0 +1,135 @@
+"""Time and tasks of a test: sleep, run in the background, and wait for a condition."""
+
+import asyncio
+import inspect
+from abc import ABC, abstractmethod
+from collections.abc import (
+    Awaitable,
+    Callable,
+    Coroutine,
+)
+from typing import Any, Final, Literal, TypeVar, overload
+
+from labs.cluster.errors import NotInTime
+
+T = TypeVar("T")
+
+POLL: Final = 0.02
+"""Seconds between two checks of a condition that a test waits for."""
+BACK_OFF_AFTER: Final = 2.0
+"""Seconds after which a simulated wait may check less often. Most waits that take so long will fail."""
+BACK_OFF: Final = 0.2
+"""The pause between two checks is then this share of the time since `BACK_OFF_AFTER`."""
+CHECK_EVERY: Final = 0.1
+"""While a test waits for a task, it checks this often whether a server has ended, in seconds."""
+
+
+class Timing(ABC):
+    """The part of a `Cluster` that waits."""
+
+    world: Literal["process", "sim"]
+    """Whether the servers are real processes or simulated."""
+    patience: float
+    """On a slow machine, time limits are multiplied by this. The intervals between Pings stay the same."""
+
+    @abstractmethod
+    def check(self) -> None:
+        """Raise an error if the test has already failed, so that it need not wait any longer."""
+
+    @abstractmethod
+    def now(self) -> float:
+        """Return the seconds since the run began."""
+
+    @abstractmethod
+    async def sleep(self, seconds: float) -> None:
+        """Sleep for `seconds`."""
+
+    async def timed_sleep(self, seconds: float) -> float:
+        """Sleep, and return how many seconds too long that took because the machine was busy with other programs."""
+        began, used = self.now(), self.processor_time()
+        await self.sleep(seconds)
+        return max(0.0, self.now() - began - seconds - (self.processor_time() - used))
+
+    def processor_time(self) -> float:
+        """Return the seconds for which the servers and the harness have computed. The simulation counts none."""
+        return 0.0
+
+    def spawn(self, coroutine: Coroutine[Any, Any, T]) -> "asyncio.Task[T]":
+        """Run a coroutine of the test in the background. Await the task, or give it to `cancel`."""
+        return asyncio.get_running_loop().create_task(coroutine)
+
+    def cancel(self, *tasks: "asyncio.Task[Any]") -> None:
+        """Cancel these tasks. If one of them has already failed, raise its exception."""
+        ended = [task for task in tasks if not task.cancel() and not task.cancelled()]
+        for task in ended:
+            task.result()
+
+    async def gather(self, *coroutines: Coroutine[Any, Any, T]) -> list[T]:
+        """Run coroutines concurrently and return their results, in order. The first exception cancels the others."""
+        tasks = [self.spawn(coroutine) for coroutine in coroutines]
+        try:
+            return await asyncio.gather(*tasks)
+        finally:
+            for task in tasks:
+                task.cancel()
+
+    async def finishes(self, task: "asyncio.Task[Any]", within: float) -> bool:
+        """Whether a task ends within this many seconds. If not, it keeps running. Raises the exception of the task."""
+        deadline = self.now() + within
+        while not task.done() and self.now() < deadline:
+            self.check()
+            await asyncio.wait([task], timeout=min(CHECK_EVERY, deadline - self.now()))
+        if task.done():
+            task.result()
+            return True
+        return False
+
+    @overload
+    async def until(
+        self,
+        condition: Callable[[], Awaitable[T]],
+        within: float,
+        what: str | Callable[[], str],
+        every: float = POLL,
+        back_off: bool = False,
+    ) -> T: ...
+
+    @overload
+    async def until(
+        self,
+        condition: Callable[[], T],
+        within: float,
+        what: str | Callable[[], str],
+        every: float = POLL,
+        back_off: bool = False,
+    ) -> T: ...
+
+    async def until(
+        self,
+        condition: Callable[[], Awaitable[T] | T],
+        within: float,
+        what: str | Callable[[], str],
+        every: float = POLL,
+        back_off: bool = False,
+    ) -> T:
+        """Wait until `condition()` is true, and return its value.
+
+        Raises `NotInTime` if the condition is still false after `within` seconds, multiplied by `patience`. `what`
+        describes the condition in the error message. `every` is the number of seconds between two checks.
+
+        Set `back_off` if the condition stays true once it is true. A long wait in the simulation then checks less and
+        less often, so it fails sooner in real time, but it may return late. The time limit is the same.
+        """
+        started = self.now()
+        while True:
+            outcome = condition()
+            result: T = await outcome if inspect.isawaitable(outcome) else outcome
+            if result:
+                return result
+            self.check()
+            waited = self.now() - started
+            if waited >= within * self.patience:
+                said = what if isinstance(what, str) else what()
+                raise NotInTime(f"waited {within * self.patience:g} s for this: {said}")
+            longer = min((waited - BACK_OFF_AFTER) * BACK_OFF, within * self.patience - waited)
+            await self.sleep(max(every, longer) if back_off and self.world == "sim" else every)

@@ -1,0 +1,67 @@
+"""Make a failed `assert` in a test show the values that it has compared, as in `assert "ab" == "a"`."""
+
+import ast
+from typing import Final
+
+from labs.support.text import shown_part
+
+EXPLAIN: Final = "@explain"
+"""The name of `explain` in a module of tests. No Python code can use such a name."""
+
+
+def rewrite(tree: ast.Module) -> ast.Module:
+    """Return a module whose assertions note their operands, and pass them to `explain` if they fail."""
+    rewritten: ast.Module = _Assertions().visit(tree)
+    return ast.fix_missing_locations(rewritten)
+
+
+def explain(template: str, sources: list[str], values: dict[int, object], message: object = "") -> AssertionError:
+    """Return the error of a failed assertion. An operand that was not evaluated is shown as its source."""
+    words = template.split("\0")
+    words[1::2] = [shown_part(repr(values[n])) if n in values else sources[n] for n in map(int, words[1::2])]
+    return AssertionError(f"{message}\nassert {''.join(words)}".lstrip("\n"))
+
+
+class _Assertions(ast.NodeTransformer):
+    def visit_Assert(self, node: ast.Assert) -> list[ast.stmt]:
+        sources: list[str] = []
+        test, template = _noting(node.test, sources)
+        arguments = [
+            ast.Constant(ast.unparse(template)),
+            ast.List([*map(ast.Constant, sources)], ast.Load()),
+            _values(ast.Load()),
+            *filter(None, [node.msg]),
+        ]
+        failure = ast.Raise(ast.Call(ast.Name(EXPLAIN, ast.Load()), arguments, []))
+        statements = [
+            ast.Assign([_values(ast.Store())], ast.Dict([], [])),
+            ast.If(ast.UnaryOp(ast.Not(), test), [failure], []),
+            ast.Delete([_values(ast.Del())]),  # the values must not count in a test of memory
+        ]
+        return [ast.copy_location(statement, node) for statement in statements]
+
+
+def _values(context: ast.expr_context) -> ast.Name:
+    return ast.Name("@values", context)
+
+
+def _noting(node: ast.expr, sources: list[str]) -> tuple[ast.expr, ast.expr]:
+    """Return the expression with operands that note their values, and with operands that are blanks for `explain`."""
+    match node:
+        case ast.BoolOp(op, parts):
+            tests, blanks = zip(*(_noting(part, sources) for part in parts), strict=True)
+            return ast.BoolOp(op, [*tests]), ast.BoolOp(op, [*blanks])
+        case ast.UnaryOp(ast.Not(), operand):
+            test, blank = _noting(operand, sources)
+            return ast.UnaryOp(ast.Not(), test), ast.UnaryOp(ast.Not(), blank)
+        case ast.Compare(left, ops, others):
+            tests, blanks = zip(*(_operand(part, sources) for part in (left, *others)), strict=True)
+            return ast.Compare(tests[0], ops, [*tests[1:]]), ast.Compare(blanks[0], ops, [*blanks[1:]])
+    return _operand(node, sources)
+
+
+def _operand(node: ast.expr, sources: list[str]) -> tuple[ast.expr, ast.expr]:
+    number = len(sources)
+    sources.append(ast.unparse(node))
+    note = ast.Attribute(_values(ast.Load()), "setdefault", ast.Load())
+    return ast.Call(note, [ast.Constant(number), node], []), ast.Name(f"\0{number}\0", ast.Load())

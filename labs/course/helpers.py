@@ -1,0 +1,85 @@
+"""Helper modules: the files beside a lab's tests, which tests and layouts import by their plain names.
+
+The labs of the course are searched first, and then those that come with the harness. So a copy of one of our labs uses
+its own helpers, and any lab can use ours. Installed packages come before both.
+"""
+
+import ast
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from importlib.machinery import ModuleSpec
+from importlib.util import spec_from_file_location
+from pathlib import Path
+
+from labs import old_names
+from labs.support.paths import lab_folders
+
+
+def suite_files(folder: Path, suite: str) -> tuple[Path, ...]:
+    """Return the files of a suite's tests. The first one may be missing."""
+    return (folder / f"test_{suite}.py", *sorted(folder.glob(f"test_{suite}_*.py")))
+
+
+def find(name: str, folders: Sequence[Path]) -> Path | None:
+    """Return the file of a helper module. Raises `ImportError` if two of these folders have different ones."""
+    files = [file for folder in folders if (file := folder / f"{name}.py").is_file()]
+    for other in files[1:]:
+        if other.read_bytes() != files[0].read_bytes():
+            raise ImportError(f"Python cannot import both {files[0]} and {other}. Rename one of them.", name=name)
+    ours = (file for folder in lab_folders() if (file := folder / f"{name}.py").is_file())
+    return files[0] if files else next(ours, None)
+
+
+def needed_by(files: Iterable[Path], folders: Sequence[Path]) -> list[Path]:
+    """Return these files, and all helpers and reused tests that they import, directly or not."""
+    found = [file for file in files if file.is_file()]
+    for file in found:
+        found += [each for each in dict.fromkeys(_imported_by(file, folders)) if each not in found]
+    return found
+
+
+def _imported_by(file: Path, folders: Sequence[Path]) -> Iterator[Path]:
+    for node in ast.walk(ast.parse(file.read_bytes(), file)):
+        names: list[str] = []
+        match node:
+            case ast.Import():
+                names = [alias.name for alias in node.names]
+            case ast.ImportFrom(module=str(module), level=0):
+                names = [module, *(f"{module}.{alias.name}" for alias in node.names)]
+            case ast.Call(func=ast.Name("reuse") | ast.Attribute(attr="reuse"), args=[ast.Constant(str(suite)), *_]):
+                yield from reused_files(suite, folders)
+        yield from files_of(names, folders)
+
+
+def files_of(modules: Iterable[str], folders: Sequence[Path]) -> Iterator[Path]:
+    """Yield the files of those modules that are helpers. A module may have the name of an earlier release."""
+    for module in modules:
+        for name in old_names.MODULES.get(module, module).split():
+            if name.isidentifier() and name not in sys.stdlib_module_names and (file := find(name, folders)):
+                yield file
+
+
+def reused_files(suite: str, folders: Sequence[Path]) -> tuple[Path, ...]:
+    """Return the files of the suite with this name, or none if there is no such suite."""
+    first = find(f"test_{suite}", folders)
+    return suite_files(first.parent, suite) if first else ()
+
+
+class _Finder:
+    """A finder for `sys.meta_path`."""
+
+    folders: Sequence[Path] = ()
+
+    def find_spec(self, fullname: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        file = find(fullname, self.folders) if path is None else None
+        return spec_from_file_location(fullname, file) if file else None
+
+
+FINDER = _Finder()
+
+
+def install(folders: Sequence[Path] | None = None) -> None:
+    """Let this process import the helpers in these folders, and ours. With None, the folders stay as they are."""
+    FINDER.folders = FINDER.folders if folders is None else folders
+    if FINDER not in sys.meta_path:
+        sys.meta_path.append(FINDER)

@@ -1,0 +1,160 @@
+"""A lab, as its `manifest.toml` describes it. docs/authors/own-lab.md explains how to write one."""
+
+import os
+import tomllib
+import traceback
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+from types import ModuleType
+from typing import Annotated, Any, Final, TypeVar
+
+import msgspec
+
+from labs import old_names
+from labs.course.helpers import suite_files
+from labs.course.loading import load_module
+from labs.support.paths import packages_folder
+from labs.support.usage import BadUsage
+
+MANIFEST: Final = "manifest.toml"
+S = TypeVar("S", bound=msgspec.Struct)
+
+
+@dataclass(frozen=True, slots=True)
+class Suite:
+    """The graded tests of one service."""
+
+    name: str
+    lab: str
+    package: str
+    """The package whose servers are tested."""
+    title: str
+    folder: Path
+
+    @property
+    def files(self) -> tuple[Path, ...]:
+        """The files with its tests: `test_SUITE.py`, and every `test_SUITE_TOPIC.py` beside it."""
+        return suite_files(self.folder, self.name)
+
+
+class _SuiteTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    name: str
+    title: str
+
+
+class Lab(msgspec.Struct, frozen=True, kw_only=True):
+    """The content of a manifest.
+
+    In the file, paths start at the manifest's folder, or at `{project}`, the folder that contains the harness.
+    """
+
+    folder: Path
+    """The folder of the manifest. This is the only field that is not in the file."""
+    name: str
+    title: str
+    package: str
+    """The package that students write."""
+    suite_tables: Annotated[tuple[_SuiteTable, ...], msgspec.Meta(min_length=1)] = msgspec.field(name="suites")
+    builds_on: tuple[str, ...] = ()
+    """The names of the labs whose packages this one imports: the submission's own, or else the reference solutions."""
+    optional: bool = False
+    """Whether the tests only run if the user names them. An optional part of a lab has that lab's package."""
+    tutorial: bool = False
+    """Whether this is an example. Every course has it, and students get its solution."""
+    solution: Path
+    """The folder that contains the package of the reference solution. Students do not have that package."""
+    skeleton: Path
+    """The folder that contains the package from which students start."""
+    given: tuple[str, ...] = ()
+    """Patterns for the files of the solution's package that students get, too."""
+    assignment: tuple[str, ...] = ("README.md", "pictures/*.svg")
+    """Patterns for the files beside the manifest that `lab new` puts into the student's package."""
+    tests: Path
+    """The folder of the graded tests."""
+    messages: str = "common.protocol"
+    """The module or file with the official messages. Tests and servers import the file `x.py` as `x`."""
+    layout: str = ""
+    """The module or file that describes the lab's servers for `lab up`."""
+    history: str = ""
+    """The module or file whose `check(history)` raises `AssertionError`. By default, histories must be linearizable."""
+    mistakes: Path
+    """The folder with the tables for `lab mistakes`. Students do not get it."""
+
+    @property
+    def suites(self) -> tuple[Suite, ...]:
+        """The lab's suites, in the order in which students solve them."""
+        return tuple(Suite(table.name, self.name, self.package, table.title, self.tests) for table in self.suite_tables)
+
+    def file(self, module: str) -> Path | None:
+        """Return the file that `messages`, `layout` or `history` names, or None if it names no file."""
+        return self.folder / module if module.endswith(".py") else None
+
+    def load(self, module: str) -> ModuleType:
+        """Import the value of `messages`, `layout` or `history`. The latter two can import the messages.
+
+        Raises `BadUsage`.
+        """
+        if module != self.messages:
+            self.load(self.messages)
+        file = self.file(module)
+        try:
+            return load_module(file or module, importable=module == self.messages)
+        except Exception as error:
+            frames = traceback.extract_tb(error.__traceback__)
+            line = "".join([f", line {frame.lineno}" for frame in frames if frame.filename == str(file)][-1:])
+            raise BadUsage(f"cannot import {file or module}{line}: {type(error).__name__}: {error}") from error
+
+
+def read_lab(file: Path) -> Lab:
+    """Read a manifest. Raises `BadUsage`."""
+    lab = read_toml(file, Lab, folder=".", solution="solution", skeleton="start", tests=".", mistakes="mistakes")
+    lab = msgspec.structs.replace(lab, skeleton=old_names.skeleton(lab.skeleton, lab.package))
+    if not lab.package.isidentifier() or lab.package in ("common", "labs"):
+        raise BadUsage(f"{file}: Python cannot import a package {lab.package!r}. Choose a name such as lock_service.")
+    if not lab.name.replace("-", "_").isidentifier():
+        raise BadUsage(f"{file}: the name {lab.name!r} must be one word, such as lock.")
+    for suite in lab.suites:
+        if not suite.name.isalnum():  # an underscore ends the suite's name in test_SUITE_TOPIC.py
+            raise BadUsage(f"{file}: the name of the suite {suite.name!r} may only have letters and digits.")
+    for code in filter(None, map(lab.file, (lab.messages, lab.layout, lab.history))):
+        if not code.is_file():
+            raise BadUsage(f"{file} names {code}, but there is no such file.")
+    if (messages := lab.file(lab.messages)) and messages.stem == lab.package:
+        raise BadUsage(f"{file}: {messages.name} would hide the package. Rename it to {lab.package}_messages.py.")
+    return lab
+
+
+def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
+    """Read a file whose keys are the fields of `kind`. Raises `BadUsage`."""
+
+    def path(_: type, value: object) -> Path:
+        if not isinstance(value, str):
+            raise TypeError("Expected a path in quotes")
+        return (file.parent / value.replace("{project}", str(packages_folder()))).resolve()
+
+    try:
+        content = tomllib.loads(file.read_text(encoding="utf-8-sig"))
+        keys = [key for key in kind.__struct_encode_fields__ if key != "folder"]
+        for key in content.keys() - keys:
+            raise ValueError(f"there is no setting {key!r}. {suggestion(key, keys)}")
+        return msgspec.convert(defaults | content, kind, dec_hook=path)
+    except (OSError, ValueError, msgspec.ValidationError) as error:
+        misplaced = "unknown field" in str(error) and "$.suites" in str(error)
+        hint = ". The settings of the lab must stand above the first [[suites]]." if misplaced else ""
+        raise BadUsage(f"cannot read {file}: {error}{hint}") from None
+
+
+def course_hint(folder: Path) -> str:
+    """Return a sentence about `--course` if the folder has a manifest, or else ""."""
+    return f" For the lab that is described in {folder}, add --course {folder}." * os.path.isfile(folder / MANIFEST)
+
+
+def suggestion(wrong: str, names: Iterable[str]) -> str:
+    """Return a sentence with the name that the user may have meant, or else with some choices."""
+    from difflib import get_close_matches
+
+    choices = list(dict.fromkeys(names))
+    if close := get_close_matches(wrong, choices, n=1):
+        return f"Did you mean {close[0]!r}?"
+    return f"Choose one of {', '.join(choices[:20])}{', …' if len(choices) > 20 else '.'}"

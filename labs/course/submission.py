@@ -1,0 +1,186 @@
+"""A submission: a folder with a student's own lab packages, which are used together with the official `common`.
+
+A lab is either a Python package with a `roles.py`, or a command in any language, named in `lab.toml`:
+
+    [lab1_pbservice]
+    command = ["node", "main.mjs"]
+
+The servers of a command are started in the submission's folder, as `COMMAND… ROLE NAME NET ARGUMENTS`.
+docs/students/process-contract.md describes what they have to do.
+
+This module only finds and describes a submission. Its code is imported by `common/main.py` in real processes, and by
+`labs/simulation/worker.py` in the simulation.
+"""
+
+import json
+import os
+import shutil
+import tomllib
+from collections.abc import Collection
+from pathlib import Path
+from typing import Annotated, Any, Final, NamedTuple
+
+import msgspec
+
+from labs.course import Course, built_in
+from labs.course.manifest import Lab, course_hint
+from labs.support import paths
+from labs.support.usage import BadUsage
+
+FILE: Final = "lab.toml"
+WITHHELD: Final = "LAB_WITHHELD"
+"""The environment variable that names the packages which a keeper may import only from the submission."""
+LARGEST: Final = 8 * 2**10
+"""The maximum length of a `lab.toml`. `tomllib` can take quadratic time: half a minute for a key of 64 KiB."""
+
+
+class SubmissionCommand(NamedTuple):
+    """The command that starts the servers of a lab that is not a Python package."""
+
+    words: tuple[str, ...]
+    folder: Path
+    """The folder in which the command runs. Relative paths in the command start here."""
+
+    def line(self, role: str, name: str, net: Path, arguments: dict[str, Any]) -> list[str]:
+        """Return the command line of one server."""
+        return [*self.words, role, name, str(net), json.dumps(arguments)]
+
+    def __str__(self) -> str:
+        return " ".join(self.words)
+
+
+_Word = Annotated[str, msgspec.Meta(min_length=1, pattern=r"^[^\0]*$")]
+
+
+class _Section(msgspec.Struct, forbid_unknown_fields=True):
+    """The section of one lab in `lab.toml`."""
+
+    command: Annotated[list[_Word], msgspec.Meta(min_length=1)]
+
+
+def packages(course: Course, folder: Path) -> list[str]:
+    """Return the labs in a submission. Raises `BadUsage` if there is none, or if its `lab.toml` is invalid."""
+    if not folder.is_dir():
+        raise BadUsage(f"there is no folder {folder}. Name the folder of a submission.")
+    by_command = commands(course, folder)
+    found = [package for package in course.packages if _is_python(course, folder, package) or package in by_command]
+    if not found and (around := submission_around(course, folder)):
+        raise BadUsage(f"{folder} is the package of one lab. Name the folder that contains it: {around}")
+    if not found:
+        raise BadUsage(
+            f"there is no lab in {folder}. It needs a package ({', '.join(course.packages)}) with a roles.py, "
+            f"or a {FILE} that names a command for one.{course_hint(folder)}"
+        )
+    return found
+
+
+def submission_around(course: Course, folder: Path) -> Path | None:
+    """If `folder` is the package of a lab and no submission itself, return the submission that contains it."""
+    package = Path(os.path.abspath(folder))
+    is_package = package.name in course.packages and (package / "roles.py").is_file()
+    if (
+        not is_package
+        or (package / FILE).exists()
+        or any((package / each / "roles.py").exists() for each in course.packages)
+    ):
+        return None
+    return Path(os.path.normpath(folder / ".."))
+
+
+def commands(course: Course, folder: Path) -> dict[str, SubmissionCommand]:
+    """Return the labs that a submission starts with a command. Raises `BadUsage` if its `lab.toml` is invalid."""
+    file = folder / FILE
+    try:
+        if file.exists() and not file.is_file():  # a pipe or a device may never end
+            raise ValueError("it is not a regular file")
+        text = file.read_text(encoding="utf-8-sig")
+        if len(text) > LARGEST:
+            raise ValueError(f"it has more than {LARGEST:,} characters")
+        sections = tomllib.loads(text)
+    except FileNotFoundError:
+        return {}
+    except RecursionError:
+        raise BadUsage(f"cannot read {file}: it has too many nested brackets") from None
+    except (OSError, ValueError) as error:
+        raise BadUsage(f"cannot read {file}: {error}") from None
+    return {package: _command(course, folder, package, section) for package, section in sections.items()}
+
+
+def _command(course: Course, folder: Path, package: str, section: object) -> SubmissionCommand:
+    where = f"{folder / FILE}, [{package}]"
+    if package not in course.packages:
+        raise BadUsage(f"{where}: this is not a lab package. Choose one of {', '.join(course.packages)}.")
+    try:
+        words = msgspec.convert(section, _Section).command
+    except msgspec.ValidationError as error:
+        raise BadUsage(f'{where}: {error}. Write a list of words, as in command = ["node", "main.mjs"].') from None
+    if _is_python(course, folder, package):
+        raise BadUsage(f"{where}: there is a command, but also a {package}/roles.py. Remove one of them.")
+    # Search for the program in the same way as when a server starts: a path is relative to the submission, and a name
+    # is searched in PATH.
+    if "/" in words[0] and not _is_inside(Path(words[0]), folder):
+        raise BadUsage(
+            f"{where}: the program {words[0]!r} is outside of the submission: put it inside, or name it without a path"
+        )
+    if shutil.which(folder / words[0] if "/" in words[0] else words[0]) is None:
+        place = f"in {folder}" if "/" in words[0] else "on this machine"
+        raise BadUsage(f"{where}: there is no program {words[0]!r} {place} that can be run")
+    return SubmissionCommand(tuple(words), folder.absolute())
+
+
+def _is_inside(path: Path, folder: Path) -> bool:
+    """Whether a path stays in the folder all the way. Otherwise, the result would depend on the files of others."""
+    if path.is_absolute() or ".." in path.parts:
+        return False
+    return (folder / path).resolve().is_relative_to(folder.resolve())
+
+
+def check_offered(course: Course, folder: Path, package: str, world: str) -> None:
+    """Raise `BadUsage` unless a submission has this lab and can run it in `world` ("process", "sim" or "both")."""
+    command = commands(course, folder).get(package)
+    if command is None and not _is_python(course, folder, package):
+        raise BadUsage(
+            f"{package} is not in the submission {folder}, which has only {', '.join(packages(course, folder))}"
+        )
+    if command is not None and world != "process":
+        raise BadUsage(
+            f"the simulation runs Python only, and {package} in {folder} is a command ({command}): use --world process"
+        )
+
+
+def _is_python(course: Course, folder: Path, package: str) -> bool:
+    """Whether the submission contains the lab as a Python package. Raises `BadUsage` if Python would not find it."""
+    if not (folder / package / "roles.py").is_file():
+        return False
+    for each in (package, *course.borrows(package)):
+        if any((folder / each).glob("*.py")) and not (folder / each / "__init__.py").is_file():
+            file = folder / each / "__init__.py"
+            raise BadUsage(f"{file} is missing. Without it, Python looks for {each} elsewhere.")
+    return True
+
+
+def module_path(course: Course, submission: Path | None, package: str) -> list[Path]:
+    """Return the folders in which servers look for a lab's packages before they look beside the harness."""
+    labs = course.used_labs(package)
+    if submission is not None:
+        return [submission.absolute()]
+    return list(dict.fromkeys(lab.solution for lab in labs if lab.solution != paths.packages_folder().resolve()))
+
+
+def lent_labs(course: Course, package: str, folders: Collection[Path], lends: Collection[str]) -> list[Lab]:
+    """Return the labs whose reference solutions the servers of a package may import, if their code is in `folders`.
+
+    A submission gets only labs that it lacks, and that are named in `lends`. The reference solution gets all it needs.
+    """
+    labs = course.used_labs(package)
+    missing = [lab for lab in labs if not any((folder / lab.package).is_dir() for folder in folders)]
+    is_reference = set(folders) <= {lab.solution for lab in labs}
+    return [lab for lab in missing if is_reference or (lab.name in lends and lab.package != package)]
+
+
+def own_code() -> Path | None:
+    """Return the folder of the student's code, or None if this project contains the reference solutions."""
+    labs = [lab for lab in built_in() if not lab.tutorial]
+    if labs and all((lab.solution / lab.package).is_dir() for lab in labs):
+        return None
+    return Path(paths.short(paths.root() / "mine")) if paths.is_checkout() else Path("mine")

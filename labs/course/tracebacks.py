@@ -1,0 +1,72 @@
+"""Describe a line of code, and find the lines of a traceback that belong to a student's code."""
+
+import os
+import re
+import sys
+import sysconfig
+import traceback
+from pathlib import Path
+from types import FrameType
+from typing import Final
+
+from common.snapshot import Place
+from labs.course import built_in
+
+_ROOT: Final = str(Path(__file__).parents[2]) + os.sep
+_OWN: Final = tuple(
+    os.path.join(_ROOT, folder, "")
+    for folder in (
+        "labs/graded",
+        "labs/tutorial",
+        *(each for lab in built_in() for each in (lab.package, f"labs/{lab.name}")),
+    )
+)
+"""If tests and servers are installed in the same folder as the harness, their paths begin like this."""
+_FOREIGN: Final = (
+    os.path.dirname(os.__file__) + os.sep,
+    sysconfig.get_path("purelib") + os.sep,
+    os.path.join(_ROOT, "labs", ""),
+    os.path.join(_ROOT, "common", ""),
+    "<",
+)
+
+
+def is_own_code(file: str) -> bool:
+    """Whether a file belongs to a test or a server, and not to Python or the harness."""
+    return file.startswith(_OWN) or not file.startswith(_FOREIGN)
+
+
+def own_frame(frame: FrameType | None) -> FrameType | None:
+    """Return the first frame that belongs to a test or a server: this frame or one of its callers."""
+    while frame is not None and not is_own_code(frame.f_code.co_filename):
+        frame = frame.f_back
+    return frame
+
+
+def caller() -> str:
+    """Describe the line of a test or a server that has called the running code."""
+    frame = own_frame(sys._getframe(1))
+    return "unknown code" if frame is None else place(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name)
+
+
+def place(file: str, line: int, function: str) -> str:
+    """Describe a line of code: file, line number, function, and the text of the line."""
+    return str(Place(file, line, function).read())
+
+
+def own_traceback(error: BaseException) -> str:
+    """Return the traceback of an error and its causes, without the lines that belong to Python or the harness."""
+    return own_lines("".join(traceback.format_exception(error)))
+
+
+_FRAME: Final = re.compile(r'^([ |]*)File "(.+)", line \d+,? in .+\n?(?:\1  .*\n?)*', re.MULTILINE)
+
+
+def own_lines(text: str) -> str:
+    """Remove the lines about code of Python or the harness from a printed traceback.
+
+    If there are no other lines, keep all.
+    """
+    if not any(is_own_code(frame[2]) for frame in _FRAME.finditer(text)):
+        return text
+    return _FRAME.sub(lambda frame: frame[0] if is_own_code(frame[2]) else "", text)

@@ -1,0 +1,268 @@
+"""The grades of a class, as they are written to `results.json`."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, Literal, get_args
+
+import msgspec
+
+from labs.sandbox.layers import Name
+from labs.scoring.confidence import Policy
+from labs.scoring.points import limits, total
+from labs.scoring.results import Attempt, Points, Status, TestResult, assume, by_test, rounded, summarise
+from labs.support.text import printable, shortened
+
+VERSION: Final = 1
+"""The version of the format of `ClassResult`. Increase it when a field changes its meaning or is removed."""
+
+Outcome = Literal["graded", "timed out", "refused", "missing", "broken"]
+"""How grading one submission ended.
+
+- graded: all tests have run.
+- timed out: the time limit was reached before all tests had run. The finished tests count.
+- refused: it cannot be graded, for example because its archive is not safe to unpack, it has no lab package, or its
+  `lab.toml` is invalid.
+- missing: the student is in the roster, but has not handed in anything.
+- broken: the harness itself failed twice. This does not judge the submission. Grade it again.
+"""
+OUTCOMES: Final[Sequence[Outcome]] = get_args(Outcome)
+BROKEN: Final = "the harness failed, so the submission must be graded again"
+"""If the outcome is "broken", students see this text instead of the note."""
+
+
+class TestGrade(TestResult, kw_only=True):
+    """The result of a test of one submission, as in `lab test --json`, with details that help to understand it."""
+
+    points: Points
+    part: str
+    where: str = ""
+    """The line of the test that failed."""
+    catches: str = ""
+    """If the test failed: the mistakes that it catches, and the rules of the assignment that it checks."""
+    logs: dict[str, str] = msgspec.field(default_factory=dict)
+    """The last lines of the servers' logs, by server."""
+    ran: bool = True
+    before: Points | None = None
+    """The points before the latest `lab regrade`, if it ran this test. Otherwise None."""
+
+    @property
+    def hidden(self) -> bool:
+        """Whether this test is hidden from students."""
+        return is_hidden(self.id)
+
+    @property
+    def limits_suite(self) -> bool:
+        """Whether this result limits its suite. Otherwise, a timeout before an essential test could gain points."""
+        return super().limits_suite or (self.essential and not self.ran)
+
+    def for_student(self) -> "TestGrade":
+        """Return what students may see. If a test is hidden, they see only its title and its result."""
+        return self.without_details() if self.hidden else self
+
+    def without_details(self, message: str = "") -> "TestGrade":
+        """Return only the title and the result, with this message."""
+        # The time is left out, too: a server could wait for as many seconds as it has received of something secret.
+        return msgspec.structs.replace(self, message=message, where="", catches="", logs={}, replay="", seconds=0.0)
+
+
+class Correction(msgspec.Struct):
+    """Points that staff added by hand, or took away."""
+
+    points: Points
+    reason: str
+    """Students see it, too."""
+
+    def __str__(self) -> str:
+        return f"corrected by {self.points:+g} points: {self.reason}"
+
+
+class Grade(msgspec.Struct, kw_only=True):
+    """The grade of one submission."""
+
+    id: str
+    """The id of the student in the roster, or else the name of the folder or archive."""
+    name: str
+    """The name of the student in the roster, or else the id."""
+    folder: str
+    """The name of its folder in the output folder: the id, without characters that file names cannot have."""
+    source: str
+    """The folder or archive that was handed in."""
+    digest: str = ""
+    """SHA-256 of all files that were handed in. If it changes, the submission is graded again."""
+    outcome: Outcome
+    note: str = ""
+    """An explanation, if the outcome alone does not say everything."""
+    remark: str = ""
+    """The end of the note that is about what was handed in, and not about a run. It stays after a regrade."""
+    late: bool = False
+    """Whether it was handed in late, according to the download or the class list."""
+    team: str = ""
+    """The name of the student's team, or "". All members have the same results, but their own corrections."""
+    unmatched: bool = False
+    """Whether the work has no row in the class list, or it is unclear which work belongs to the student."""
+    points: Points
+    """The points of all tests, plus the corrections."""
+    corrections: list[Correction] = []
+    """The corrections by staff. They are kept when the submission is graded again."""
+    max_points: Points
+    before: Points | None = None
+    """The points before the last regrading, or None if there was no regrading."""
+    version: str = ""
+    """The version of the tests (`lab handout` prints it), or several versions if tests were graded again later."""
+    began: float = 0.0
+    """When its grading began, in seconds since 1970."""
+    seconds: float = 0.0
+    """How long its grading took."""
+    slot: int = 0
+    """The number of the slot in which it was graded. Each slot grades one submission at a time."""
+    missing_layers: list[Name] = []
+    """The protections of the sandbox that the machine does not support. docs/staff/sandbox.md explains them."""
+    tests: list[TestGrade]
+
+    @property
+    def remarks(self) -> str:
+        """The note, a remark if the submission was late, limits on the points, and the corrections, as one text."""
+        remarks = self.note, "handed in late" * self.late, *limits(self.tests), *map(str, self.corrections)
+        return "; ".join(filter(None, remarks))
+
+    def for_student(self) -> "Grade":
+        """Return what the student may see.
+
+        If the harness failed, the note contains its output, which may have messages of hidden tests. With hidden tests,
+        students do not see how long the grading took either.
+        """
+        note = BROKEN if self.outcome == "broken" else self.note
+        seconds = 0.0 if any(test.hidden for test in self.tests) else self.seconds
+        tests = [test.for_student() for test in self.tests]
+        return msgspec.structs.replace(self, note=note, seconds=seconds, tests=tests)
+
+    def count(self, *statuses: Status) -> int:
+        """Return how many of its tests have one of these statuses."""
+        return sum(test.status in statuses for test in self.tests)
+
+    @property
+    def needs_attention(self) -> bool:
+        """Whether the points may be wrong, for a reason that staff can remove."""
+        return bool(self.unclear) or self.harness_failed or self.unmatched
+
+    @property
+    def harness_failed(self) -> bool:
+        """Whether the harness failed, as a whole or in a test. Then the points may be too low."""
+        return self.outcome == "broken" or self.count("error") > 0
+
+    @property
+    def unclear(self) -> list[TestGrade]:
+        """The tests without a verdict."""
+        return [test for test in self.tests if test.status == "inconclusive"]
+
+
+class Effort(msgspec.Struct):
+    """How long one call of the command took, and why."""
+
+    began: float
+    seconds: float
+    submissions: int
+    """The number of graded submissions."""
+    at_once: int
+    """The number of submissions that were graded at the same time."""
+    workers: int
+    """The number of tests of each submission that ran at the same time."""
+    where: str
+    """Where the tests ran: "this machine", or the address of the cluster."""
+    busy: float | None
+    """The share of the time for which this machine's processors were busy. None if a cluster did the work."""
+    limit: str
+    """What limited the speed, in one sentence."""
+
+
+class ClassResult(msgspec.Struct):
+    """The content of `results.json`."""
+
+    version: int
+    lab: str
+    """The names of the graded labs or checkpoints. For another part of a lab, the names of its graded suites."""
+    tests: int
+    max_points: Points
+    policy: Policy
+    efforts: list[Effort]
+    """The duration of each call of the command, except calls that graded nothing."""
+    submissions: list[Grade]
+    """All grades, sorted by id."""
+    original: bool = False
+    """Whether only the tests of 2015 were graded."""
+
+    @property
+    def seconds(self) -> float:
+        """The total time of all calls of the command."""
+        return sum(effort.seconds for effort in self.efforts)
+
+    @property
+    def handed_in_points(self) -> list[Points]:
+        """The points from which statistics are made. Missing and unmatched work is left out."""
+        return [grade.points for grade in self.submissions if grade.outcome != "missing" and not grade.unmatched]
+
+
+def is_hidden(test: str) -> bool:
+    """Whether the test with this id is hidden from students. Such an id contains the whole path of the test's file."""
+    return test.startswith("/")
+
+
+def test_grades(
+    catalogue: Iterable[Attempt], attempts: Iterable[Attempt], absent: Mapping[str, str], otherwise: str
+) -> list[TestGrade]:
+    """Return an entry for each test of the catalogue, whether it ran or not.
+
+    `absent` contains a reason for each suite that is not in the submission. For all other tests that did not run, the
+    reason is `otherwise`.
+    """
+    done = {runs[0].test: runs for runs in by_test(attempts)}
+    return [
+        _ran(done[blank.test]) if blank.test in done else _did_not_run(blank, absent.get(blank.suite, otherwise))
+        for blank in catalogue
+    ]
+
+
+def _ran(attempts: list[Attempt]) -> TestGrade:
+    result = summarise(attempts)
+    failure = next((each.failure for each in attempts if each.status == result.status and each.failure), None)
+    return TestGrade(
+        **msgspec.structs.asdict(result),
+        part=attempts[0].part,
+        where=failure.where if failure else "",
+        catches=failure.catches if failure else "",
+        logs=failure.logs if failure else {},
+    )
+
+
+def _did_not_run(blank: Attempt, why: str) -> TestGrade:
+    grade = TestGrade(**msgspec.structs.asdict(assume(blank, "skipped")), part=blank.part, ran=False)
+    grade.message = why
+    return grade
+
+
+def points(tests: Iterable[TestGrade], corrections: Iterable[Correction] = ()) -> Points:
+    """Add the points of these tests and corrections. Return an `int` if the sum is a whole number."""
+    return max(0, rounded(total(tests) + sum(each.points for each in corrections)))
+
+
+def on_scale(
+    tests: Iterable[TestGrade], catalogue: Iterable[Attempt], policy: Policy, fill: bool = True
+) -> list[TestGrade]:
+    """Return these results with the order, points and essential marks of `catalogue`. No test has to run for this.
+
+    Results of other tests are dropped. With `fill`, tests without a result count as not run.
+    """
+    results = {test.id: test for test in tests}
+    scaled = []
+    for blank in (blank for blank in catalogue if fill or blank.test in results):
+        test = results.get(blank.test) or _did_not_run(blank, "it did not run")
+        if test.max_points != blank.points:
+            is_partial = policy == "weighted" and test.status in ("failed", "error")
+            share = (test.pass_rate or 0.0) if is_partial else test.status == "passed"
+            test = msgspec.structs.replace(test, points=rounded(share * blank.points), max_points=blank.points)
+        scaled.append(msgspec.structs.replace(test, essential=blank.essential))
+    return scaled
+
+
+def joined(*notes: str) -> str:
+    """Join the parts of a grade's note."""
+    return "; ".join(printable(shortened(note)) for note in notes if note)

@@ -1,0 +1,365 @@
+"""`lab grade`: grade submissions, and write all results to an output folder."""
+
+import os
+import shutil
+import sys
+import time
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+from rich.text import Text
+
+from labs.archives import unpacking
+from labs.course import VARIABLE, Course
+from labs.course.version import version
+from labs.grade import classroom, dry_run, export, intake, result_files, roster, rules, scale, submissions
+from labs.grade.columns import is_blank
+from labs.grade.entry import StudentEntry
+from labs.grade.facts import HandedIn, JournalHeader, Results, Selection, Settings, Tested, Withdrawn, Work
+from labs.grade.grader import Grader, GradingResources, terminal
+from labs.grade.grades import Grade, test_grades
+from labs.grade.journal import FILE, ColumnChosen, Journal, locked, now, resume_course
+from labs.grade.publishing import class_result, publish
+from labs.grade.submissions import Submission, files_of, take_in
+from labs.scoring.confidence import Policy
+from labs.scoring.results import Attempt
+from labs.support.paths import command, short
+from labs.support.text import visible
+from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible
+
+REPORT_EVERY: Final = 10.0
+"""During grading, wait at least this many seconds before writing the files about the whole class again."""
+
+
+@dataclass(frozen=True, slots=True)
+class GradeOptions:
+    """The options of `lab grade`."""
+
+    course: Course
+    sources: tuple[Path, ...]
+    out: Path
+    plan: GradingResources
+    roster: Path | None = None
+    lab: tuple[str, ...] = ()
+    """The labs or suites to test. If there are none, the labs that most submissions have are tested."""
+    tests: Path | None = None
+    """A folder with more tests, which students do not have."""
+    keyword: str | None = None
+    repeat: int | None = None
+    until_confident: bool = False
+    policy: Policy = "all"
+    patience: float = 1.0
+    reference: str | None = None
+    gradescope: Path | None = None
+    """The file in which Gradescope expects the results of a single submission."""
+    github: bool = False
+    """Whether to grade a single submission for GitHub Actions, as a step of a workflow."""
+    column: str | None = None
+    """The column of the class list that gets the points. None means the one of earlier calls, or else the lab's."""
+    dry_run: bool = False
+    original: bool = False
+
+
+def grade(request: GradeOptions) -> int:
+    """Grade all submissions that have no grade yet or have changed. Return the exit status. Raises `BadUsage`."""
+    for word in sys.argv[1:]:  # `lab grade *` would take a submission with the name --no-sandbox for that option
+        if word.startswith("-") and os.path.lexists(word) and request.sources != (Path(),):
+            raise BadUsage(f"{word} is both an option and a file. Name the folder of the submissions, not each of them")
+    if request.github:
+        classroom.check()
+    request = replace(request, course=resume_course(request.out) or request.course)
+    entries, has_labels = _entries(request)
+    handed_in = list(intake.real_paths(request.sources, entries))
+    entries = [_with_place(entry, request.sources) for entry in entries]
+    if request.dry_run:
+        _check_folder(request.out, handed_in)
+        return _preview(request, entries, has_labels)
+    _make_folder(request.out, handed_in)
+    with locked(request.out):
+        journal = Journal(request.course, request.out)
+        if journal.opened:  # refuse wrong options before any file is replaced
+            _announce_column(journal, request, _header(journal, request, []))
+        teams = {entry.id: entry.team for entry in entries} if has_labels else {}
+        there = [take_in(request.course, entry, request.out, journal.ledger, teams) for entry in entries]
+        if journal.opened is None:
+            header = _header(journal, request, there)
+            _announce_column(journal, request, header)
+            journal.add(header)
+        _remember_options(journal, request, [*handed_in, *intake.repositories(entries)])
+        works = _works(journal, request, there, has_labels)
+        changed = _hand_in(journal, request, works, has_labels)
+        _check_removed(journal.ledger, journal, request.out)
+        status = _run(journal, request, [work.id for work in changed if not work.digest])
+    if request.github and (only := rules.grade(journal.ledger, entries[0].id)):
+        classroom.write(only.for_student())
+    return status
+
+
+def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: bool) -> int:
+    """Show what `grade` would do, and leave the output folder alone. Return the exit status."""
+    journal = Journal(request.course, request.out)
+    there = dry_run.inspect(request.course, entries)
+    header = _header(journal, request, there)
+    works = _works(journal, request, there, has_labels).values()
+    ledger = journal.ledger.after(header, HandedIn(list(works), now()))
+    runs = dry_run.show(there, works, ledger)
+    _check_removed(ledger, journal, request.out)
+    has_column = _announce_column(journal, request, header)
+    dry_run.show_effort(request.course, runs, header, journal.grades.values(), request.plan)
+    known = journal.ledger.works
+    is_unclear = any(work.unmatched or work.doubt or not (has_labels or work.id in known) for work in works)
+    return INCONCLUSIVE if is_unclear or not has_column else PASSED
+
+
+# --- running ---------------------------------------------------------------------------------------------------------
+
+
+class _Desk:
+    """Saves each result at once, and keeps the files up to date."""
+
+    def __init__(self, journal: Journal, request: GradeOptions) -> None:
+        self.ledger = journal.ledger
+        self._journal = journal
+        self._request = request
+        self._reported = 0.0
+
+    def progress(self, run: rules.Run, attempts: list[Attempt]) -> None:
+        """Update Gradescope's file, in case it stops us. The grade is the one that a timeout would give now."""
+        name, tests = run.team[0].id, test_grades(run.tests, attempts, {}, "not run yet")
+        ended = Results("timed out", "not run yet", tests, version=version(self._journal.course))
+        grade = rules.grade(self.ledger.of([name]).after(Tested([name], ended, now())), name)
+        assert grade, "no test is lacking after a timeout"
+        grade.outcome = "graded"
+        grade.note = f"{sum(test.ran for test in grade.tests)} of {len(grade.tests)} tests have run until now"
+        result_files.write_gradescope(self._request.out, grade, self._request.gradescope)
+
+    def save(self, tested: Tested) -> list[Grade]:
+        self._journal.add(tested)
+        grades = [grade for name in tested.students if (grade := rules.grade(self.ledger, name))]
+        for grade in grades:
+            result_files.write_student(self._request.out, grade, self._request.gradescope)
+        if grades and time.monotonic() - self._reported > REPORT_EVERY:
+            self._reported = time.monotonic()
+            result_files.write_class(self._request.out, class_result(self._journal), self._journal.column)
+        return grades
+
+
+def _run(journal: Journal, request: GradeOptions, without_files: list[str]) -> int:
+    """Run the tests whose results are missing, and write all files. Return the exit status."""
+    console, earlier = terminal(), len(journal.efforts)
+    grader = Grader(request.out, journal, request.plan.or_as_before(journal), _Desk(journal, request))
+    interrupted = False
+    with interruptible():
+        try:
+            grader.run(console, [grade for name in without_files if (grade := rules.grade(journal.ledger, name))])
+        except KeyboardInterrupt:
+            interrupted = True
+        status = publish(console, request.out, journal, journal.efforts[earlier:], request.gradescope)
+    if interrupted:
+        console.print(Text("interrupted: the same command goes on from here", "red"))
+    return INTERRUPTED if interrupted else status
+
+
+# --- who has handed in what ------------------------------------------------------------------------------------------
+
+
+def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
+    """Find the submissions, and match them with the class list. Without `--roster`, use the list of earlier calls.
+
+    Also return whether they have their names and teams. They do not if the folder's list cannot be used.
+    """
+    single = request.gradescope is not None or request.github
+    journal, saved = Journal(request.course, request.out), request.out / result_files.ROSTER
+    lab = scale.name(request.course, journal.opened) if journal.opened else " ".join(request.lab)
+    known = list(journal.ledger.works), lab, request.column or journal.column
+    if request.roster or not saved.is_file():
+        return intake.find(request.course, request.sources, request.roster, single, *known), True
+    problem = "its paths are relative to its old place"
+    try:
+        if request.sources and roster.read(saved).column("path") is None:
+            return intake.find(request.course, request.sources, saved, single, *known), True
+    except BadUsage as error:  # for example, none of the submissions has a row
+        problem = str(error)
+    entries = intake.find(request.course, request.sources, None, single)
+    print(visible(f"The folder's copy of the class list is not used: {problem}"))
+    return entries, False
+
+
+def _works(journal: Journal, request: GradeOptions, there: list[Submission], has_labels: bool) -> dict[str, Work]:
+    """Return the work of the students of this call. Name each that replaces earlier work, or is no longer there.
+
+    Late work could have the name of another student.
+    """
+    found = {each.entry.id: each.work for each in there}
+    works = submissions.current(found, journal.ledger, request.sources, has_labels)
+    for name, old in journal.grades.items():
+        new = works.get(name)
+        if new is None or not old.digest:
+            continue
+        if new.digest == old.digest:
+            if found[name].digest not in ("", new.digest):
+                earlier = found[name].source
+                print(visible(f"{name}: the later work in {old.source} counts. To go back, grade a copy of {earlier}"))
+            elif found[name].is_missing and submissions.is_from(new, request.sources) and not new.team:
+                print(visible(f"{name}: {old.source} no longer has this work. It keeps its {old.points:g} points"))
+        elif new.source not in ("", old.source) and not new.unmatched:
+            print(visible(f"{name}: {new.source} replaces {old.source}, which got {old.points:g} points"))
+        else:
+            change = "the files have changed" if new.digest else "there are no files to grade any more"
+            print(visible(f"{name}: {change}. The earlier ones got {old.points:g} points"))
+    return works
+
+
+def _hand_in(journal: Journal, request: GradeOptions, works: dict[str, Work], has_labels: bool) -> list[Work]:
+    """Record this work, and drop unmatched work that is gone. Return the work that differs from the earlier."""
+    known, out = journal.ledger.works, request.out
+    for old in submissions.withdrawn(works, known, request.sources) if has_labels else ():
+        print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
+        journal.add(Withdrawn(old.id, now()))
+        (out / result_files.STUDENTS / f"{old.folder}.html").unlink(missing_ok=True)
+        (out / result_files.GRADESCOPE / f"{old.folder}.json").unlink(missing_ok=True)
+    changed = [work for name, work in works.items() if work != known.get(name)]
+    unchanged = [
+        work for name, work in {**known, **works}.items() if name in known and work.digest == known[name].digest
+    ]
+    for work in changed:
+        if work.team and work.digest and (work.id not in known or known[work.id].digest != work.digest):
+            _copy_from_team(work, unchanged, out)
+    if changed:
+        journal.add(HandedIn(changed, now()))
+    return changed
+
+
+def _copy_from_team(work: Work, unchanged: Iterable[Work], out: Path) -> None:
+    """Give a new member of a team the files that its results are from. Staff may have corrected them."""
+    for partner in unchanged:
+        if (partner.team, partner.digest) == (work.team, work.digest) and files_of(partner, out).is_dir():
+            unpacking.discard(files_of(work, out))
+            shutil.copytree(files_of(partner, out), files_of(work, out))
+            return
+
+
+# --- preparation -----------------------------------------------------------------------------------------------------
+
+
+def _check_folder(out: Path, handed_in: list[Path]) -> None:
+    if out.exists() and (not out.is_dir() or (any(out.iterdir()) and not (out / FILE).is_file())):
+        raise BadUsage(
+            f"expected a new or empty folder for --out, or one of an earlier lab grade, but {out} is neither"
+        )
+    places = (Path(os.path.realpath(out)), Path(os.path.realpath(out.parent), out.name))  # it may be a student's link
+    if any(place.is_relative_to(path) for place in places for path in handed_in):
+        raise BadUsage(
+            f"--out {out} is among the submissions, so a student could have put grades into it. Choose another folder"
+        )
+
+
+def _make_folder(out: Path, handed_in: list[Path]) -> None:
+    _check_folder(out, handed_in)
+    try:
+        out.mkdir(parents=True, exist_ok=True)
+        (out / FILE).open("ab").close()  # the next call accepts a folder with this file
+        if not (out / ".gitignore").exists():
+            (out / ".gitignore").write_text("*\n")  # grades must not get into a repository by mistake
+    except OSError as error:
+        raise BadUsage(f"cannot make the output folder: {error}") from None
+
+
+def _with_place(entry: StudentEntry, sources: tuple[Path, ...]) -> StudentEntry:
+    """Record where a student's unclear work is. Otherwise it would count as missing when late work is graded."""
+    return replace(entry, source=sources[0].absolute()) if entry.unmatched and not entry.source and sources else entry
+
+
+def _remember_options(journal: Journal, request: GradeOptions, sources: list[Path]) -> None:
+    """Record what later calls need not repeat, and the places that servers must not read."""
+    if request.column and request.column != journal.column:
+        journal.add(ColumnChosen(request.column, now()))
+    if request.plan.chosen and request.plan.chosen != journal.limits:
+        journal.add(request.plan.chosen)
+    journal.add_sources(sources)
+    if request.roster is not None:
+        journal.add_sources([request.roster.resolve()])  # it may contain other grades
+        result_files.write_roster(request.out, request.roster)
+
+
+def _check_removed(ledger: rules.Ledger, journal: Journal, out: Path) -> None:
+    if journal.removed and any(rules.to_run(ledger, stage) for stage in (rules.Stage.PUBLIC, rules.Stage.HIDDEN)):
+        raise BadUsage(
+            f"{out} was graded with tests that no longer exist, such as {min(journal.removed)}. "
+            f"First bring the class to today's tests: {command()} regrade {short(out)}"
+        )
+
+
+def _header(journal: Journal, request: GradeOptions, there: list[Submission]) -> JournalHeader:
+    """Return the settings for grading this folder. Raises `BadUsage` if it was graded with other options before.
+
+    An option that is left out has the value of the folder's first call.
+    """
+    opened = journal.opened
+    hidden = str(request.tests.resolve()) if request.tests else None
+    if opened and not request.lab and request.keyword is None and hidden is None and not request.original:
+        selection, asked = opened.selection, opened.catalogue
+    else:
+        first = (opened and opened.selection) or Selection(
+            tuple(test.lab for test in opened.catalogue) if opened else ()
+        )
+        labs = request.lab or tuple(dict.fromkeys(first.labs)) or _labs_found(request.course, there)
+        keyword, original = request.keyword or first.keyword, request.original or first.original
+        selection = Selection(labs, keyword, hidden or first.hidden, original=original)
+        asked = scale.selected(request.course, selection)
+    old = opened.settings if opened else Settings((), None, until_confident=False, policy="all", patience=1.0)
+    settings = Settings(
+        tuple(test.test for test in asked),
+        request.repeat or old.repeat,
+        request.until_confident or old.until_confident,
+        old.policy if request.policy == "all" else request.policy,
+        old.patience if request.patience == 1.0 else request.patience,
+        request.reference or old.reference,
+    )
+    header = JournalHeader(settings, asked, now(), selection, os.environ.get(VARIABLE, ""))
+    if opened:
+        scale.check_same(request.course, opened, header, request.out)
+    return opened or header
+
+
+def _announce_column(journal: Journal, request: GradeOptions, opened: JournalHeader) -> bool:
+    """Print the column that will get the points. Raises `BadUsage` if it is unclear.
+
+    A command that has graded in this folder before must still work for late work. In that case, return False instead.
+    """
+    file = request.roster or request.out / result_files.ROSTER
+    if not file.is_file():
+        if request.column:
+            raise BadUsage("--column names a column of the class list: add --roster FILE")
+        return True
+    table = roster.read(file)
+    try:
+        column = export.column(table, scale.name(request.course, opened), request.column or journal.column)
+    except BadUsage as error:
+        if request.column or journal.opened is None:
+            raise
+        print(visible(f"Column: a new one, because {error}"))
+        return False
+    details = f", out of {column.maximum:g}" if column.maximum else ""
+    if column.position is None:
+        details += ", a new one. To use an existing one, add --column NAME"
+    elif filled := sum(not is_blank(row.cells[column.position].strip()) for row in table.student_rows):
+        details += f". It has entries for {filled} of the students already"
+    print(visible(f"Column: {column.name!r}{details}"))
+    return True
+
+
+def _labs_found(course: Course, there: list[Submission]) -> tuple[str, ...]:
+    """Return the labs that most submissions have. Raises `BadUsage` if there are none.
+
+    One submission is not enough, because a student who adds a lab would then lower the percentages of all others.
+    """
+    found = [each.packages for each in there if each.packages]
+    common = [suite for suite in course.main_suites if 2 * sum(suite.package in each for each in found) > len(found)]
+    labs = tuple(dict.fromkeys(suite.lab for suite in common))
+    if not labs:
+        why = "the submissions have different labs" if found else "none of the submissions has a lab"
+        raise BadUsage(f"{why}: name what they are graded by with --lab")
+    return labs

@@ -1,0 +1,294 @@
+"""`lab regrade`: grade submissions again, and show the difference to the old grades."""
+
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from rich.table import Table
+from rich.text import Text
+
+from labs.archives import unpacking
+from labs.course import Course
+from labs.grade import corrections, rules, scale
+from labs.grade.corrections import Names, named
+from labs.grade.facts import Corrected, Fact, JournalHeader, Regraded, Results, Tested, Work, by_team
+from labs.grade.grader import Grader, GradingResources, terminal
+from labs.grade.grades import Effort, Grade, TestGrade
+from labs.grade.journal import FILE, Journal, RunsDiscarded, locked, now, resume_course
+from labs.grade.publishing import publish
+from labs.grade.result_files import SUBMISSIONS
+from labs.grade.submissions import files_of
+from labs.runner.suites_run import catalogue
+from labs.scoring.results import Attempt
+from labs.support.text import printable
+from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible
+
+
+@dataclass(frozen=True, slots=True)
+class RegradeOptions:
+    """The options of `lab regrade`."""
+
+    course: Course
+    out: Path
+    plan: GradingResources
+    students: tuple[str, ...] = ()
+    keyword: str | None = None
+    only: tuple[str, ...] = ()
+    """The kinds of tests to run again: failed, inconclusive, not-run. If it is empty, all tests run again."""
+    best: bool = False
+    dry_run: bool = False
+    add: float | str | None = None
+    """Add these points by hand, instead of running tests. A text may be a percentage of the maximum, such as "-10%"."""
+    reason: str | None = None
+    points: bool = False
+    """Give the stored results today's points, instead of running tests."""
+    teams: tuple[str, ...] = ()
+    corrections: Path | None = None
+    """A CSV file with corrections by hand."""
+
+
+def regrade(again: RegradeOptions) -> int:
+    """Grade the selected tests again, and show the old and new points. Return the exit status. Raises `BadUsage`."""
+    if not (again.out / FILE).is_file():
+        raise BadUsage(f"expected the output folder of a lab grade, but {again.out} is none")
+    with locked(again.out):
+        again = replace(again, course=resume_course(again.out) or again.course)
+        journal = Journal(again.course, again.out)
+        if journal.opened is None:
+            raise BadUsage(f"nothing has been graded in {again.out} yet: use lab grade")
+        old = journal.grades
+        names = Names(old, again.out)
+        again = replace(again, students=names.ids(again.students, again.teams), teams=())
+        if again.points:
+            return _reweight(journal, journal.opened, again)
+        if again.add is not None or again.reason is not None or again.corrections:
+            return _correct(journal, again, old, names)
+        return _run_again(journal, journal.opened, again, old)
+
+
+def _apply(
+    journal: Journal, fact: Fact, again: RegradeOptions, students: Collection[str], efforts: Sequence[Effort] = ()
+) -> int:
+    """Add a fact, unless this is a dry run, and show what it changes for these students. Return the exit status."""
+    old, new = journal.grades, rules.grades(journal.ledger.after(fact))
+    if again.dry_run:
+        status = INCONCLUSIVE if any(grade.needs_attention for grade in new.values()) else PASSED
+    else:
+        journal.add(fact)
+        status = publish(terminal(), again.out, journal, efforts)
+    _show_difference(old, new, students, "These would change" if again.dry_run else "These have changed")
+    return status
+
+
+# --- without running tests -------------------------------------------------------------------------------------------
+
+
+def _reweight(journal: Journal, opened: JournalHeader, again: RegradeOptions) -> int:
+    """Bring the whole class to today's points, and drop the tests that are left out today."""
+    if again != RegradeOptions(again.course, again.out, again.plan, dry_run=again.dry_run, points=True):
+        raise BadUsage("--points is for the whole class and all tests. Use it alone, or with --dry-run")
+    header = scale.today(again.course, opened)
+    if added := set(header.settings.tests) - set(opened.settings.tests):
+        raise BadUsage(f"there are no results for new tests, such as {min(added)}. Leave out --points to run them")
+    if not scale.differ(opened, header):
+        print(f"The points have not changed: {scale.described(opened)}")
+        return PASSED
+    status = _apply(journal, Regraded({}, now(), header), again, journal.grades)
+    print(f"Today's scale has {scale.described(header)} (before: {scale.described(opened)})")
+    return status
+
+
+def _correct(journal: Journal, again: RegradeOptions, old: Mapping[str, Grade], names: Names) -> int:
+    """Correct grades by hand."""
+    if again.keyword is not None or again.only:
+        raise BadUsage("a correction runs no tests: correct the grade first, and then use lab regrade again")
+    if again.corrections and (again.add is not None or again.students):
+        raise BadUsage("--corrections has the students and their points. Leave out --add, --student and --team")
+    if again.corrections:
+        adjustments = corrections.from_file(again.corrections, again.reason, old, names)
+    elif again.add is not None and again.reason and again.students:
+        adjustments = [corrections.adjustment(old[name], str(again.add), again.reason) for name in again.students]
+    else:
+        raise BadUsage(
+            "a correction by hand needs all of --student ID (or --team NAME), --add POINTS and --reason TEXT"
+        )
+    students = [*dict.fromkeys(each.student for each in adjustments)]
+    if partners := [name for name in _with_partners(students, old) if name not in students]:
+        print(
+            printable(f"Not corrected, although in the same team: {', '.join(partners)}. For whole teams, use --team")
+        )
+    return _apply(journal, Corrected(adjustments, now()), again, students)
+
+
+# --- running tests again ---------------------------------------------------------------------------------------------
+
+
+class _Trial:
+    """Collects the results of a regrade. No grade changes until all tests have finished."""
+
+    def __init__(self, saved: rules.Ledger, header: JournalHeader, wanted: Mapping[str, set[str]], best: bool) -> None:
+        self.ledger = saved.for_regrade(header, wanted)
+        self._saved = saved
+        self._header = None if header is saved.header else header
+        self._best = best
+
+    def progress(self, run: rules.Run, attempts: list[Attempt]) -> None:
+        pass
+
+    def save(self, tested: Tested) -> list[Grade]:
+        self.ledger.note(tested)
+        if rules.lacking(self.ledger, self.ledger.students[tested.students[0]]):
+            return []
+        return list(rules.grades(self._saved.of(tested.students).after(self.fact(tested.students))).values())
+
+    def fact(self, students: Collection[str]) -> Regraded:
+        """Return the regrade of these students, whose tests have finished."""
+        results = {name: rules.finished(self.ledger, self.ledger.students[name]) for name in students}
+        return Regraded(results, now(), self._header, self._best)
+
+
+def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions, old: Mapping[str, Grade]) -> int:
+    """Run the chosen tests. Only a regrade of all tests and students may change the scale of the folder."""
+    is_full = not (again.students or again.only) and again.keyword is None
+    header = today if is_full and scale.differ(opened, today := scale.today(again.course, opened)) else opened
+    wanted = _wanted(journal, header, again, old)
+    if not wanted and header is opened:
+        print("nothing to grade again")
+        return PASSED
+    trial, console = _Trial(journal.ledger, header, wanted, again.best), terminal()
+    with interruptible():
+        try:
+            efforts = Grader(again.out, journal, again.plan.or_as_before(journal), trial).run(console)
+        except KeyboardInterrupt:
+            told = "interrupted: the same command goes on from here. Until it has finished, no grade changes"
+            console.print(Text(told, "red"))
+            return INTERRUPTED
+    fact = trial.fact(wanted)
+    errors = {name: why for name, new in fact.results.items() if (why := _load_error(old[name], new))}
+    if again.dry_run or errors:
+        journal.add(RunsDiscarded(list(wanted)))
+    if errors:  # the students did not cause this
+        raise BadUsage(
+            printable(
+                "no grade has changed, because these submissions loaded before and no longer do: "
+                f"{', '.join(sorted(errors))}\n\n{min(errors)}: {errors[min(errors)].strip()}\n\n"
+                "Install what is missing, or use the release that graded them. You can also correct their files "
+                f"in {again.out.absolute() / SUBMISSIONS}, or choose the other students with --student."
+            )
+        )
+    status = _apply(journal, fact, again, wanted, efforts)
+    if header is not opened:
+        print(
+            f"The whole class {'would get' if again.dry_run else 'now has'} today's tests and points: "
+            f"{scale.described(header)} (before: {scale.described(opened)})"
+        )
+    elif not is_full:
+        with suppress(BadUsage):  # for example, hidden tests that were not chosen are gone
+            if scale.differ(opened, scale.today(again.course, opened)):
+                print(scale.kept(opened, again.out))
+    return status
+
+
+def _load_error(old: Grade, new: Results) -> str:
+    """Return why a submission, or one of its labs, no longer loads. Return "" if it loads, or never earned a point."""
+    passed = {test.suite for test in old.tests if test.status == "passed"}
+    if passed and new.outcome == "refused":
+        return new.note
+    failed = (test for test in new.tests if test.cause == "not loaded" and test.suite in passed)
+    return next(("\n".join([test.message, *test.logs.values()]) for test in failed), "")
+
+
+def _wanted(
+    journal: Journal, header: JournalHeader, again: RegradeOptions, old: Mapping[str, Grade]
+) -> dict[str, set[str]]:
+    """Return the tests to run again for each student who has some. Raises `BadUsage` if the files are not in order."""
+    assert journal.opened
+    if header is journal.opened:
+        for test in sorted(journal.removed):
+            print(f"{test} no longer exists, so its old results stay")
+        wanted = _chosen(journal, replace(again, students=_with_partners(again.students, old)), old)
+    else:
+        wanted = {name: set(header.settings.tests) for name, grade in old.items() if grade.digest}
+    works = journal.ledger.works
+    gone = _with_partners(
+        [name for name, tests in wanted.items() if tests and not _is_there(works[name], again.out)], old
+    )
+    if gone and set(header.settings.tests) - set(journal.opened.settings.tests):
+        raise BadUsage(f"the new tests cannot run without the files of {', '.join(gone)}. Run lab grade again first")
+    wanted = {name: tests for name, tests in wanted.items() if tests and name not in gone}
+    _check_copies([works[name] for name in wanted], again.out)
+    return wanted
+
+
+def _with_partners(students: Sequence[str], grades: Mapping[str, Grade]) -> tuple[str, ...]:
+    """Return these students and the other members of their teams."""
+    teams = {(grades[name].team, grades[name].digest) for name in students if grades[name].team}
+    return tuple(name for name, grade in grades.items() if name in students or (grade.team, grade.digest) in teams)
+
+
+def _check_copies(works: list[Work], out: Path) -> None:
+    """Raise `BadUsage` if staff have corrected the files of only some members of a team."""
+    for team in by_team(works, lambda work: work):
+        first, *others = (files_of(work, out) for work in team)
+        for folder in others:
+            if unpacking.digest(first) != unpacking.digest(folder):
+                raise BadUsage(f"{first} and {folder} belong to one team, but differ. Make the same correction in both")
+
+
+def _is_there(work: Work, out: Path) -> bool:
+    """Whether the files of a submission still exist. If not, tell the user. The submission then keeps its grade."""
+    folder = files_of(work, out)
+    if not folder.is_dir():
+        print(f"{work.id} is left out, since {folder} is gone: lab grade copies the submission again")
+    return folder.is_dir()
+
+
+def _chosen(journal: Journal, again: RegradeOptions, old: Mapping[str, Grade]) -> dict[str, set[str]]:
+    """Return the tests to run again, for each submission."""
+    assert journal.opened
+    meant = {test.test for test in journal.opened.catalogue} - journal.removed
+    if again.keyword is not None:
+        files = dict.fromkeys(str(again.course.locate(test.partition("::")[0])) for test in sorted(meant))
+        meant &= {test.test for test in catalogue(again.course, tuple(files), again.keyword)}
+        if not meant:
+            raise BadUsage(f"no test that was graded matches -k {again.keyword!r}")
+    return {
+        name: {test.id for test in grade.tests if test.id in meant and _is_meant(test, again.only)}
+        for name, grade in old.items()
+        if (not again.students or name in again.students) and grade.digest
+    }
+
+
+def _is_meant(test: TestGrade, only: tuple[str, ...]) -> bool:
+    kinds = {"failed": test.status in ("failed", "error"), "inconclusive": test.status == "inconclusive"}
+    return not only or any({**kinds, "not-run": not test.ran}[each] for each in only)
+
+
+def _show_difference(old: Mapping[str, Grade], new: Mapping[str, Grade], names: Collection[str], title: str) -> None:
+    table = Table("Submission", title=title, title_justify="left", title_style="bold")
+    for head in ("Before", "Now", "Difference"):
+        table.add_column(head, justify="right")
+    table.add_column("What changed")
+    for name in names:
+        before, after = old[name], new[name]
+        had = {test.id: test.status for test in before.tests}
+        changes = [
+            f"{test.title}: {had.get(test.id, 'new')} → {test.status}"
+            for test in after.tests
+            if test.status != had.get(test.id, "passed")
+        ]
+        if after.max_points == before.max_points:  # otherwise, the corrections have only kept their share
+            changes += [str(each) for each in after.corrections if each not in before.corrections]
+        difference = after.points - before.points
+        colour = "green" if difference > 0 else "red" if difference < 0 else "dim"
+        told = Text(f"{difference:+g}" if difference else "same", colour)
+        if difference and after.points > after.max_points:
+            changes.append(f"more than the maximum of {after.max_points} points")
+        if difference or changes:
+            table.add_row(Text(named(after)), f"{before.points:g}", f"{after.points:g}", told, Text("\n".join(changes)))
+    console = terminal()
+    if table.row_count:
+        console.print(table)
+    if table.row_count < len(names):
+        console.print(f"{len(names) - table.row_count} of {len(names)} keep their grade", highlight=False)

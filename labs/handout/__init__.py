@@ -1,0 +1,173 @@
+"""Make a repository for students: each lab's starting point, the harness, the graded tests, guides and the tutorial.
+
+It has neither the solution nor anything that only staff need. The students' code is in the folder `mine`.
+`course_files.py` adds the labs. `autograders.py` makes the files with which Gradescope and GitHub Actions run
+`lab grade`. `new_lab.py` writes a small lab from which staff can start their own.
+"""
+
+import configparser
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from labs import starter
+from labs.course import Course
+from labs.course.manifest import MANIFEST, Lab
+from labs.course.version import version
+from labs.handout.course_files import add_course, place
+from labs.runner.discovery import check_tests
+from labs.runner.selection import load_course
+from labs.starter.update import LIST, Changes, apply, write_list
+from labs.support import paths
+from labs.support.files import all_files, copy, copy_all
+from labs.support.usage import BadUsage
+
+HERE: Final = Path(__file__).parent
+WORKFLOW: Final = ".github/workflows/classroom.yml"
+REPOSITORY: Final = (
+    *("lab", "requirements.txt", "setup.cfg", "setup.py", "LICENSE", ".gitignore", ".gitattributes"),
+    "docs/pictures",
+    "docs/students",
+)
+"""The files and folders that students get besides the harness and the labs. `setup.py` puts them into a wheel."""
+SETTINGS: Final = {
+    "student.toml": "pyproject.toml",
+    "settings.json": ".vscode/settings.json",
+    "launch.json": ".vscode/launch.json",
+}
+"""The settings of students' tools: each file in `settings`, and its name in a handout."""
+STAFF: Final = ("labs/benchmark", "labs/checking.py", "labs/handout", "labs/mistakes")
+"""Parts of the harness that only staff need. Students get neither these parts nor the commands that use them."""
+
+
+def handout(
+    course: Course, folder: Path, references: Sequence[str] = (), compiled: bool = False, workflow: str = ""
+) -> Changes:
+    """Make a repository for students in `folder`, or update the one that is already there.
+
+    The repository contains the solutions of the labs in `references`. If `compiled` is true, it does not contain their
+    source code. `workflow` is the text of a workflow for GitHub that grades each push. Raises `BadUsage` if the folder
+    contains anything else.
+    """
+    there = [file.name for file in folder.iterdir()] if folder.is_dir() else []
+    if set(there) - {".git"} and not (folder / LIST).is_file():
+        raise BadUsage(f"{folder} contains other files. Choose an empty folder or an earlier handout")
+    for lab in course.labs:
+        if lab.solution.is_relative_to(folder.resolve()):
+            raise BadUsage(f"the solution of {lab.name} is inside {folder}. Move it out before you publish this folder")
+    with TemporaryDirectory() as scratch:
+        fresh = Path(scratch)
+        build(course, fresh, references, compiled, grading=bool(workflow))
+        if workflow:
+            (fresh / WORKFLOW).parent.mkdir(parents=True)
+            (fresh / WORKFLOW).write_text(workflow)
+        write_list(fresh)
+        return apply(fresh, folder)
+
+
+def build(
+    course: Course, folder: Path, references: Sequence[str] = (), compiled: bool = False, grading: bool = False
+) -> None:
+    """Write all files for students into `folder`. If `grading` is true, add `lab grade`, for an autograder."""
+    load_course(course)  # staff should find a mistake in their tests before their students do
+    check_tests(course, (file for suite in course.suites for file in suite.files if file.is_file()), strict=True)
+    add_course(course, folder, references, compiled)
+    copy_all(_harness(course, STAFF if grading else (*STAFF, "labs/grade")), folder)
+    (folder / "lab").chmod(0o755)
+    for template, name in SETTINGS.items():
+        copy(HERE / "settings" / template, folder / name)
+    if compiled:
+        (folder / "labs" / "python-version").write_text("{}.{}\n".format(*sys.version_info))  # ./lab reads this
+    _adapt_setup(course, folder)
+    _adapt_tools(folder / "pyproject.toml")
+    first = (course.main_labs or course.labs)[0]
+    rows = "\n".join(_row(lab, folder) for lab in sorted(course.labs, key=lambda lab: not lab.tutorial))
+    blanks = {"@LABS@": rows, "@LAB@": first.name, "@SUITE@": first.suites[0].name, "@MESSAGES@": _messages(first)}
+    (folder / "README.md").write_text(filled(HERE / "student.md", blanks))
+
+
+def given_code(course: Course) -> list[str]:
+    """Return a line for each lab that names the code that students get from its solution."""
+    lines = []
+    for lab in course.labs:
+        names = [str(name) for name, file in starter.given(lab).items() if starter.has_code(file)]
+        if names and not lab.tutorial:
+            lines.append(f"Given from the solution of {lab.name}: {', '.join(names)}")
+    return lines
+
+
+def project_folder() -> Path:
+    """Return the folder that contains the guides and the other files of `REPOSITORY`."""
+    return paths.root() if paths.is_checkout() else HERE / "project"
+
+
+def filled(template: Path, blanks: dict[str, str]) -> str:
+    """Return the text of a file, with each blank replaced by its value."""
+    text = template.read_text()
+    for blank, value in blanks.items():
+        text = text.replace(blank, value)
+    return text
+
+
+def _harness(course: Course, left_out: Sequence[str]) -> dict[Path, Path]:
+    """Return the source of each file of a handout that belongs to no lab."""
+    project, packages = project_folder(), paths.packages_folder().resolve()
+    sources = {name: project / name for name in REPOSITORY} | {name: packages / name for name in ("common", "labs")}
+    if not paths.is_checkout():
+        sources["labs/runner/pytest_entry"] = packages / "distributed_systems_labs_pytest"
+    skipped = {packages / name for name in (*left_out, "labs/graded", "labs/course.toml")}
+    # Staff may keep their labs in the harness's folder, also labs that are not in this course.
+    skipped |= {file.parent for file in sources["labs"].glob(f"*/**/{MANIFEST}")}
+    skipped |= {lab.solution / lab.package for lab in course.known.values()}
+    return {
+        name / file.relative_to(source): file
+        for name, source in sources.items()
+        for file in (all_files(source) if source.is_dir() else [source])
+        if name in REPOSITORY or skipped.isdisjoint((file, *file.parents))
+    }
+
+
+def _row(lab: Lab, folder: Path) -> str:
+    """Return a lab's row in the README's table. An optional part links to the page that shows how to test it."""
+    homes = (place(lab), f"mine/{lab.package}", lab.package)
+    pages = [page for home in homes for page in sorted(folder.glob(f"{home}/*.md"))]
+    own = [page for page in pages if page.stem != "README" and f"test {lab.name}".encode() in page.read_bytes()]
+    pages.sort(
+        key=lambda page: (page.stem != lab.name.upper(), lab.optional and page not in own, page.stem != "README")
+    )
+    link = f"[the {'tutorial' if lab.tutorial else 'assignment'}]({pages[0].relative_to(folder)})" if pages else ""
+    return f"| `{lab.name}`{', optional' * lab.optional} | {lab.title} | {link} |"
+
+
+def _messages(lab: Lab) -> str:
+    """Return the path of a lab's official messages in a handout."""
+    file = lab.file(lab.messages)
+    return f"{place(lab)}/{file.name}" if file else f"{lab.messages.replace('.', '/')}.py"
+
+
+def _adapt_tools(settings: Path) -> None:
+    """Let pytest, pyright and mypy find the labs' helpers and their own files of messages."""
+    for lab in sorted(settings.parent.glob("tests/graded/*/")):
+        path, mypy = lab.relative_to(settings.parent), '"$MYPY_CONFIG_FILE_DIR'
+        settings.write_text(filled(settings, {'"."]': f'"{path}", "."]', f'{mypy}"]': f'{mypy}/{path}", {mypy}"]'}))
+
+
+def _adapt_setup(course: Course, folder: Path) -> None:
+    """Write the handout's version and packages into its setup.cfg."""
+    setup = configparser.ConfigParser(interpolation=None)
+    setup.read(folder / "setup.cfg")
+    moved = dict(line.split(" = ") for line in setup["options"]["package_dir"].strip().splitlines())
+    tops = {name: name for name in ("common", "labs", *course.packages)} | moved
+    starts = list(folder.glob("tests/graded/*/start"))  # these are data
+    packages = {  # by folder, so that a moved package keeps only its new name
+        file.parent: ".".join((name, *file.parent.relative_to(folder / top).parts))
+        for name, top in tops.items()
+        for file in all_files(folder / top)
+        if file.suffix in (".py", ".pyc", ".toml") and not any(file.is_relative_to(start) for start in starts)
+    }
+    setup["options"]["packages"] = "\n".join(["", *sorted(packages.values())])
+    setup["metadata"]["version"] += f"+{version(course)}"
+    with (folder / "setup.cfg").open("w") as out:
+        setup.write(out)

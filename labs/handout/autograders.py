@@ -1,0 +1,100 @@
+"""Make an autograder for Gradescope, and a workflow for GitHub Actions. Both run `lab grade`."""
+
+import math
+import os
+import stat
+import sys
+import zipfile
+from collections.abc import Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+import click
+
+from labs.course import Course
+from labs.handout import HERE, build, filled
+from labs.support.files import all_files
+from labs.support.usage import BadUsage
+
+GRADESCOPE_SECONDS: Final = 540.0
+"""By default Gradescope stops an autograder after 600 seconds. The remaining seconds are for starting and stopping."""
+GRADESCOPE_MOST_SECONDS: Final = 2340.0
+"""The same for Gradescope's longest timeout, 40 minutes."""
+OVERTIME: Final = 40.0
+"""`run_autograder` stops a `lab grade` that exceeds its time limit by this many seconds."""
+GITHUB_SECONDS: Final = 3000.0
+ZIP: Final = "autograder.zip"
+
+
+def gradescope(
+    course: Course, folder: Path, labs: Sequence[str], seconds: float | None, references: Sequence[str] = ()
+) -> Path:
+    """Make `autograder.zip` in `folder`: Gradescope's two scripts, and the project as students have it.
+
+    Submissions run next to these files. So the files contain no solutions, except for the labs in `references`. Later
+    labs build on these. `seconds` is the time for all tests. Raises `BadUsage`.
+    """
+    _check(course, labs)
+    file = folder / ZIP
+    if file.exists():
+        raise BadUsage(f"there is already an {ZIP} in {folder}. Remove it, or choose another folder")
+    with TemporaryDirectory() as scratch:
+        project = Path(scratch, "project")
+        build(course, project, references, grading=True)
+        seconds = _fit_gradescope(seconds or GRADESCOPE_SECONDS)
+        told = {
+            "@OPTIONS@": _options(labs, references),
+            "@SECONDS@": f"{seconds:g}",
+            "@DEADLINE@": str(math.ceil(seconds + OVERTIME)),
+        }
+        folder.mkdir(parents=True, exist_ok=True)
+        with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:
+            for script in sorted((HERE / "gradescope").iterdir()):
+                _add(archive, script.name, filled(script, told).encode(), executable=True)
+            for each in all_files(project):
+                executable = os.access(each, os.X_OK)
+                _add(archive, str(each.relative_to(scratch)), each.read_bytes(), executable)
+    return file
+
+
+def github(course: Course, labs: Sequence[str], seconds: float | None, references: Sequence[str] = ()) -> str:
+    """Return the workflow for a repository for students. Raises `BadUsage`."""
+    _check(course, labs)
+    seconds = seconds or GITHUB_SECONDS
+    told = {
+        "@OPTIONS@": _options(labs, references),
+        "@SECONDS@": f"{seconds:g}",
+        "@MINUTES@": f"{min(seconds / 60 + 10, 360):.0f}",  # GitHub allows six hours
+        "@PYTHON@": f"{sys.version_info.major}.{sys.version_info.minor}",  # a compiled reference needs this version
+    }
+    return filled(HERE / "github" / "classroom.yml", told)
+
+
+def _fit_gradescope(seconds: float) -> float:
+    """Return a time limit that Gradescope allows, and warn if its default timeout is too short for it."""
+    if seconds > GRADESCOPE_MOST_SECONDS:
+        seconds = GRADESCOPE_MOST_SECONDS
+        click.echo(f"Gradescope allows at most 40 minutes, so the tests get only {seconds:g} seconds.", err=True)
+    if seconds > GRADESCOPE_SECONDS:
+        minutes = math.ceil(seconds / 60) + 1
+        click.echo(f"Set Gradescope's timeout to at least {minutes} minutes, or slow submissions score 0.", err=True)
+    return seconds
+
+
+def _options(labs: Sequence[str], references: Sequence[str]) -> str:
+    return " ".join([*(f"--lab {lab}" for lab in labs), *(f"--reference {lab}" for lab in references)])
+
+
+def _check(course: Course, labs: Sequence[str]) -> None:
+    if not labs:
+        raise BadUsage(f"choose at least one lab or suite to grade, for example with --lab {course.labs[0].name}")
+    for lab in labs:
+        course.find_suites(lab)
+
+
+def _add(archive: zipfile.ZipFile, name: str, content: bytes, executable: bool) -> None:
+    info = zipfile.ZipInfo(name)
+    info.external_attr = (stat.S_IFREG | (0o755 if executable else 0o644)) << 16
+    info.compress_type = zipfile.ZIP_DEFLATED
+    archive.writestr(info, content)

@@ -1,0 +1,138 @@
+"""Write the course into a handout. Only files that a manifest names or a test imports are copied, never a whole folder.
+
+Wherever staff keep a lab, it gets the same places as the labs that come with the harness. So students need no option.
+"""
+
+import py_compile
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+import tomli_w
+
+from labs import starter
+from labs.course import COURSE, Course, built_in, helpers
+from labs.course.manifest import MANIFEST, Lab
+from labs.runner.discovery import graded_items
+from labs.runner.selection import course_tests
+from labs.scoring.results import rounded
+from labs.support.files import copy, copy_all, matching
+from labs.support.usage import BadUsage
+
+_ONLY_FOR: Final = """
+import sys
+
+if sys.version_info[:2] != ({0}, {1}):
+    raise ImportError("This code is compiled for Python {0}.{1}. Install it, and run: LAB_PYTHON=python{0}.{1} ./lab")
+"""
+
+
+def add_course(course: Course, folder: Path, references: Sequence[str], compiled: bool) -> None:
+    """Add the course's settings and labs, and the solutions of the labs in `references`. Raises `BadUsage`."""
+    needed = dict.fromkeys(each for lab in course.labs for each in course.used_labs(lab.package))
+    useful = sorted({name for lab in needed for name in lab.builds_on})
+    for name in set(references).difference(useful):
+        advice = f"For --reference, choose from {', '.join(useful)}" if useful else "Leave out --reference"
+        raise BadUsage(f"no other lab builds on {name!r}. {advice}")
+    for lab in {*course.labs, *needed}:
+        _add_tests(course, lab, folder)
+    for lab in needed:
+        start = starter.starting_files(course, lab)
+        if lab.tutorial:
+            _add_tutorial(lab, start, folder / place(lab))
+            continue
+        copy_all(start, folder / place(lab) / "start" / lab.package)  # for `lab new`
+        if lab.name in references:
+            _add_solution(course, lab, folder / lab.package, compiled)
+        else:
+            copy_all(start, folder / "mine" / lab.package)
+        _state_points(course, lab, [folder / home / lab.package for home in (f"{place(lab)}/start", "mine", ".")])
+    if course.file:
+        names = [lab.name for lab in course.labs]
+        _write_toml(folder / COURSE, msgspec.to_builtins(course.settings) | {"labs": names})
+
+
+def _state_points(course: Course, lab: Lab, packages: list[Path]) -> None:
+    """If the course changes a lab's points, say so below the heading of each of its assignments."""
+    tests = course_tests(course)
+    suites = {
+        suite.name: graded_items(course, suite).values() for suite in course.suites if suite.package == lab.package
+    }
+    if not any(tests.is_left_out(item) or tests.grade(item) != item.grade for each in suites.values() for item in each):
+        return
+    note = ["> **Your course has its own points.** They replace all that this page says about points.", ">"]
+    for name, items in suites.items():
+        grades = [tests.grade(item) for item in items if not tests.is_left_out(item)]
+        essential = "; ".join(grade.title for grade in grades if grade.essential) or "none"
+        note.append(
+            f"> - `{name}`: {rounded(sum(grade.points for grade in grades))} points. Essential tests: {essential}."
+        )
+    for page in (page for package in packages for page in package.glob("*.md")):
+        text = page.read_bytes()
+        start = text.find(b"\n") + 1 if text.startswith(b"#") else 0
+        page.write_bytes(text[:start] + "\n".join(["", *note, "", ""]).encode() + text[start:].lstrip(b"\r\n"))
+
+
+def place(lab: Lab) -> str:
+    """Return the folder of a lab's manifest and tests in a handout."""
+    return f"examples/{lab.name}" if lab.tutorial and lab in built_in() else f"tests/graded/{lab.name}"
+
+
+def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
+    """Add a lab's manifest and the code that it names. A lab that the course only builds on gets no tests."""
+    manifest, target = msgspec.to_builtins(lab, enc_hook=str), folder / place(lab)
+    for key in ("folder", "tests", "solution", "skeleton", "mistakes"):
+        del manifest[key]
+    if not lab.tutorial:
+        manifest |= {"solution": "{project}", "assignment": []}
+    files = [file for suite in lab.suites for file in suite.files if lab in course.labs]
+    for file in (file for file in files if not file.is_file()):
+        raise BadUsage(f"{file} is missing. Write it, or correct the suites in {lab.folder / MANIFEST}")
+    for key in ("messages", "layout", "history"):
+        if code := lab.file(manifest[key]):
+            manifest[key] = code.name
+            files.append(code)
+    _write_toml(target / MANIFEST, manifest)
+    modules = (manifest[key] for key in ("messages", "layout", "history"))
+    for file in helpers.needed_by([*files, *helpers.files_of(modules, course.helper_folders)], course.helper_folders):
+        copied = (target if file in files else folder / _home(course, file)) / file.name
+        if copied.exists() and copied.read_bytes() != file.read_bytes():
+            raise BadUsage(f"{lab.name} needs two files called {file.name}. Rename {file}")
+        copy(file, copied)
+
+
+def _home(course: Course, helper: Path) -> str:
+    """Return the folder of a helper module in a handout: that of its own lab, even if the course lacks this lab."""
+    labs = (lab for lab in (*course.labs, *built_in()) if helper.parent.resolve() in (lab.tests, lab.folder))
+    return next(map(place, labs), f"tests/graded/{helper.parent.name}")
+
+
+def _add_tutorial(lab: Lab, start: dict[Path, Path], target: Path) -> None:
+    texts = matching(lab.folder, lab.assignment)
+    copy_all(texts, target)
+    copy_all({name: start[name] for name in start.keys() - texts}, target / "start" / lab.package)
+    copy_all(matching(lab.solution / lab.package), target / "solution" / lab.package)
+
+
+def _add_solution(course: Course, lab: Lab, target: Path, compiled: bool) -> None:
+    """Add the solution of a lab. If `compiled` is true, leave out the source of all files that students write."""
+    start, solution = starter.starting_files(course, lab), matching(lab.solution / lab.package)
+    if not solution:
+        raise BadUsage(f"--reference {lab.name} needs a solution in {lab.solution / lab.package}")
+    copy_all(starter.assignment(course, lab), target)
+    for name, source in solution.items():
+        if not compiled or (name in start and start[name].read_bytes() == source.read_bytes()):
+            copy(source, target / name)
+        elif name.suffix == ".py":
+            py_compile.compile(str(source), f"{target / name}c", dfile=source.name, doraise=True, optimize=2)
+    if compiled:
+        if (init := target / "__init__.py").is_file():
+            init.write_text(init.read_text() + _ONLY_FOR.format(*sys.version_info))
+        (target / ".gitignore").write_text("!*.pyc\n")  # these files may be in the user's global .gitignore
+
+
+def _write_toml(file: Path, content: dict[str, Any]) -> None:
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text(tomli_w.dumps(content), encoding="utf-8")

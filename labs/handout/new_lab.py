@@ -1,0 +1,28 @@
+"""`lab new-lab`: write a small working lab, which staff turn into their own. Its files are in `first-lab/`."""
+
+import re
+from pathlib import Path
+
+from labs.course import built_in
+from labs.handout import HERE, filled
+from labs.support.files import matching
+from labs.support.usage import BadUsage
+
+
+def new_lab(folder: Path) -> str:
+    """Write a lab that is named after its folder, and return this name. Raises `BadUsage`."""
+    name = folder.resolve().name
+    if not re.fullmatch(r"[A-Za-z][A-Za-z0-9]*", name):
+        raise BadUsage(f"{name!r} cannot be the name of a lab. Use letters and digits, as in lock or lab4")
+    if any(name in (suite.name, suite.lab) for lab in built_in() for suite in lab.suites):
+        raise BadUsage(f"there is already a lab or suite named {name!r}. Choose another name")
+    try:
+        if folder.exists() and any(file.name != ".git" for file in folder.iterdir()):
+            raise BadUsage(f"{folder} contains other files. Choose a new folder")
+        for inside, template in matching(HERE / "first-lab").items():
+            file = folder / str(inside.with_suffix("")).replace("NAME", name)
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_text(filled(template, {"NAME": name}))
+    except OSError as error:
+        raise BadUsage(f"cannot write {folder}: {error.strerror}") from None
+    return name

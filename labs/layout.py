@@ -1,0 +1,32 @@
+"""All that a lab's layout for `lab up` imports from the harness, besides `labs.testing`.
+
+These names keep their meaning in later releases.
+"""
+
+from labs.live.cluster_state import ClusterPicture, Observed, Observer, SeenServer
+from labs.live.code import literal, variable
+from labs.live.command_table import TypedCommand, command
+from labs.live.layouts import Experiment, Layout, Start, Step, clerks
+from labs.live.live_session import LiveSession
+from labs.prompt.grammar import BadCommand
+
+__all__ = [  # noqa: RUF022  # the reference page has this order, and these headings
+    # Layouts
+    "Layout",
+    "Start",
+    "clerks",
+    "Experiment",
+    "Step",
+    # The state of servers
+    "Observer",
+    "Observed",
+    "ClusterPicture",
+    "SeenServer",
+    # Commands
+    "command",
+    "TypedCommand",
+    "LiveSession",
+    "BadCommand",
+    "literal",
+    "variable",
+]

@@ -1,0 +1,22 @@
+"""`lab mistakes`: put known mistakes into copies of the reference solution, and check which graded tests notice them.
+
+* `planting`: The command `lab mistakes`. It measures all mistakes and shows the results.
+* `measuring`: Puts one mistake into a copy, and counts how often tests notice it.
+* `odds`: Computes how certain a measured rate is.
+* `matrix`: The results, as JSON. `matrix_table`, `heatmap` and `document` show them.
+
+Each lab can have tables of mistakes (`labs/course/mistakes.py`). Language models wrote ours. Each
+mistake is a small change of the code, with a list of the tests that must notice it.
+
+* Some mistakes appear only with some seeds. Students are asked to run a certain number of seeds, so what counts is the
+  probability that these seeds show the mistake.
+* Each test starts with a few seeds. It gets more seeds only if these do not show clearly enough how often it notices
+  the mistake.
+* The same tests also run on the unchanged solution, where none may fail.
+* Points come from one run in the sandbox. So with `--sandbox`, a mistake counts as noticed only if a test notices it in
+  every run.
+"""
+
+from labs import old_names
+
+__getattr__ = old_names.fallback(__name__, "labs.course.mistakes")

@@ -1,0 +1,208 @@
+"""Which tests noticed which mistakes, and how often.
+
+`lab mistakes --json` writes these results, and `--add` reads them.
+"""
+
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+import msgspec
+
+from labs.course.mistakes import Caught, Mistake, MistakeKind
+from labs.mistakes import odds
+from labs.mistakes.measuring import MeasuredCase, NoticeCount, World
+
+VERSION: Final = 1
+"""The version of the format of `Matrix`."""
+WORLDS: Final[tuple[World, ...]] = ("sandbox", "sim", "process")
+"""The order in which the worlds are shown."""
+WHERE: Final[Mapping[World, str]] = {"sandbox": "the sandbox", "sim": "the simulation", "process": "real processes"}
+
+
+class NoticeRate(msgspec.Struct):
+    """How often one test noticed one mistake."""
+
+    test: str
+    suite: str
+    named: bool
+    """Whether the table says that this test must notice the mistake."""
+    runs: int
+    caught: int
+    rate: float
+    seconds: float
+    """Real time until the test first noticed the mistake."""
+    said: str
+    """The message of that failure."""
+
+
+class WorldResult(msgspec.Struct):
+    """How often the tests noticed one mistake in one world."""
+
+    caught: bool
+    by: list[str]
+    """The tests that noticed it, the most reliable first."""
+    rate: float
+    """The share of seeds with which the most reliable test notices it."""
+    seconds: float
+    """The time until the fastest test noticed it."""
+    probability: float
+    """The probability that at least one of 200 seeds shows the mistake. It is based on the lower bound of the rate."""
+    tests: list[NoticeRate]
+    points: float = 0.0
+    """The points that the tests which ran took away, in an average run. Other tests may take away more."""
+
+    def is_sure(self, world: World) -> bool:
+        """Whether the mistake is noticed reliably. One run in the sandbox gives the grade, so all runs must notice."""
+        return {"sandbox": self.rate == 1.0, "sim": self.probability > odds.SURE, "process": self.caught}[world]
+
+
+class MistakeResult(msgspec.Struct):
+    """The results for one mistake.
+
+    `caught`, `by`, `rate` and `seconds` come from the first world that was used, in the order of `WORLDS`.
+    """
+
+    name: str
+    lab: str
+    suite: str
+    kind: str
+    in_2015: Caught
+    why: str
+    caught: bool
+    by: list[str]
+    rate: float
+    seconds: float
+    sure: bool
+    """Whether it is noticed in every run in the sandbox, and almost certainly with 200 seeds of the simulation.
+
+    If neither was used, this is true if any test noticed the mistake.
+    """
+    error: str
+    """Why the mistake could not be put into the code, or "" if it could."""
+    worlds: dict[World, WorldResult]
+
+    @property
+    def was_measured(self) -> bool:
+        """Whether any run gave a verdict. This can be false if the machine was too busy."""
+        return any(world.tests for world in self.worlds.values())
+
+
+class ReferenceResult(msgspec.Struct):
+    """The result of one test on the unchanged reference, where it must never fail."""
+
+    test: str
+    suite: str
+    lab: str
+    world: World
+    runs: int
+    failed: int
+    said: str
+
+
+class Matrix(msgspec.Struct):
+    """How often the tests noticed each mistake, and how often they failed on the unchanged reference."""
+
+    mistakes: list[MistakeResult]
+    reference: list[ReferenceResult]
+    worlds: list[World]
+    interrupted: bool
+    version: int = VERSION
+
+    @property
+    def is_good(self) -> bool:
+        """Whether every mistake is noticed reliably, and the reference never failed."""
+        return all(each.sure for each in self.mistakes) and not any(each.failed for each in self.reference)
+
+
+def matrix(
+    subjects: Iterable[MeasuredCase],
+    kinds: Mapping[str, MistakeKind],
+    interrupted: bool,
+    earlier: Iterable[Matrix] = (),
+) -> Matrix:
+    """Combine the results of these subjects with earlier results.
+
+    If a mistake was measured several times, use only the latest result.
+    """
+    came = Matrix([], [], [], interrupted)
+    known: dict[tuple[str, str, str], MistakeResult] = {}
+    reference: dict[tuple[str, str, str, World], ReferenceResult] = {}
+    for other in earlier:
+        came.interrupted = came.interrupted or other.interrupted
+        reference |= {(each.lab, each.suite, each.test, each.world): each for each in other.reference}
+        for found in other.mistakes:
+            same = known.setdefault((found.lab, found.suite, found.name), found)
+            same.worlds |= found.worlds
+    for subject in subjects:
+        tallies = [tally for tally in subject.tallies.values() if tally.runs]
+        if subject.mistake is None:
+            for each in tallies:
+                reference[subject.lab, each.suite, each.test, subject.world] = ReferenceResult(
+                    each.test, each.suite, subject.lab, subject.world, each.runs, each.caught, each.said
+                )
+        elif tallies or subject.error or not interrupted:  # otherwise the run was interrupted before this case
+            mistake = subject.mistake
+            entry = known.setdefault(
+                (subject.lab, subject.suite, mistake.name), _unmeasured(subject.lab, subject.suite, mistake, kinds)
+            )
+            entry.error = subject.error
+            entry.worlds[subject.world] = _world_result(tallies)
+    came.mistakes = list(known.values())
+    came.reference = list(reference.values())
+    came.worlds = [world for world in WORLDS if any(world in entry.worlds for entry in came.mistakes)]
+    for entry in came.mistakes:
+        _sum_up(entry)
+    return came
+
+
+def _unmeasured(lab: str, suite: str, mistake: Mistake, kinds: Mapping[str, MistakeKind]) -> MistakeResult:
+    kind = kinds.get(mistake.student_bug)
+    return MistakeResult(
+        mistake.name,
+        lab,
+        suite,
+        mistake.student_bug,
+        kind.in_2015 if kind else "",
+        mistake.why,
+        caught=False,
+        by=[],
+        rate=0.0,
+        seconds=0.0,
+        sure=False,
+        error="",
+        worlds={},
+    )
+
+
+def _sum_up(entry: MistakeResult) -> None:
+    """Compute the fields that depend on `entry.worlds`."""
+    entry.worlds = {world: entry.worlds[world] for world in WORLDS if world in entry.worlds}
+    first, result = next(iter(entry.worlds.items()))
+    entry.caught, entry.by, entry.rate, entry.seconds = result.caught, result.by, result.rate, result.seconds
+    counting = [world for world in entry.worlds if world != "process" or world == first]
+    entry.sure = all(entry.worlds[world].is_sure(world) for world in counting) and not entry.error
+
+
+def _world_result(tallies: list[NoticeCount]) -> WorldResult:
+    noticed = sorted((tally for tally in tallies if tally.caught), key=lambda tally: -tally.rate)
+    return WorldResult(
+        caught=bool(noticed),
+        by=[tally.test for tally in noticed],
+        rate=round(max((tally.rate for tally in noticed), default=0.0), 4),
+        seconds=round(min((tally.seconds for tally in noticed), default=0.0), 2),
+        probability=round(max((tally.probability for tally in noticed), default=0.0), 6),
+        tests=[
+            NoticeRate(
+                tally.test,
+                tally.suite,
+                tally.named,
+                tally.runs,
+                tally.caught,
+                round(tally.rate, 4),
+                round(tally.seconds, 2),
+                tally.said,
+            )
+            for tally in tallies
+        ],
+        points=round(sum(tally.points * tally.rate for tally in noticed), 2),
+    )

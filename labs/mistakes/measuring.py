@@ -1,0 +1,297 @@
+"""Put a mistake into a copy of the reference, and count how often graded tests notice it.
+
+A pool of processes runs the jobs. In the simulation, each test starts with a few seeds. They show roughly how often the
+test notices the mistake. If that is not certain enough, the test gets more seeds, up to the chosen number.
+"""
+
+import logging
+import signal
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, Literal
+
+from labs.course import Course, inherited_course
+from labs.course.mistakes import Mistake, plant
+from labs.course.submission import module_path
+from labs.mistakes import odds
+from labs.processes import system
+from labs.runner.discovery import find_item, graded_items
+from labs.runner.failures import cause_of
+from labs.runner.one_test import GradedItem, Runner
+from labs.runner.options import TestOptions
+from labs.runner.selection import course_tests
+from labs.sandbox.confined_launcher import ConfinedLauncher
+from labs.sandbox.plan import Sandbox
+from labs.scoring.results import Status
+from labs.simulation.one_run import Outcome
+from labs.simulation.workers import SimWorker
+
+World = Literal["sandbox", "sim", "process"]
+"""Where the tests run: in real processes in the sandbox, as for a grade; in the simulation; or in plain processes."""
+
+FIRST: Final = 10
+"""The number of seeds with which each test starts."""
+PIECE: Final = 50
+"""The maximum number of seeds in each later job."""
+
+
+# --- tallies ---------------------------------------------------------------------------------------------------------
+
+
+@dataclass(slots=True)
+class NoticeCount:
+    """How often one test noticed one mistake in one world."""
+
+    test: str
+    suite: str
+    named: bool
+    """Whether the table says that this test must notice the mistake. Other tests only run with the first few seeds."""
+    points: float = 0.0
+    """The points of the test."""
+    runs: int = 0
+    caught: int = 0
+    seconds: float = 0.0
+    """Real time until the test first noticed the mistake, or the time of all runs if it never did."""
+    first: int | None = None
+    """The seed with which it first noticed the mistake."""
+    said: str = ""
+    """The message of that failure."""
+
+    @property
+    def rate(self) -> float:
+        """The share of runs in which it noticed the mistake."""
+        return self.caught / self.runs if self.runs else 0.0
+
+    @property
+    def probability(self) -> float:
+        """The probability that the test notices the mistake in the runs that students are asked to do."""
+        return odds.probability(self.caught, self.runs)
+
+    def note(self, seed: int, status: Status, seconds: float, said: str) -> None:
+        """Add a run. If it gave no verdict because the machine was too busy, only its time counts."""
+        if self.first is None:
+            self.seconds += seconds
+        if status == "inconclusive":
+            return
+        self.runs += 1
+        if status != "passed":
+            self.caught += 1
+            if self.first is None:
+                self.first, self.said = seed, gist(said)
+
+    def add(self, later: "NoticeCount") -> None:
+        """Add later runs."""
+        if self.first is None:
+            self.seconds += later.seconds
+            self.first, self.said = later.first, later.said
+        self.runs += later.runs
+        self.caught += later.caught
+
+
+@dataclass(frozen=True, slots=True)
+class MeasuringJob:
+    """A few runs of one or more tests, either with one mistake or on the unchanged reference."""
+
+    lab: str
+    package: str
+    mistake: Mistake | None
+    tests: tuple[str, ...]
+    world: World
+    seeds: range
+
+
+@dataclass(slots=True)
+class MeasuredCase:
+    """A mistake in one world, or a test of the unchanged reference: the results so far, and the remaining jobs."""
+
+    lab: str
+    package: str
+    mistake: Mistake | None
+    """None for the unchanged reference, where no test may fail."""
+    world: World
+    seeds: int
+    tallies: dict[str, NoticeCount]
+    error: str = ""
+    """Why the mistake could not be put into the code, or "" if it could."""
+    suite: str = ""
+    """The suite under which the mistake is listed."""
+    waiting: int = field(default=0, init=False)
+    """The number of jobs that are not finished."""
+
+    def begin(self) -> list[MeasuringJob]:
+        """Return the first jobs.
+
+        In the simulation, one job runs all tests, because each job has to import the lab. In real processes, each test
+        is a job of its own.
+        """
+        tests = list(self.tallies)
+        if not tests:
+            jobs = []
+        elif self.world == "sim":
+            jobs = [self._job(tests, 0, FIRST if self.mistake else PIECE)]
+        else:
+            jobs = [self._job([test], 0, self.seeds) for test in tests]
+        self.waiting = len(jobs)
+        return jobs
+
+    def take(self, job: MeasuringJob, came: Sequence[NoticeCount] | str) -> list[MeasuringJob]:
+        """Add the results of a job, or its error. Return the next jobs."""
+        self.waiting -= 1
+        if isinstance(came, str):
+            self.error = came
+            return []
+        for tally in came:
+            self.tallies[tally.test].add(tally)
+        runs = job.seeds.stop - 1
+        rest = [test for test in job.tests if runs < self.seeds and not self._is_settled(self.tallies[test])]
+        jobs = [self._job(rest, runs, min(runs, PIECE))] if rest else []
+        self.waiting += len(jobs)
+        return jobs
+
+    def _job(self, tests: list[str], before: int, count: int) -> MeasuringJob:
+        seeds = range(before + 1, min(before + count, self.seeds) + 1)
+        return MeasuringJob(self.lab, self.package, self.mistake, tuple(tests), self.world, seeds)
+
+    def _is_settled(self, tally: NoticeCount) -> bool:
+        return self.mistake is not None and (not tally.named or odds.is_known(tally.caught, tally.runs))
+
+
+# --- in the worker processes -----------------------------------------------------------------------------------------
+
+
+def prepare(folder: Path, parent: int, sandbox: Sandbox | None = None) -> None:
+    """Prepare this process for running jobs in `folder`. With a sandbox, it gets its own network, as in `lab grade`.
+
+    Ctrl-C is ignored here, because the parent stops its workers itself.
+    """
+    global _folder, _sandbox
+    _folder, _sandbox = folder, sandbox
+    if sandbox is not None:
+        sandbox.enter()
+        sandbox.limit_own_memory()
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    logging.disable()  # otherwise asyncio reports every unfinished task of a failed test
+    system.die_with_parent(parent)
+
+
+_folder: Path | None = None
+"""The folder for the copies of the reference. None means the system's folder for temporary files."""
+_sandbox: Sandbox | None = None
+_reference = SimWorker()
+"""The worker for the unchanged reference. It is kept for all jobs, because it has already imported the reference."""
+
+
+def do(job: MeasuringJob) -> list[NoticeCount] | str:
+    """Run a job, and return its results. If its mistake cannot be put into the code, return the reason instead."""
+    course = inherited_course()
+    try:
+        with TemporaryDirectory(dir=_folder) as folder:
+            if job.mistake is not None:
+                plant(job.mistake, course.known[job.lab].solution / job.package, Path(folder))
+            if job.world != "sim":
+                return [_in_processes(course, job, test, Path(folder)) for test in job.tests]
+            if job.mistake is None:
+                return [
+                    _in_sim(course, job, test, _reference, module_path(course, None, job.package)) for test in job.tests
+                ]
+            with SimWorker() as worker:
+                return [_in_sim(course, job, test, worker, [Path(folder)]) for test in job.tests]
+    except ValueError as error:
+        return str(error)
+
+
+def _blank(job: MeasuringJob, item: GradedItem) -> NoticeCount:
+    return NoticeCount(item.name, item.suite.name, job.mistake is None or item.name in job.mistake.caught_by)
+
+
+def outcomes(worker: SimWorker, item: GradedItem, seeds: Sequence[int], path: list[Path]) -> Iterator[Outcome]:
+    """Run a graded test in the simulation. Raises `ValueError` if the lab in `path` cannot be imported."""
+    limit = item.grade.within
+    for outcome in worker.run(item.file, item.name, item.suite.package, seeds, path, limit=limit, failed_twice=False):
+        if cause_of(outcome) == "not loaded":
+            raise ValueError(outcome.message)
+        yield outcome
+
+
+def _in_sim(course: Course, job: MeasuringJob, test: str, worker: SimWorker, path: list[Path]) -> NoticeCount:
+    item = find_item(course, job.lab, test)
+    tally = _blank(job, item)
+    began = time.monotonic()
+    for outcome in outcomes(worker, item, job.seeds, path):
+        now = time.monotonic()
+        tally.note(outcome.seed, outcome.status, now - began, outcome.message)
+        began = now
+    return tally
+
+
+def _in_processes(course: Course, job: MeasuringJob, test: str, folder: Path) -> NoticeCount:
+    item = find_item(course, job.lab, test)
+    tally = _blank(job, item)
+    run = folder.parent.name
+    options = TestOptions(
+        course=course, submission=folder if job.mistake else None, record=False, sandbox=_sandbox is not None
+    )
+    runner = Runner(run, options, launcher=ConfinedLauncher(course, run, _sandbox) if _sandbox else None)
+    try:
+        for seed in job.seeds:
+            began = time.monotonic()
+            report = runner.run(item, "process", [seed], folder / "runs" / f"{test}.{seed}")
+            said = report.failure.message if report.failure else ""
+            if report.status == "error" or (report.failure and report.failure.cause == "not loaded"):
+                raise ValueError(said)  # this says nothing about what the test notices
+            tally.note(seed, report.status, time.monotonic() - began, said)
+    finally:
+        runner.close()
+    return tally
+
+
+def gist(message: str) -> str:
+    """Return the most useful line of a message: the last error in it, or else the first line."""
+    lines = [line for line in message.strip().splitlines() if line.strip()]
+    if not lines:
+        return ""
+    raised = [line for line in lines if line.startswith(("AssertionError: ", "labs.cluster."))]
+    return (raised[-1].split(": ", 1)[-1] if raised else lines[0])[:300]
+
+
+# --- subjects --------------------------------------------------------------------------------------------------------
+
+
+def subjects(
+    course: Course, lab: str, mistakes: Sequence[Mistake], world: World, seeds: int, all_tests: bool
+) -> list[MeasuredCase]:
+    """Return a case for each mistake. Also return a case for each test that runs it on the unchanged reference."""
+    package = course.known[lab].package
+    found = [MeasuredCase(lab, package, each, world, seeds, {}, suite=suite_of(course, lab, each)) for each in mistakes]
+    for subject, mistake in zip(found, mistakes, strict=True):
+        try:
+            subject.tallies = _tallies(course, lab, mistake, all_tests)
+        except ValueError as error:
+            subject.error = str(error)
+    tests = {test: tally for subject in found for test, tally in subject.tallies.items()}
+    return found + [
+        MeasuredCase(lab, package, None, world, seeds, {test: replace(tally, named=True)})
+        for test, tally in tests.items()
+    ]
+
+
+def suite_of(course: Course, lab: str, mistake: Mistake) -> str:
+    """Return the suite of a mistake: the one named like its folder, or else the first with a test that it names."""
+    suites = course.known[lab].suites
+    named = [suite for suite in suites if suite.name == mistake.suite]
+    return (named or [each for each in suites if graded_items(course, each).keys() & mistake.caught_by] or suites)[
+        0
+    ].name
+
+
+def _tallies(course: Course, lab: str, mistake: Mistake, all_tests: bool) -> dict[str, NoticeCount]:
+    named = [find_item(course, lab, test) for test in mistake.caught_by]
+    suites = dict.fromkeys(item.suite for item in named) if all_tests else []
+    others = [item for suite in suites for item in graded_items(course, suite).values() if item not in named]
+    return {
+        item.name: NoticeCount(item.name, item.suite.name, item in named, course_tests(course).grade(item).points)
+        for item in [*named, *others]
+    }

@@ -1,1 +1,0 @@
-"""Code that the graded tests of one service share: the starting state, waiting for a state, and common steps."""

@@ -1,0 +1,40 @@
+"""List and copy files."""
+
+import shutil
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+from labs.support.usage import BadUsage
+
+LEFTOVERS: Final = ("~", "#", ".bak", ".orig", ".pyc")
+"""The ends of the names of backups and compiled files. These may contain a solution that was deleted from the file."""
+
+
+def matching(folder: Path, patterns: Iterable[str] = ("**/*",)) -> dict[Path, Path]:
+    """Return the files that match a pattern, by their paths in the folder. Skip hidden files and `LEFTOVERS`."""
+    found: dict[Path, Path] = {}
+    for pattern in patterns:
+        parts = Path(pattern).parts
+        if not parts or any(part in ("/", "..") or ("**" in part and part != "**") for part in parts):
+            raise BadUsage(f"{pattern!r} is no pattern for files inside {folder}. Write one such as 'pictures/*.svg'")
+        found |= {file.relative_to(folder): file for file in sorted(folder.glob(pattern)) if file.is_file()}
+    return {name: file for name, file in found.items() if "/." not in f"/{name}" and not file.name.endswith(LEFTOVERS)}
+
+
+def copy_all(files: dict[Path, Path], folder: Path) -> None:
+    """Copy files to their paths in a folder."""
+    for name, source in files.items():
+        copy(source, folder / name)
+
+
+def all_files(folder: Path) -> list[Path]:
+    """Return all files in a folder, except those that Python creates when it runs."""
+    files = (file for file in folder.rglob("*") if file.is_file() and "__pycache__" not in file.parts)
+    return sorted(files)
+
+
+def copy(source: Path, target: Path) -> None:
+    """Copy a file, and create its folder if necessary."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    shutil.copy(source, target)

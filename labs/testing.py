@@ -1,0 +1,106 @@
+"""All that the tests of a lab, their helpers and its tables of mistakes import from the harness.
+
+These names keep their meaning in later releases.
+"""
+
+from labs.cluster import (
+    CallFailed,
+    Clerk,
+    Cluster,
+    ForbiddenReply,
+    Held,
+    Link,
+    NotInTime,
+    ServerStopped,
+)
+from labs.cluster.actors import Actor, Stream, held_request
+from labs.cluster.attack import Attack
+from labs.cluster.disks import DiskFaults, Remains, ServerDisk
+from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
+from labs.cluster.grading import (
+    Inconclusive,
+    NoStart,
+    NoStartInTime,
+    check_appends,
+    expect_equal,
+    graded,
+    growth,
+    live_memory,
+    random_text,
+    reuse,
+    token,
+    until_freed,
+)
+from labs.cluster.operations import (
+    A_LONG_WHILE,
+    A_WHILE,
+    ANSWER_WITHIN,
+    Asking,
+    Waiting,
+    append_tokens,
+    use_shared_keys,
+)
+from labs.cluster.storm import Storm, expect_dead
+from labs.course.mistakes import Edit, Mistake, MistakeKind
+from labs.support.text import shown
+from labs.traces.history import HarnessCall, History, Operation
+
+__all__ = [  # noqa: RUF022  # the reference page has this order, and these headings
+    # Tests
+    "graded",
+    "reuse",
+    "expect_equal",
+    "shown",
+    # The cluster
+    "Cluster",
+    "Clerk",
+    "Link",
+    "Held",
+    "held_request",
+    "Actor",
+    # Faults
+    "Faults",
+    "NONE",
+    "UNRELIABLE",
+    "EVIL",
+    "Storm",
+    "Attack",
+    "expect_dead",
+    # Disks
+    "ServerDisk",
+    "DiskFaults",
+    "Remains",
+    # Waiting for answers
+    "Waiting",
+    "ANSWER_WITHIN",
+    "A_WHILE",
+    "A_LONG_WHILE",
+    # Key/value services
+    "Asking",
+    "Stream",
+    "token",
+    "append_tokens",
+    "check_appends",
+    "use_shared_keys",
+    # Memory
+    "live_memory",
+    "until_freed",
+    "growth",
+    "random_text",
+    # Histories
+    "History",
+    "Operation",
+    "HarnessCall",
+    # Failures
+    "CallFailed",
+    "NotInTime",
+    "ServerStopped",
+    "ForbiddenReply",
+    "NoStart",
+    "NoStartInTime",
+    "Inconclusive",
+    # Mistakes
+    "Mistake",
+    "Edit",
+    "MistakeKind",
+]

@@ -1,0 +1,365 @@
+"""Code that the tests of the primary/backup service share: its starting state, waiting for views, and old primaries."""
+
+import asyncio
+from collections.abc import Callable
+from typing import Final
+
+from viewservice_helpers import check_number
+
+from common.protocol import PING_INTERVAL, GetView, View
+from labs.testing import (
+    UNRELIABLE,
+    Asking,
+    Clerk,
+    Cluster,
+    NoStartInTime,
+    NotInTime,
+    check_appends,
+    expect_equal,
+    random_text,
+    token,
+)
+
+VIEW_WITHIN: Final = 5.0
+"""Seconds within which the view must change after a server starts or dies, unless `Service.intervals` is set."""
+A_WHILE: Final = 1.5
+"""Seconds for which a test waits to see that an operation is not answered."""
+
+
+class Service(Asking):
+    """A view server, its key/value servers, and clerks."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.servers: list[str] = []
+        self.intervals: int | None = None
+        """If set, a change of the view may take this many ping intervals instead of `VIEW_WITHIN` seconds."""
+        self._clerks: set[str] = set()
+        self._probes = 0
+        self._settled: View | None = None
+        """The last view that the test has waited for until its servers were ready."""
+
+    @classmethod
+    async def start(
+        cls,
+        cluster: Cluster,
+        servers: int,
+        second_backup: bool = False,
+        unreliable: bool = False,
+        intervals: int | None = None,
+    ) -> "Service":
+        """Start a view server and this many servers. pb-1 becomes primary, pb-2 backup, and any others stay idle.
+
+        Returns when the primary has acknowledged the view, and the backup knows it. With `second_backup`, pb-2 then
+        dies once and restarts, see `replace_backup`. With `unreliable`, messages get lost from the start.
+        """
+        service = cls(cluster)
+        service.intervals = intervals
+        await service.start_view_server()
+        try:
+            for _ in range(servers):
+                await service.add_server()
+                if unreliable:
+                    service.make_unreliable()
+                if len(service.servers) <= 2:
+                    await service.until_view("pb-1", "pb-2" if len(service.servers) == 2 else "")
+                if len(service.servers) == 2 and second_backup:
+                    await service.replace_backup(await service.clerk("probe-0"))
+            view = service._settled = service.real(await service.view())
+            await cluster.gather(*(service._until_pinged(name) for name in (view.primary, view.backup) if name))
+        except NotInTime as error:
+            raise NoStartInTime(str(error)) from None
+        return service
+
+    async def start_view_server(self) -> None:
+        """Start the view server vs."""
+        await self.cluster.start("viewserver", "vs")
+
+    async def add_server(self) -> str:
+        """Start one more server and return its name."""
+        name = f"pb-{len(self.servers) + 1}"
+        self.servers.append(name)
+        await self.cluster.start("pbserver", name, viewserver="vs")
+        return name
+
+    async def clerk(self, name: str) -> Clerk:
+        """Start a clerk."""
+        self._clerks.add(name)
+        return await self.cluster.clerk(name, viewserver="vs")
+
+    async def check_new_service(self) -> None:
+        """Check that a second service, with one server, stores a value.
+
+        A test calls this if its own service need not answer any more. Servers that never answer must not pass it.
+        """
+        await self.cluster.start("viewserver", "new-vs")
+        await self.cluster.start("pbserver", "new-pb", viewserver="new-vs")
+        ck = await self.cluster.clerk("new-ck", viewserver="new-vs")
+        await self.put(ck, "new", "1")
+        await self.check(ck, "new", "1", "this is a new service, in which nothing has failed")
+
+    # --- views -------------------------------------------------------------------------------------------------------
+
+    async def view(self) -> View:
+        """Return the current view of the view server. Raises `AssertionError` if such a view is impossible."""
+        view = await self.cluster.call("vs", GetView())
+        check_number("GetView()", view)
+        if view.backup and view.primary in ("", view.backup):
+            raise AssertionError(f"GetView() gave {view}, but a view with a backup needs another server as primary")
+        return view
+
+    def real(self, view: View) -> View:
+        """Return the view, so that a test can act on its servers. Raises `AssertionError` if they do not exist."""
+        for name in filter(None, (view.primary, view.backup)):
+            if name == "vs" or name in self._clerks or name not in self.cluster.names:
+                raise AssertionError(f"GetView() gave {view}, but there is no key/value server named {name!r}")
+        return view
+
+    async def situation(self) -> str:
+        """Return the current view as text."""
+        return str(await self.cluster.call("vs", GetView()))
+
+    async def until(self, condition: Callable[[View], bool], what: str) -> View:
+        """Wait for a view that meets the condition, and return it. `what` describes the condition in error messages."""
+        view = await self.view()
+
+        async def holds() -> bool:
+            nonlocal view
+            view = await self.view()
+            return condition(view)
+
+        if self.intervals is None:
+            await self.cluster.until(holds, VIEW_WITHIN, lambda: f"{what} (the view is {view})", PING_INTERVAL / 2)
+            return view
+        # On a busy machine, the test's intervals are too long, just like those of the view server.
+        intervals = round(self.intervals * max(1.0, self.cluster.patience))
+        for _ in range(intervals):
+            if condition(view):
+                return view
+            await self.cluster.sleep(PING_INTERVAL)
+            view = await self.view()
+        if not condition(view):
+            raise NotInTime(f"waited {intervals} ping intervals for this: {what} (the view is {view})")
+        return view
+
+    async def until_view(self, primary: str, backup: str) -> View:
+        """Wait for a view with this primary and this backup. An empty string means that there is none."""
+        return await self.until(
+            lambda view: (view.primary, view.backup) == (primary, backup),
+            f"{primary} to be primary with {backup or 'no server'} as backup",
+        )
+
+    async def until_backup(self) -> View:
+        """Wait for a view that has both a primary and a backup."""
+        return self.real(await self.until(lambda view: bool(view.backup), "a view with a primary and a backup"))
+
+    def idle_in(self, view: View) -> str:
+        """Return the first server that is not in this view. The service must have at least three servers."""
+        return next(name for name in self.servers if name not in (view.primary, view.backup))
+
+    async def until_replaced(self, before: View, when: str) -> View:
+        """Wait for a view after `before` that has both a primary and a backup."""
+        what = f"a new primary and backup {when}"
+        return self.real(await self.until(lambda view: view.viewnum > before.viewnum and bool(view.backup), what))
+
+    async def _until_pinged(self, name: str) -> None:
+        """Wait until a server has had the time to learn of the current view, and to acknowledge it.
+
+        It learns of the view from the reply to its first Ping. Its second Ping acknowledges the view. It sends the
+        third Ping only after the second was answered.
+        """
+        await self.cluster.until_sent(name, "vs", 3, VIEW_WITHIN)
+
+    async def settle(self) -> None:
+        """Wait until primary and backup have acknowledged the current view, and the backup has the data.
+
+        A test cannot see the end of a transfer. So it puts a value, which the primary answers only when its backup has
+        the data. It uses a new clerk, because an old clerk might first ask a server that is no longer primary.
+        """
+        view = self.real(await self.until(lambda view: bool(view.primary), "a view with a primary"))
+        await self._until_pinged(view.primary)
+        self._probes += 1
+        probe = await self.clerk(f"probe-{self._probes}")
+        await self.put(probe, "settled", str(self._probes))
+        await self.cluster.kill(probe.name)
+        if view.backup:
+            await self._until_pinged(view.backup)
+        self._settled = view
+
+    async def replace_backup(self, ck: Clerk) -> None:
+        """Kill pb-2, the backup, check that pb-1 has the data, and restart pb-2."""
+        await self.cluster.until_sent("pb-1", "vs", 2, VIEW_WITHIN)  # the reply to the first Ping names the backup
+        await self.put(ck, "both", "1")
+        await self.cluster.kill("pb-2")
+        await self.until_view("pb-1", "")
+        await self.check(ck, "both", "1", "pb-2, the backup, is dead, but pb-1, the primary, must have all data, too")
+        await self.cluster.restart("pb-2")
+        await self.until_view("pb-1", "pb-2")
+
+    async def use_without_view_service(self, ck: Clerk, writer: Clerk | None = None) -> None:
+        """Check that `ck` can put and get while the view service is paused. It reads a value that `writer` has put.
+
+        The pause is so short that no server seems dead. On a busy machine the requests may take longer than the pause,
+        so the test tries several times.
+        """
+        value = random_text(self.cluster, 8)
+        await self.put(writer or ck, "before", value)
+        await self.check(ck, "before", value)  # the clerk learns which server is primary
+
+        async def put_and_get() -> None:
+            await self.put(ck, "paused", ck.name)
+            await self.check(ck, "before", value, "it was written before the view service was paused")
+
+        for _ in range(10):
+            self.cluster.pause("vs")
+            requests = self.cluster.spawn(put_and_get())
+            answered = await self.cluster.finishes(requests, 2 * PING_INTERVAL)
+            self.cluster.resume("vs")
+            await requests
+            if answered:
+                return
+        raise AssertionError(
+            "no Put and Get were answered while the view service was paused: clerks and servers must not wait for it"
+        )
+
+    async def expect_no_answer_alone(self, ck: Clerk, seconds: float = A_WHILE) -> None:
+        """Check that a Put is answered only after a time in which primary and backup hear nothing from each other."""
+        view = await self.until_backup()
+        pair = [view.primary, view.backup]
+        for name in pair:
+            self.cluster.tap(name, sources=pair)
+        await self.cluster.sleep(PING_INTERVAL)  # until calls that do not pass these taps have ended
+        with self.cluster.silence(pair):
+            put = self.cluster.spawn(ck.put("alone", "1"))
+            answered = await self.cluster.finishes(put, seconds)
+        for name in pair:
+            self.cluster.untap(name)
+        await self.finish(put, f'Put("alone", "1") by {ck.name}')
+        if answered:
+            raise AssertionError(
+                f"{view.primary}, the primary, answered a Put that its backup could not confirm: a timeout is no "
+                f"confirmation"
+            )
+
+    async def kill_primary(self, name: str = "", after_put: bool = True) -> View:
+        """Kill the primary, wait until its backup has become primary, and return that view.
+
+        If `name` is given, this server must be the primary. A view that has only just begun cannot survive its primary.
+        So with `after_put`, this first calls `settle`, unless the test has already waited for the view in that way.
+        """
+        before = await self.until(
+            lambda view: name in ("", view.primary) and bool(view.backup),
+            f"{name or 'a server'} to be primary with a backup",
+        )
+        if after_put and before != self._settled:
+            await self.settle()
+        await self.cluster.kill(self.real(before).primary)
+        return await self.until(
+            lambda view: view.primary == before.backup,
+            f"{before.backup}, the backup, to become primary after {before.primary} was killed",
+        )
+
+    async def kill_any_primary(self) -> None:
+        """Like `kill_primary` without a name."""
+        await self.kill_primary()
+
+    async def crash(self, name: str, before: View, at_once: bool) -> None:
+        """Kill a server in the view `before`, wait until the next view has settled, and restart the server.
+
+        If `at_once` is true, the server restarts before the view server can notice its death.
+        """
+        await self.cluster.kill(name)
+        if at_once:
+            await self.cluster.restart(name)
+        if at_once and name == before.backup:  # Other tests check that a new view announces this restart.
+            await self._until_pinged(name)
+        elif name in (before.primary, before.backup):
+            part = "primary" if name == before.primary else "backup"
+            await self.until_replaced(before, f"after {name}, the {part}, was killed{' and restarted' * at_once}")
+        await self.settle()
+        if not at_once:
+            await self.cluster.restart(name)
+            await self.cluster.sleep(3 * PING_INTERVAL)
+
+    # --- faults ------------------------------------------------------------------------------------------------------
+
+    def make_unreliable(self) -> None:
+        """From now on, let some requests to the servers and some of their replies get lost."""
+        for name in self.servers:
+            self.cluster.tap(name, UNRELIABLE)
+
+    def corner(self, ck: Clerk, server: str = "") -> None:
+        """Cut the clerk off from all servers, except from `server` if it is given."""
+        for name in self.cluster.names:
+            if name not in (ck.name, server):
+                self.cluster.cut(ck.name, name)
+
+
+async def concurrent_appends(cluster: Cluster, service: Service, clients: int, count: int) -> None:
+    """Let several clerks append at the same time. Then both replicas must have each token once, in the same order."""
+    clerks = [await service.clerk(f"ck-{number}") for number in range(clients)]
+
+    async def append(ck: Clerk, client: int) -> None:
+        for number in range(count):
+            await service.append(ck, "k", token(client, number))
+
+    await cluster.gather(*(append(ck, client) for client, ck in enumerate(clerks)))
+    reader = await service.clerk("reader")
+    value = await service.get(reader, "k")
+    check_appends('Get("k") from pb-1', value, [count] * clients)
+    await service.kill_primary("pb-1")
+    from_backup = await service.get(reader, "k")
+    check_appends('Get("k") from pb-2 after pb-1 was killed', from_backup, [count] * clients)
+    expect_equal('Get("k") from pb-2', from_backup, value, "pb-1 had that, and both must execute in the same order")
+
+
+async def crash_and_restart(service: Service, over: asyncio.Event, at_once: bool = False) -> None:
+    """Crash and restart servers one at a time, then set `over`.
+
+    The primary and the backup crash twice each, an idle server once. The next server crashes only when the view has
+    settled. If `at_once` is true, a server restarts before the view server can notice its death.
+    """
+    cluster = service.cluster
+    parts = ["primary", "primary", "backup", "backup", "idle"]
+    cluster.random.shuffle(parts)
+    await service.settle()  # if the primary is the first to crash, its backup must have the data by then
+    for part in parts:
+        before = await service.until_backup()
+        players = {"primary": before.primary, "backup": before.backup, "idle": service.idle_in(before)}
+        await service.crash(players[part], before, at_once)
+    over.set()
+
+
+async def two_clerks(cluster: Cluster, servers: int, second_backup: bool = False) -> tuple[Service, Clerk, Clerk]:
+    """Start a service that holds a=1, and two clerks.
+
+    ck-old believes that pb-1 is primary, and can reach only pb-1. ck-new has not sent any request yet.
+    """
+    service = await Service.start(cluster, servers, second_backup)
+    ck_old, ck_new = await service.clerk("ck-old"), await service.clerk("ck-new")
+    await service.put(ck_old, "a", "1")
+    await service.check(ck_old, "a", "1")
+    service.corner(ck_old, "pb-1")
+    return service, ck_old, ck_new
+
+
+async def not_stale(cluster: Cluster, get: "asyncio.Task[str]", stale: str, hint: str, within: float = A_WHILE) -> None:
+    """Raise `AssertionError` if a Get at an old primary returns the stale value. An unanswered Get is correct, too."""
+    if await cluster.finishes(get, within) and get.result() == stale:
+        raise AssertionError(f'Get("a") by ck-old gave "{stale}", which had been overwritten: {hint}')
+
+
+async def delayed_get(cluster: Cluster) -> tuple[Service, "asyncio.Task[str]"]:
+    """Return a service and a delayed Get.
+
+    The Get reaches pb-1 after pb-2 has become primary and a=111 was written there.
+    """
+    service, ck_old, ck_new = await two_clerks(cluster, 2)
+    cluster.hold("ck-old", "pb-1")
+    cluster.cut("pb-1", "vs")
+    await service.until(lambda view: view.primary == "pb-2", "pb-2 to be primary after pb-1 was cut off from vs")
+    get = cluster.spawn(ck_old.get("a"))
+    await service.put(ck_new, "a", "111")
+    await service.check(ck_new, "a", "111")
+    cluster.release("ck-old", "pb-1")
+    return service, get

@@ -1,0 +1,335 @@
+"""Paxos peers px-0, px-1 … for the graded tests of the suite `paxos`.
+
+The helpers here compare every reply of a peer with all earlier replies. An instance must never get a second value, and
+its value must be one that the test has proposed. No peer may forget an instance that another peer may still need.
+"""
+
+import platform
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from majority_scenarios import Scenarios
+
+from common.protocol import Decided, DoneUpTo, Forgotten, Max, Min, Pending, Start, Status
+from labs.testing import Cluster, expect_equal, live_memory, shown
+
+DECIDE_WITHIN: Final = 30.0
+"""Seconds within which peers that reach a majority must agree. The original tests allowed the same time."""
+FORGET_WITHIN: Final = 12.0
+"""Seconds within which Min() must rise at all peers after the last Done(). Meanwhile, agreements continue."""
+A_WHILE: Final = 1.0
+"""Seconds for which a test waits to see that something does not happen."""
+UNDER_WAY: Final = 0.1
+"""When a partition begins, calls that were sent before it may still be answered for this many seconds."""
+MEGABYTE: Final = 1_000_000
+
+
+class Peers:
+    """The peers of one test, all values that the test proposes, and all replies."""
+
+    def __init__(self, cluster: Cluster, names: list[str], disks: bool = False) -> None:
+        self.cluster = cluster
+        self.names = names
+        self.disks = disks
+        """Whether the peers have disks."""
+        self.proposed: dict[int, list[str]] = {}
+        self.decided: dict[int, tuple[str, str]] = {}
+        """For each decided instance: its value, and the first peer that reported it."""
+        self.done = dict.fromkeys(names, -1)
+        """For each peer: the highest instance for which the test called Done() there."""
+        self.killed: set[str] = set()
+        """Peers that were killed at least once, and so may have forgotten what they knew."""
+        self._knowing: set[tuple[str, int]] = set()
+        """Each pair is a peer and an instance. The peer has reported that this instance is decided."""
+        self._lowest = dict.fromkeys(names, 0)
+        self._highest = dict.fromkeys(names, -1)
+
+    @classmethod
+    async def start(
+        cls, cluster: Cluster, count: int, absent: Sequence[int] = (), disks: bool = False, prefix: str = "px"
+    ) -> "Peers":
+        """Start `count` peers, except those whose numbers are in `absent`. A second group needs another `prefix`."""
+        peers = cls(cluster, [f"{prefix}-{number}" for number in range(count)], disks)
+        for number in range(count):
+            if number not in absent:
+                await peers.add(number)
+        return peers
+
+    async def add(self, number: int) -> None:
+        """Start one peer."""
+        await self.cluster.start("paxos", self.names[number], disk=self.disks, peers=self.names)
+
+    async def restart(self, number: int) -> None:
+        """Kill a peer and start it again. It keeps only the data on its disk, if it has one."""
+        await self.cluster.kill(self.names[number])
+        await self.restart_dead(number)
+
+    async def restart_dead(self, number: int) -> None:
+        """Restart a peer that the test has killed."""
+        await self.cluster.restart(self.names[number])
+        self.killed.add(self.names[number])
+
+    @property
+    def running(self) -> list[str]:
+        """The names of all peers that are running."""
+        return [name for name in self.names if self.cluster.running(name)]
+
+    def part(self, *groups: str) -> None:
+        """Split the peers into groups that cannot reach each other. "02" stands for the peers 0 and 2."""
+        part(self.cluster, *groups, prefix=self.names[0].removesuffix("-0"))
+
+    # --- calls to a peer ---------------------------------------------------------------------------------------------
+
+    async def propose(self, number: int, seq: int, value: str) -> None:
+        """Call Start(seq, value) at a peer."""
+        self.proposed.setdefault(seq, []).append(value)
+        await self.cluster.call(self.names[number], Start(seq, value))
+
+    async def propose_everywhere(self, seq: int, value: str = "") -> None:
+        """Propose at every running peer. If `value` is not given, propose a different value at each peer."""
+        for number, name in enumerate(self.names):
+            if self.cluster.running(name):
+                await self.propose(number, seq, value or f"{seq} by {name}")
+
+    async def finish(self, number: int, seq: int) -> None:
+        """Call Done(seq) at a peer."""
+        name = self.names[number]
+        self.done[name] = max(self.done[name], seq)
+        await self.cluster.call(name, DoneUpTo(seq))
+
+    async def finish_everywhere(self, seq: int) -> None:
+        """Call Done(seq) at every peer."""
+        for number in range(len(self.names)):
+            await self.finish(number, seq)
+
+    async def min(self, number: int) -> int:
+        """Return Min() at a peer, after checking that it has not fallen and that no peer needs an instance below it."""
+        name = self.names[number]
+        before = self._lowest[name]
+        lowest = (await self.cluster.call(name, Min())).seq
+        if lowest < before and name not in self.killed:
+            raise AssertionError(f"Min() at {name} gave {lowest} after it had given {before}: it must never fall")
+        if lowest > min(self.done.values()) + 1:
+            who = min(self.done, key=self.done.__getitem__)
+            raise AssertionError(
+                f"Min() at {name} gave {lowest}, but {who} may still need instance {self.done[who] + 1}"
+            )
+        self._lowest[name] = max(lowest, self._lowest[name])
+        return lowest
+
+    async def max(self, number: int) -> int:
+        """Return Max() at a peer, after checking that it has not fallen."""
+        name = self.names[number]
+        before = self._highest[name]
+        highest = (await self.cluster.call(name, Max())).seq
+        if highest < before and name not in self.killed:
+            raise AssertionError(f"Max() at {name} gave {highest} after it had given {before}: it must never fall")
+        self._highest[name] = max(highest, self._highest[name])
+        return highest
+
+    async def status(self, name: str, seq: int) -> Decided | Pending | Forgotten:
+        """Call Status(seq) at a peer, and compare the reply with all earlier replies."""
+        knew = (name, seq) in self._knowing
+        status = await self.cluster.call(name, Status(seq))
+        said = f"Status({seq}) at {name} gave"
+        if isinstance(status, Decided):
+            value, who = self.decided.setdefault(seq, (status.value, name))
+            expect_equal(f"{said} Decided: its value", status.value, value, f"{who} has reported that value as decided")
+            if value not in self.proposed.get(seq, []):
+                raise AssertionError(f"{said} Decided({shown(value)}), which nobody had proposed")
+            self._knowing.add((name, seq))
+        elif isinstance(status, Forgotten) and seq > min(self.done.values()):
+            who = min(self.done, key=self.done.__getitem__)
+            raise AssertionError(
+                f"{said} Forgotten, but {who} may still need that instance: nobody has called Done({seq}) there"
+            )
+        elif isinstance(status, Pending) and knew and name not in self.killed:
+            raise AssertionError(f"{said} Pending, but {name} had already given Decided({shown(self.decided[seq][0])})")
+        return status
+
+    # --- waiting -----------------------------------------------------------------------------------------------------
+
+    async def knowing(self, seq: int, among: Sequence[str] | None = None) -> list[str]:
+        """Return which of the peers in `among` know the decision. By default, ask all running peers."""
+        asked = self.running if among is None else among
+        found = await self.cluster.gather(*(self.status(name, seq) for name in asked))
+        return [name for name, status in zip(asked, found, strict=True) if isinstance(status, Decided)]
+
+    async def until_decided(
+        self,
+        seq: int,
+        among: Sequence[str] | None = None,
+        count: int | None = None,
+        timed: bool = False,
+        within: float = DECIDE_WITHIN,
+        hint: str = "",
+    ) -> str:
+        """Wait until all peers in `among`, or at least `count` of them, know the decision. Return the value.
+
+        By default, `among` contains all running peers. Set `timed` if the test measures how long this takes. A peer
+        that has reported the decision is not asked again, because each such reply contains the whole value.
+        """
+        self.cluster.check()  # peers that have crashed are not among the running ones
+        asked = self.running if among is None else list(among)
+        wanted = len(asked) if count is None else count
+        known: set[str] = set()
+
+        async def holds() -> bool:
+            known.update(await self.knowing(seq, [name for name in asked if name not in known]))
+            return len(known) >= wanted
+
+        def what() -> str:
+            who = ("" if wanted == len(asked) else f"{wanted} of ") + ", ".join(asked)
+            known_by = ", ".join(sorted(known)) or "none"
+            return f"{who} to report instance {seq} as decided (so far: {known_by})" + (f": {hint}" if hint else "")
+
+        await self.cluster.until(holds, within, what, back_off=not timed)
+        return self.decided[seq][0]
+
+    async def expect_knowing(self, seq: int, names: Sequence[str], hint: str) -> None:
+        """Check that exactly these peers know the decision."""
+        expect_equal(f"asking every peer whether instance {seq} is decided", await self.knowing(seq), list(names), hint)
+
+    async def expect_undecided(self, seq: int, hint: str, seconds: float = 2 * A_WHILE) -> None:
+        """Check that no peer reports the instance as decided after this many seconds."""
+        await self.cluster.sleep(seconds)
+        await self.expect_knowing(seq, [], hint)
+
+    async def check_any_majority(self) -> None:
+        """Play all scenarios. No peer may have died."""
+        await self.scenarios().play_all()
+
+    def scenarios(self) -> Scenarios:
+        """Return the scenarios for these peers. A change is a proposal in the first undecided instance."""
+        seq = max(self.proposed, default=-1) + 1
+
+        async def decide(number: int) -> None:
+            nonlocal seq
+            name, mine = self.names[number], seq
+            await self.propose(number, mine, f"{mine} by {name}")
+            what = f"{name} to report instance {mine} as decided"
+            await self.cluster.until(
+                lambda: self.knowing(mine, [name]), DECIDE_WITHIN, what, every=0.002, back_off=True
+            )
+            seq = max(seq, mine + 1)
+
+        async def check(number: int, hint: str) -> None:
+            name, last = self.names[number], seq - 1
+            await self.propose(number, last, f"{last} by {name}")
+            await self.until_decided(last, among=[name])
+
+        return Scenarios(self.cluster, self.names, decide, check)
+
+    async def until_min(self, seq: int, among: Sequence[int] | None = None, within: float = FORGET_WITHIN) -> None:
+        """Wait until Min() is `seq` at all peers, or at those with the numbers in `among`."""
+        asked = range(len(self.names)) if among is None else among
+        found: list[int] = []
+
+        async def holds() -> bool:
+            nonlocal found
+            found = [await self.min(number) for number in asked]
+            return all(lowest == seq for lowest in found)
+
+        await self.cluster.until(holds, within, lambda: f"Min() to be {seq} everywhere (it is {found})", 0.1)
+
+    async def spread_done(self, first: int) -> None:
+        """Let each peer propose in its own instance, starting with instance `first`, and wait for the decisions.
+
+        The messages of these agreements also spread the Done() values of the peers.
+        """
+        for number in range(len(self.names)):
+            await self.propose(number, first + number, "z")
+        for number in range(len(self.names)):
+            await self.until_decided(first + number)
+
+    async def forget(self, seq: int) -> None:
+        """Call Done(seq) for the newest instance at all peers, and wait until all of them may forget it.
+
+        Peers learn the Done() values of the others only from the messages of later agreements. So first, each peer
+        proposes in one more instance.
+        """
+        await self.finish_everywhere(seq)
+        await self.spread_done(seq + 1)
+        await self.until_min(seq + 1)
+
+    # --- calls -------------------------------------------------------------------------------------------------------
+
+    def count_calls(self) -> None:
+        """Start counting the calls between peers."""
+        for name in self.names:
+            self.cluster.tap(name)
+
+    @property
+    def calls(self) -> int:
+        """The number of calls between peers since `count_calls`."""
+        return sum(self.cluster.calls(name) for name in self.names)
+
+    async def calls_within(self, seconds: float) -> int:
+        """Count the calls between peers for this many seconds, and return their number."""
+        before = self.calls
+        await self.cluster.sleep(seconds)
+        return self.calls - before
+
+
+def part(cluster: Cluster, *groups: str, prefix: str = "px") -> None:
+    """Split the peers into groups that cannot reach each other. "02" stands for px-0 and px-2."""
+    cluster.partition(*([f"{prefix}-{number}" for number in group] for group in groups))
+
+
+async def many_instances(peers: Peers, count: int, active: int, first: int = 0) -> None:
+    """Let all peers propose in the instances from `first` to `count` - 1. At most `active` are undecided at a time."""
+    for seq in range(first, count):
+        if seq >= active:
+            await peers.until_decided(seq - active)
+        await peers.propose_everywhere(seq)
+    for seq in range(count):
+        await peers.until_decided(seq)
+
+
+def slack(cluster: Cluster) -> int:
+    """Return how many bytes a process may use in addition to those that it needs.
+
+    The simulation measures only objects that are in use, so one extra value of a megabyte is allowed and two are a
+    leak. A real process may keep freed memory for later use, above all if it is not written in Python.
+    """
+    return 3 * MEGABYTE // 2 if cluster.world == "sim" else 30 * MEGABYTE
+
+
+async def shows_freed_memory(cluster: Cluster, name: str) -> bool:
+    """Return whether the memory that a server has freed no longer counts when it is measured.
+
+    This is true in the simulation, and for a Python server with glibc. Only Python servers report their tasks.
+    """
+    return cluster.world == "sim" or (platform.libc_ver()[0] == "glibc" and bool((await cluster.snapshot(name)).tasks))
+
+
+async def leak_limits(cluster: Cluster, name: str, count: int, allowed: int) -> tuple[int, int]:
+    """Return how many megabytes of values a test of memory should use, and by how many bytes a server may grow.
+
+    `count` and `allowed` are the result for the simulation, and for processes that may keep freed memory. In other
+    processes, a small leak is visible, too.
+    """
+    if cluster.world == "process" and await shows_freed_memory(cluster, name):
+        return 16, 10 * MEGABYTE
+    return count, allowed
+
+
+async def mean_growth(cluster: Cluster, before: Mapping[str, int]) -> int:
+    """Return by how many bytes these servers have grown on average. `before` is a result of `live_memory`."""
+    now = await live_memory(cluster, list(before))
+    return (sum(now.values()) - sum(before.values())) // len(before)
+
+
+async def until_shrunk(cluster: Cluster, before: Mapping[str, int], allowed: int, within: float, hint: str) -> None:
+    """Wait until these servers use at most `allowed` bytes more than `before`, on average."""
+    grown = 0
+
+    async def holds() -> bool:
+        nonlocal grown
+        grown = await mean_growth(cluster, before)
+        return grown <= allowed
+
+    def what() -> str:
+        return f"the servers to use at most {allowed:,} bytes more than at first, on average (now {grown:,}): {hint}"
+
+    await cluster.until(holds, within, what, every=0.5)

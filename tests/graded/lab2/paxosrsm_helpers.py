@@ -1,0 +1,186 @@
+"""Replicas rsm-0, rsm-1 … for the graded tests of the suite `paxosrsm`.
+
+The helpers compare every reply with the list of strings that all replicas must agree on.
+"""
+
+import asyncio
+from collections import Counter
+from itertools import count
+from typing import Any, Final
+
+from majority_scenarios import Scenarios
+
+from common.protocol import GetApplied, Submit
+from labs.testing import Cluster, NotInTime, expect_equal, shown
+
+ANSWER_WITHIN: Final = 10.0
+"""Seconds within which an operation must be applied while a majority of the replicas is reachable."""
+CATCH_UP_WITHIN: Final = 15.0
+"""Once a replica can reach a majority, it must catch up with all other replicas within this many seconds."""
+A_WHILE: Final = 1.0
+"""Seconds for which a test waits to see that an operation is not answered."""
+MEGABYTE: Final = 1_000_000
+FLUSH: Final = "flush "
+"""The beginning of the operations with which `Replicas.flush` makes a replica apply its log."""
+
+
+class Replicas:
+    """The replicas of one test, and the list that they must agree on."""
+
+    def __init__(self, cluster: Cluster, count: int) -> None:
+        self.cluster = cluster
+        self.names = [f"rsm-{number}" for number in range(count)]
+        self.submitted: Counter[str] = Counter()
+        """How often each operation was submitted."""
+        self.places: dict[int, str] = {}
+        """Each answered operation, by the index that Submit returned for it."""
+        self.list: list[str] = []
+        """The longest list that any replica has returned."""
+        self.killed: set[str] = set()
+        """Replicas that were killed at least once. They may have forgotten their list."""
+        self._lengths = dict.fromkeys(self.names, 0)
+
+    @classmethod
+    async def start(cls, cluster: Cluster, count: int) -> "Replicas":
+        """Start `count` replicas."""
+        replicas = cls(cluster, count)
+        for name in replicas.names:
+            await cluster.start("rsm", name, peers=replicas.names)
+        return replicas
+
+    def part(self, *groups: str) -> None:
+        """Split the replicas into groups that cannot reach each other. "02" stands for rsm-0 and rsm-2."""
+        self.cluster.partition(*([f"rsm-{number}" for number in group] for group in groups))
+
+    # --- submitting --------------------------------------------------------------------------------------------------
+
+    async def submit(self, number: int, operation: str) -> int:
+        """Submit an operation and wait for its index without a time limit.
+
+        Check that no other operation has this index. It must also be higher than all indexes that were returned before
+        this call.
+        """
+        name = self.names[number]
+        said = f"Submit({shown(operation)}) at {name}"
+        self.submitted[operation] += 1
+        before = max(self.places, default=-1)
+        place = (await self.cluster.call(name, Submit(operation), timeout=None)).index
+        if place < 0:
+            raise AssertionError(f"{said} gave index {place}, but the first index of the list is 0")
+        if place in self.places:
+            raise AssertionError(f"{said} gave index {place}, which already belongs to {shown(self.places[place])}")
+        if place <= before:
+            raise AssertionError(
+                f"{said} gave index {place}, expected more than {before}: {shown(self.places[before])} already had "
+                f"index {before} when this was submitted"
+            )
+        self.places[place] = operation
+        return place
+
+    async def answer(self, number: int, operation: str) -> int:
+        """Submit an operation that must be applied soon, and return its index."""
+        return await self.finish(self.cluster.spawn(self.submit(number, operation)), f"{operation!r} at rsm-{number}")
+
+    async def answer_all(self, *numbers: int, count: int, what: str = "") -> None:
+        """Submit `count` operations to each of these replicas, all at the same time. All must be applied soon."""
+        tasks = [
+            self.cluster.spawn(self.submit(number, what or f"{turn} at rsm-{number} after {len(self.places)}"))
+            for turn in range(count)
+            for number in numbers
+        ]
+        for task in tasks:
+            await self.finish(task, f"one of {len(tasks)} operations submitted to {numbers} at the same time")
+
+    async def finish(self, task: "asyncio.Task[int]", what: str, within: float = ANSWER_WITHIN) -> int:
+        """Return the index of an operation that has already been submitted. Raises `NotInTime` if it takes too long."""
+        within *= self.cluster.patience
+        if not await self.cluster.finishes(task, within):
+            task.cancel()
+            raise NotInTime(f"Submit was not answered within {within:g} s: {what}")
+        return task.result()
+
+    async def unanswered(self, task: "asyncio.Task[Any]", hint: str, within: float = 1.5 * A_WHILE) -> None:
+        """Check that the operation is not answered for a while. `hint` explains why an answer would be wrong."""
+        if await self.cluster.finishes(task, within):
+            raise AssertionError(f"Submit was answered with index {task.result()}, although {hint}")
+
+    async def check_any_majority(self) -> None:
+        """Play all scenarios. No replica may have died."""
+        await self.scenarios().play_all()
+
+    def scenarios(self) -> Scenarios:
+        """Return the scenarios for these replicas. A change is a Submit."""
+        turns = count()
+
+        async def submit(number: int) -> None:
+            await self.answer(number, f"operation {next(turns)}")
+
+        async def check(number: int, hint: str) -> None:
+            await submit(number)
+            await self.applied(self.names[number])
+
+        return Scenarios(self.cluster, self.names, submit, check)
+
+    # --- what was applied --------------------------------------------------------------------------------------------
+
+    async def applied(self, name: str) -> list[str]:
+        """Return the list of a replica, after comparing it with all earlier lists and replies."""
+        shortest = self._lengths[name]
+        operations = (await self.cluster.call(name, GetApplied())).operations
+        said = f"GetApplied() at {name}"
+        if len(operations) < shortest and name not in self.killed:
+            raise AssertionError(f"{said} gave {len(operations)} operations, after it had given {shortest} before")
+        for place, (one, other) in enumerate(zip(operations, self.list, strict=False)):
+            expect_equal(f"{said}: index {place}", one, other, "another replica has that operation there")
+        for place, operation in self.places.items():
+            if place < len(operations):
+                expect_equal(f"{said}: index {place}", operations[place], operation, "its Submit returned that index")
+        for operation, times in Counter(operations).items():
+            if times > self.submitted[operation]:
+                raise AssertionError(
+                    f"{said}: {shown(operation)} was applied {times} times, but submitted only "
+                    f"{self.submitted[operation]} times"
+                )
+        self._lengths[name] = max(self._lengths[name], len(operations))
+        self.list = max(self.list, operations, key=len)
+        return operations
+
+    async def flush(self, among: list[str] | None = None) -> list[str]:
+        """Submit one more operation to each replica in `among`, and check that it has then applied all earlier ones.
+
+        Return the list without these extra operations. By default, `among` contains all running replicas.
+        """
+        for name in among or [name for name in self.names if self.cluster.running(name)]:
+            await self.expect_applied(name, await self.answer(self.names.index(name), f"{FLUSH}{len(self.places)}"))
+        return [operation for operation in self.list if not operation.startswith(FLUSH)]
+
+    async def expect_applied(self, name: str, place: int) -> None:
+        """Check the list of a replica whose Submit has just returned the index `place`."""
+        length = len(await self.applied(name))
+        if length <= place:
+            raise AssertionError(
+                f"GetApplied() at {name} gave {length} operations right after Submit there returned index {place}"
+            )
+
+    async def until_same(self, among: list[str] | None = None) -> list[str]:
+        """Wait until all replicas in `among` have the same list with all answered operations, and return it.
+
+        If `among` is None, this waits for all running replicas.
+        """
+        names = among or [name for name in self.names if self.cluster.running(name)]
+        lengths: dict[str, int] = {}
+
+        async def holds() -> bool:
+            for name in names:
+                lengths[name] = len(await self.applied(name))
+            wanted = max(*lengths.values(), len(self.list), max(self.places, default=-1) + 1)
+            return all(length == wanted for length in lengths.values())
+
+        await self.cluster.until(
+            holds,
+            CATCH_UP_WITHIN,
+            lambda: f"{', '.join(names)} to apply all {len(self.list)} operations (applied so far: {lengths})",
+            every=0.1,
+            back_off=True,
+        )
+        return self.list

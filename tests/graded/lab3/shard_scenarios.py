@@ -1,0 +1,120 @@
+"""The steps of the course's five tests of the sharded service. The suite with disks repeats them.
+
+They use only Join, Leave, Move, Get, Put and Append. Each begins with three groups that have not joined.
+"""
+
+from typing import Final
+
+from shardkv_helpers import KEYS, A, B, C, Service
+
+from common.protocol import DEFAULT_SHARDS, Move
+from labs.testing import Clerk, expect_equal
+
+GROUPS: Final = 3
+CLIENTS: Final = 11
+
+
+async def join_and_leave(service: Service) -> None:
+    """Let the groups join and two of them leave. A second after each change, read and write ten keys."""
+    await service.join(A)
+    ck = await service.clerk("ck-1")
+    await service.put(ck, "a", "x")
+    await service.append(ck, "a", "b")
+    await service.check(ck, "a", "xb")
+    values = await _put_random(service, ck)
+    for change, gid in ((service.join, B), (service.join, C), (service.leave, A), (service.leave, B)):
+        await change(gid)
+        await service.cluster.sleep(1.0)
+        await _rewrite(service, ck, values)
+
+
+async def move_half(service: Service) -> None:
+    """Let a second group join, make the first one unreachable, and count the keys that can still be read."""
+    cluster = service.cluster
+    await service.join(A)
+    ck = await service.clerk("ck-1")
+    await service.put_all(ck)
+    await service.join(B)
+    await cluster.sleep(5.0 * cluster.patience)
+    await service.check_all(ck)
+    readers = [await service.clerk(f"ck-at-{shard}") for shard in range(len(KEYS))]
+    for name in service.groups[A]:
+        cluster.deafen(name)
+    read: list[str] = []
+
+    async def get(reader: Clerk, key: str) -> None:
+        expect_equal(f'Get("{key}") by {reader.name}', await reader.get(key), key)
+        read.append(key)
+
+    gets = cluster.spawn(cluster.gather(*map(get, readers, KEYS)))
+    end = cluster.now() + 10.0 * cluster.patience
+    while not await cluster.finishes(gets, 2.0) and cluster.now() < end:
+        if cluster.world == "sim" and len(read) >= 4:
+            break
+    cluster.cancel(gets)
+    if len(read) not in (4, 5):
+        raise AssertionError(
+            f"{len(read)} of 10 Gets were answered while group {A} could not be reached, expected those in the five "
+            f"shards of group {B}. The keys that could be read: {' '.join(sorted(read)) or 'none'}"
+        )
+
+
+async def join_and_leave_with_dead_replicas(service: Service) -> None:
+    """Like `join_and_leave`, with one dead server in each group. A group dies two seconds after its Leave."""
+    cluster = service.cluster
+    await service.join(A)
+    ck = await service.clerk("ck-1")
+    await service.put(ck, "a", "b")
+    await service.check(ck, "a", "b")
+    for group in service.groups.values():
+        await cluster.kill(group[0])
+    values = await _put_random(service, ck)
+    for gid in (B, C):
+        await service.join(gid)
+        await cluster.sleep(1.0)
+        await _rewrite(service, ck, values)
+    for gid in (A, B):
+        await service.leave(gid)
+        await cluster.sleep(2.0 * cluster.patience)
+        for name in service.groups[gid][1:]:
+            await cluster.kill(name)
+        await _rewrite(service, ck, values)
+
+
+async def append_and_move(service: Service) -> None:
+    """Let each client append to its own key, read it, and move a random shard, three times."""
+    cluster, random = service.cluster, service.cluster.random
+    clerks = [await service.clerk(f"ck-{client}") for client in range(CLIENTS)]
+    for client in range(CLIENTS):
+        await service.master_clerk(f"mck-{client}")
+    await service.join(A, B, C)
+
+    async def run(client: int, ck: Clerk) -> None:
+        key, value = str(client), ""
+        for _ in range(3):
+            more = str(random.getrandbits(20))
+            await service.append(ck, key, more)
+            value += more
+            await service.check(ck, key, value, "no other client writes that key")
+            move = Move(random.randrange(DEFAULT_SHARDS), random.choice([A, B, C]))
+            await service.answer(service.change(move, f"mck-{client}"), f"{move} by mck-{client}")
+            await cluster.sleep(random.uniform(0.0, 0.03))
+
+    await cluster.gather(*map(run, range(CLIENTS), clerks))
+
+
+async def _put_random(service: Service, ck: Clerk) -> dict[str, str]:
+    """Put random values to ten random keys. Return them."""
+    random = service.cluster.random
+    values = {str(random.getrandbits(30)): str(random.getrandbits(30)) for _ in range(10)}
+    for key, value in values.items():
+        await service.put(ck, key, value)
+    return values
+
+
+async def _rewrite(service: Service, ck: Clerk, values: dict[str, str]) -> None:
+    """Check that each key still has its value, and then write a new value."""
+    for key, value in values.items():
+        await service.check(ck, key, value, "that value was put before the last change of the configuration")
+        values[key] = str(service.cluster.random.getrandbits(30))
+        await service.put(ck, key, values[key])

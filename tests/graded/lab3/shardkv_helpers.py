@@ -1,0 +1,569 @@
+"""The sharded key/value service for the graded tests: masters sm-0 to sm-2, and groups 100, 101 … of three servers.
+
+The servers of group 100 are kv-100-0, kv-100-1 and kv-100-2. Each test starts its own service. It changes
+configurations with the master clerk mck. A configuration is carried out when each group answers Gets in its shards. If
+the servers report this with GetShards, the test need not try it. Only the tests of rules B6 and B9 fail without these
+reports, or without the deletion of moved shards. After each test, all requests and replies of the clerks are also
+checked for linearizability.
+"""
+
+import asyncio
+from collections import Counter
+from collections.abc import Callable, Collection, Coroutine, Iterable
+from functools import partial
+from itertools import chain, product
+from typing import Any, Final, Self
+
+from majority_scenarios import Scenarios, store_scenarios
+
+from common.host import CallRefused
+from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Get, GetShards, Join, Leave, Move, Query, Shards, shard_of
+from labs.testing import A_WHILE, ANSWER_WITHIN, Asking, CallFailed, Clerk, Cluster, Faults, NotInTime, expect_equal
+
+SETTLE_WITHIN: Final = 15.0
+"""If there are no faults, a new configuration must be carried out within this many seconds."""
+A, B, C = 100, 101, 102
+"""The numbers of the groups."""
+KEYS: Final = sorted("0123456789", key=lambda key: shard_of(key, DEFAULT_SHARDS))
+"""One key for each shard, in the order of the shards."""
+MEGABYTE: Final = 1_000_000
+LARGE: Final = 100_000
+"""If a group has sent this many bytes to another group, it has begun to send the data of a shard."""
+
+Change = Join | Leave | Move
+Reports = dict[str, Shards]
+"""What each server has answered to GetShards."""
+
+
+def _may_undo(later: Change, earlier: Change) -> bool:
+    """Whether a later change can make the effect of an earlier one invisible."""
+    if isinstance(later, Move):
+        return isinstance(earlier, Move) and later.shard == earlier.shard
+    return isinstance(earlier, Move) or later.gid == earlier.gid
+
+
+def _shows(config: Config, change: Change) -> bool:
+    """Whether a configuration is as this change leaves it."""
+    if isinstance(change, Move):
+        return change.gid not in config.groups or config.shards[change.shard : change.shard + 1] in ([], [change.gid])
+    if isinstance(change, Join):
+        return change.gid in config.groups
+    return change.gid not in config.groups and change.gid not in config.shards
+
+
+class Service(Asking):
+    """The masters and the groups of one test, and its clerks."""
+
+    disks = False
+    """Whether the masters and the servers have disks."""
+
+    def __init__(self, cluster: Cluster, groups: int) -> None:
+        super().__init__(cluster)
+        self.masters = [f"sm-{number}" for number in range(3)]
+        self.groups = {gid: [f"kv-{gid}-{number}" for number in range(3)] for gid in range(A, A + groups)}
+        self.mck = "mck"
+        """The name of the master clerk that changes and reads the configuration."""
+        self._shards = DEFAULT_SHARDS
+        self._sent: list[Change] = []
+        """All changes so far, in the order in which they were sent."""
+        self._unanswered: list[Change] = []
+        self._in_effect: list[Change] = []
+        """The changes that the newest configuration must show."""
+        self._settled: list[int] = []
+        """The group of each shard when `settle` last returned."""
+        self._report_within = A_WHILE
+        """How long `settle` waits for GetShards. This gets shorter each time that the reports do not help."""
+        self._refusal = ""
+        """If a server has refused GetShards: its name and the reason."""
+
+    @classmethod
+    async def start(cls, cluster: Cluster, groups: int, *joined: int, asleep: tuple[int, ...] = ()) -> Self:
+        """Start the masters and `groups` groups, except those in `asleep`. Then let the groups in `joined` join."""
+        service = cls(cluster, groups)
+        await service.start_all(asleep=asleep)
+        for gid in joined:
+            await service.join(gid)
+        if joined:
+            await service.settle()
+        return service
+
+    async def start_all(self, shards: int = DEFAULT_SHARDS, asleep: tuple[int, ...] = ()) -> None:
+        """Start the masters, all groups except those in `asleep`, and the master clerk mck."""
+        self._shards = shards
+        for name in self.masters:
+            await self.cluster.start("shardmaster", name, disk=self.disks, servers=self.masters, shards=shards)
+        for gid in self.groups:
+            if gid not in asleep:
+                await self.start_group(gid)
+        await self.master_clerk(self.mck)
+
+    async def start_group(self, gid: int) -> None:
+        """Start the servers of a group."""
+        for name in self.groups[gid]:
+            await self.cluster.start(
+                "shardkv", name, disk=self.disks, gid=gid, masters=self.masters, servers=self.groups[gid]
+            )
+
+    async def clerk(self, name: str) -> Clerk:
+        """Start a clerk that reads and writes keys."""
+        return await self.cluster.clerk(name, masters=self.masters)
+
+    async def master_clerk(self, name: str) -> None:
+        """Start a clerk that reads and changes configurations."""
+        await self.cluster.start("masterclerk", name, servers=self.masters)
+
+    async def kill_one_each(self) -> None:
+        """Kill one random master, and one random server of each group."""
+        for group in (self.masters, *self.groups.values()):
+            await self.cluster.kill(self.cluster.random.choice(group))
+
+    # --- configurations ----------------------------------------------------------------------------------------------
+
+    async def change(self, change: Change, by: str = "") -> None:
+        """Ask the masters for a change, by default with mck, and wait for the answer without a time limit.
+
+        Send all changes of a test in this way, because `config` compares the newest configuration with them.
+        """
+        self._in_effect = [each for each in self._in_effect if not _may_undo(change, each)]
+        overlapping = [*self._unanswered]
+        self._unanswered.append(change)
+        self._sent.append(change)
+        sent = len(self._sent)
+        await self.cluster.call(by or self.mck, change, timeout=None)
+        self._unanswered.remove(change)
+        overlapping += self._sent[sent:]
+        if not any(_may_undo(other, change) for other in overlapping):  # the master may execute them in any order
+            self._in_effect.append(change)
+
+    async def join(self, *gids: int) -> None:
+        """Let groups join, one after the other."""
+        for gid in gids:
+            await self.answer(self.change(Join(gid, self.groups[gid])), f"Join({gid}, …) by {self.mck}")
+
+    async def leave(self, *gids: int) -> None:
+        """Let groups leave, one after the other."""
+        for gid in gids:
+            await self.answer(self.change(Leave(gid)), f"Leave({gid}) by {self.mck}")
+
+    async def move(self, shard: int, gid: int) -> None:
+        """Move a shard to a group."""
+        await self.answer(self.change(Move(shard, gid)), f"Move({shard}, {gid}) by {self.mck}")
+
+    async def config(self) -> Config:
+        """Return the newest configuration. It must show the earlier changes, or else no shard might ever move."""
+        expected, sent = [*self._in_effect], len(self._sent)
+        config = await self.answer(self.cluster.call(self.mck, Query(-1), timeout=None), f"Query(-1) by {self.mck}")
+        self._check_possible(config)
+        for change in expected:
+            if len(self._sent) == sent and not _shows(config, change):
+                raise AssertionError(f"{change} was answered, but the newest configuration does not show it: {config}")
+        without = sorted(config.groups.keys() - set(config.shards))
+        if without and len(config.groups) <= len(config.shards) and not any(isinstance(c, Move) for c in self._sent):
+            raise AssertionError(f"group {without[0]} has no shard, although the master must divide them: {config}")
+        return config
+
+    def _check_possible(self, config: Config) -> None:
+        """Check that no shard is missing and no group is invented. Later checks would skip such shards and groups."""
+        expect_equal(f"the number of shards in configuration {config.num}", len(config.shards), self._shards)
+        joined = {change.gid for change in self._sent if isinstance(change, Join)}
+        if invented := config.groups.keys() - joined:
+            raise AssertionError(f"group {min(invented)} has never joined, but it is in {config}")
+        if missing := set(config.shards) - set(config.groups or [NOBODY]):
+            raise AssertionError(f"group {min(missing)} has shards, but it is not among the groups of {config}")
+
+    async def shard_at(self, gid: int) -> int:
+        """Return the first shard that belongs to this group in the newest configuration."""
+        return shards_of(await self.config(), gid)[0]
+
+    # --- the shards at the servers -----------------------------------------------------------------------------------
+
+    async def look(self, *away: str) -> Reports:
+        """Ask all running servers except those in `away` which shards they have. Skip servers that do not answer."""
+        running = self._running(*away)
+
+        async def ask(name: str) -> Shards | None:
+            try:
+                return await self.cluster.call(name, GetShards(), timeout=A_WHILE)
+            except CallFailed:
+                return None
+            except CallRefused as error:
+                self._refusal = f"{name} refused it: {error}"
+                return None
+
+        said = await self.cluster.gather(*map(ask, running))
+        return {name: shards for name, shards in zip(running, said, strict=True) if shards is not None}
+
+    def servers(self, *away: str) -> list[str]:
+        """Return the names of the servers of all groups, except those in `away`."""
+        return [name for group in self.groups.values() for name in group if name not in away]
+
+    def _running(self, *away: str) -> list[str]:
+        return [name for name in self.servers(*away) if name in self.cluster.names and self.cluster.running(name)]
+
+    def group_of(self, name: str) -> int:
+        """Return the number of a server's group."""
+        return next(gid for gid, group in self.groups.items() if name in group)
+
+    async def situation(self) -> str:
+        """Describe which shards the servers have."""
+        said = await self.look()
+        return "" if self._refusal else told(said)
+
+    async def until(
+        self, holds: Callable[[Reports], bool], what: str, *away: str, within: float = SETTLE_WITHIN
+    ) -> None:
+        """Wait until all running servers except those in `away` answer GetShards, and the answers meet the condition.
+
+        This fails without GetShards, so only a test of rule B9 may use it. `what` describes the condition.
+        """
+        said: Reports = {}
+        silent: list[str] = []
+
+        async def look() -> bool:
+            nonlocal said, silent
+            said = await self.look(*away)
+            if self._refusal:
+                raise AssertionError(f"this test needs GetShards, but {self._refusal}")
+            silent = [name for name in self._running(*away) if name not in said]
+            return not silent and holds(said)
+
+        def message() -> str:
+            return f"{what} ({told(said)})" + (f". No answer to GetShards from {', '.join(silent)}" if silent else "")
+
+        await self.cluster.until(look, within, message, every=0.05)
+
+    async def hope_for(self, holds: Callable[[Reports], bool], seconds: float, *away: str) -> bool:
+        """Like `until`, but return whether the condition came true. Without GetShards, this only sleeps."""
+        end = self.cluster.now() + seconds * self.cluster.patience
+        while not self._refusal:
+            said = await self.look(*away)
+            if len(said) == len(self._running(*away)) and holds(said):
+                return True
+            self.cluster.check()
+            if self.cluster.now() >= end:
+                break
+            await self.cluster.sleep(0.05)
+        await self.cluster.sleep(max(0.0, end - self.cluster.now()))
+        return False
+
+    async def settle(self, *away: str, within: float = SETTLE_WITHIN) -> Config:
+        """Wait until the groups serve their shards of the newest configuration, without the servers in `away`.
+
+        Return this configuration. Groups that answer GetShards get a moment to delete old copies, but need not do it.
+        """
+        config = await self.config()
+
+        async def is_reported() -> bool:
+            seconds = 0.0 if self._refusal else self._report_within
+            return await self.hope_for(partial(self._are_settled, config), seconds, *away)
+
+        if not await is_reported():
+            # A request could wake up a group that fails to hand a shard over by itself. So begin with the receivers.
+            receivers = {gid for _, gid in set(enumerate(config.shards)) - set(enumerate(self._settled))}
+            for gids in (receivers & self.groups.keys(), self.groups.keys() - receivers):
+                await self.cluster.gather(*(self._probe(gid, config, away, within) for gid in sorted(gids)))
+            self._report_within = A_WHILE if await is_reported() else self._report_within / 2
+        self._settled = config.shards
+        return config
+
+    async def _probe(self, gid: int, config: Config, away: Collection[str], within: float) -> None:
+        """Read an unused key in each shard of a group, with a clerk that reaches no other group."""
+        servers = [name for name in self._running(*away) if name in self.groups[gid]]
+        if not servers or gid not in config.shards:
+            return
+        name = f"{self.mck}-probe-{gid}"
+        if name not in self.cluster.names:
+            await self.clerk(name)
+        elif not self.cluster.running(name):
+            await self.cluster.restart(name)
+        probe = Clerk(self.cluster, name)
+        self.corner(probe, *self.masters, *servers)
+        keys = {shard_of(chr(code), self._shards): f"{chr(code)} probe" for code in range(126, 47, -1)}
+        for shard, key in sorted(keys.items()):
+            if config.shards[shard] == gid:
+                what = f'Get("{key}") at group {gid}, which has its shard {shard} in configuration {config.num},'
+                await self.answer(self.cluster.call(name, Get(key), timeout=None), what, within)
+        self.corner(probe, *self.masters, *self.servers())  # or reports about later failures would list its cut links
+
+    async def give_time(self, seconds: float) -> None:
+        """Give the groups time to carry out the newest configuration. Stop waiting if they report that it is done."""
+        await self.hope_for(partial(self._are_settled, await self.config()), seconds)
+
+    def _are_settled(self, config: Config, said: Reports) -> bool:
+        return all(self._has_settled(self.group_of(name), shards, config) for name, shards in said.items())
+
+    def _has_settled(self, gid: int, said: Shards, config: Config) -> bool:
+        """Return whether a server has exactly the shards that its group has in this configuration."""
+        if gid in config.groups and said.num != config.num:
+            return False
+        return all(
+            state_of(said, shard) == ("serving" if owner == gid else "gone")
+            for shard, owner in enumerate(config.shards)
+        )
+
+    async def scenarios(self, gid: int = A) -> Scenarios:
+        """Return the scenarios of majorities for a group that has a shard. They append to one new key."""
+        clerks = [await self.clerk(f"ck-at-{name}") for name in self.groups[gid]]
+        for ck, name in zip(clerks, self.groups[gid], strict=True):
+            self.corner(ck, *self.masters, name)
+        return store_scenarios(self, self.groups[gid], clerks, f"{KEYS[await self.shard_at(gid)]} majority")
+
+    async def check_each_alone(self, config: Config) -> None:
+        """Check that each group has the data of its shards itself. `config` must be carried out, and nobody may write.
+
+        A new clerk reads one written key of each shard while no group can reach a master or another group.
+        """
+        written = sorted({operation.key for operation in self.cluster.history if operation.op != "get"})
+        keys = {shard_of(key, self._shards): key for key in (*KEYS, *written)}
+        ck = await self.clerk(f"probe-{len(self.cluster.names)}")
+        self.isolate_groups()
+        values = {}
+        for shard, key in keys.items():
+            what = f'Get("{key}") at group {config.shards[shard]}, which can reach no master and no other group,'
+            values[key] = await self.answer(ck.get(key), what)
+        self.reconnect_groups()
+        await self.check_all(ck, values, "its group gave that value a moment ago, when it could reach nobody else")
+        await self.cluster.kill(ck.name)
+
+    async def settle_alone(self, within: float = SETTLE_WITHIN) -> Config:
+        """Like `settle`, followed by `check_each_alone`."""
+        config = await self.settle(within=within)
+        await self.check_each_alone(config)
+        return config
+
+    async def until_leaving(self, shard: int, gid: int) -> None:
+        """Give a group time to stop serving a shard, and the other groups time to learn of the new configuration."""
+
+        def has_stopped(said: Reports) -> bool:
+            return all(state_of(said[name], shard) in ("leaving", "gone") for name in self.groups[gid] if name in said)
+
+        await self.hope_for(has_stopped, 3 * A_WHILE)
+        await self.cluster.sleep(A_WHILE / 2)
+
+    async def until_arrived(self, shard: int, gid: int, seconds: float) -> bool:
+        """Wait until a server of a group reports that it serves a shard, at most for `seconds`. Return if one does."""
+        others = self.servers(*self.groups[gid])
+        return await self.hope_for(lambda said: has_state(said, shard, "serving"), seconds, *others)
+
+    async def expect_kept(self, shard: int, gid: int, hint: str) -> None:
+        """Check that no server of a group reports a shard as gone. `hint` says why no other group can have it yet."""
+        for name, said in (await self.look(*self.servers(*self.groups[gid]))).items():
+            if state_of(said, shard) == "gone":
+                raise AssertionError(f"{name} reports that shard {shard} is gone, although {hint}")
+
+    async def expect_keys(self, counts: list[int]) -> None:
+        """Wait until the servers report that shard i has `counts[i]` keys at its group, and is gone from all others."""
+        config = await self.settle()
+        what = f"GetShards to show that configuration {config.num} is carried out, {owners(config)}, and no old copies"
+        await self.until(partial(self._are_settled, config), what)
+        expected = {(gid, shard): counts[shard] for shard, gid in enumerate(config.shards)}
+        wrong: list[str] = []
+
+        def as_expected(said: Reports) -> bool:
+            wrong[:] = [
+                f"{name} reports {has.keys} keys in shard {has.shard}, expected {count}"
+                for name, shards in said.items()
+                for has in shards.shards
+                if has.keys != (count := expected.get((self.group_of(name), has.shard), 0))
+            ]
+            return not wrong
+
+        if not await self.hope_for(as_expected, SETTLE_WITHIN):
+            found = "; ".join(wrong[:3]) or "a server does not answer GetShards"
+            raise NotInTime(f"with {owners(config)}, {found}")
+
+    # --- moves that are under way ------------------------------------------------------------------------------------
+
+    def links_between(self, one: int, other: int) -> list[tuple[str, str]]:
+        """Return the links between two groups, in both directions."""
+        return [*product(self.groups[one], self.groups[other]), *product(self.groups[other], self.groups[one])]
+
+    async def start_slow_move(self, giver: int, taker: int, delay: float) -> dict[int, str]:
+        """Connect two groups with a delay, and return when the data of a large shard is on its way between them.
+
+        The data is on its way when the giver has sent `LARGE` bytes, or the taker has sent a second request. Some
+        solutions do neither, so wait two seconds at most. Returns the server of each group that has done the most.
+        """
+        cluster, givers, takers = self.cluster, self.groups[giver], self.groups[taker]
+        there, back = list(product(givers, takers)), list(product(takers, givers))
+        self.tap_between(giver, taker, Faults(delay=delay))
+
+        def sent() -> Counter[tuple[str, str]]:
+            return Counter({(src, dst): cluster.bytes_to(dst, src) for src, dst in (*there, *back)})
+
+        def asked() -> int:
+            return sum(cluster.calls(dst, src) for src, dst in back)
+
+        sent_before, asked_before, end = sent(), asked(), cluster.now() + 2 * A_WHILE
+        self.part([*givers, *takers])
+        while True:
+            await cluster.sleep(0.02)
+            new = sent() - sent_before
+            if sum(new[link] for link in there) >= LARGE or asked() >= asked_before + 2 or cluster.now() >= end:
+                break
+
+        def traffic(name: str) -> int:
+            return sum(size for link, size in new.items() if name in link)
+
+        return {giver: max(givers, key=traffic), taker: max(takers, key=traffic)}
+
+    # --- faults ------------------------------------------------------------------------------------------------------
+
+    def tap(self, faults: Faults, *names: str) -> None:
+        """From now on, apply only these faults to all messages to the groups' servers and to `names`."""
+        for name in (*self.servers(), *names):
+            self.cluster.tap(name, faults)
+
+    def tap_between(self, one: int, other: int, faults: Faults) -> None:
+        """From now on, apply these faults to all messages between these two groups."""
+        for sources, targets in ((one, other), (other, one)):
+            for name in self.groups[targets]:
+                self.cluster.tap(name, faults, sources=self.groups[sources])
+
+    def part(self, *parts: Iterable[str]) -> None:
+        """Split servers into parts that cannot reach each other. By default, reconnect all servers of all groups."""
+        self.cluster.partition(*(parts or [self.servers()]))
+
+    def part_one_way(self, sources: Iterable[str], targets: Collection[str], up: bool = False) -> None:
+        """Stop `sources` from calling `targets`, or allow it again if `up` is true.
+
+        Calls from `targets` to `sources` are not affected.
+        """
+        for src in sources:
+            for dst in targets:
+                (self.cluster.join if up else self.cluster.cut)(src, dst)
+
+    def part_groups(self, one: int, other: int) -> None:
+        """Cut the links between two groups."""
+        self.part(self.groups[one], self.groups[other])
+
+    def isolate_groups(self) -> None:
+        """Cut all links between groups, and those to the masters."""
+        self.part(*self._parts())
+
+    def reconnect_groups(self) -> None:
+        """Let all groups and masters reach each other again."""
+        self.part(chain.from_iterable(self._parts()))
+
+    def _parts(self) -> list[list[str]]:
+        """Return the masters, and the servers of each group that has started."""
+        parts = [self.masters, *self.groups.values()]
+        return [[name for name in part if name in self.cluster.names] for part in parts]
+
+    def corner(self, ck: Clerk, *names: str) -> None:
+        """From now on, let the clerk reach only these servers."""
+        for name in self.cluster.names:
+            if name != ck.name:
+                (self.cluster.join if name in names else self.cluster.cut)(ck.name, name)
+
+    def free(self, ck: Clerk) -> None:
+        """Let the clerk reach all servers again."""
+        self.corner(ck, *self.cluster.names)
+
+    # --- operations --------------------------------------------------------------------------------------------------
+
+    async def put_all(self, ck: Clerk) -> None:
+        """Write one key in each shard. Its value is the key itself."""
+        for key in KEYS:
+            await self.put(ck, key, key)
+
+    async def write_unheard(
+        self, ck: Clerk, gid: int, key: str, write: Callable[[Clerk, str, str], Coroutine[Any, Any, None]]
+    ) -> "asyncio.Task[None]":
+        """Start a Put or Append of "D" whose replies are lost, and return its task once the group has executed it."""
+        for name in self.groups[gid]:
+            self.cluster.tap(name, Faults(reply_lost=1.0), sources=[ck.name])
+        task = self.cluster.spawn(write(ck, key, "D"))
+        other = await self.clerk(f"{ck.name}-other")
+
+        async def executed() -> bool:
+            return await other.get(key) == "D"
+
+        what = f'group {gid} to write "D" to "{key}" for {ck.name}, although the reply is lost'
+        await self.cluster.until(executed, ANSWER_WITHIN, what)
+        return task
+
+    async def check_all(self, ck: Clerk, values: dict[str, str] | None = None, hint: str = "") -> None:
+        """Check that each of these keys has its value. By default, these are the keys and values of `put_all`."""
+        for key, value in (values or dict(zip(KEYS, KEYS, strict=True))).items():
+            await self.check(ck, key, value, hint or "no other client writes that key")
+
+
+async def expect_rest(cluster: Cluster, seconds: float, most: float, links: Collection[tuple[str, str]]) -> None:
+    """Check that nobody sends more than `most` requests a second on these links.
+
+    The check takes `seconds` seconds. The links must be tapped, because only taps count requests.
+    """
+
+    def sent() -> Counter[str]:
+        calls: Counter[str] = Counter()
+        for src, dst in links:
+            calls[src] += cluster.calls(dst, src)
+        return calls
+
+    before, start = sent(), cluster.now()
+    await cluster.sleep(seconds)
+    calls, passed = sent() - before, cluster.now() - start
+    for name, count in calls.items():
+        if count > most * passed:
+            whom = sorted({dst for src, dst in links if src == name})
+            raise AssertionError(
+                f"{name} sent {count} requests to {', '.join(whom)} in {passed:.1f} s, expected {most:g} a second at "
+                f"most: it has to pause before it asks again"
+            )
+
+
+async def change_at_random(service: Service, by: str, over: asyncio.Event) -> None:
+    """Move random shards, and let the second group leave and join, until `over` is set."""
+    random = service.cluster.random
+    while not over.is_set():
+        lot = random.random()
+        if lot < 0.7:
+            await service.change(Move(random.randrange(4), random.choice([A, B])), by)
+        elif lot < 0.8:
+            await service.change(Leave(B), by)
+        else:
+            await service.change(Join(B, service.groups[B]), by)
+        await service.cluster.sleep(random.uniform(0.0, 0.3))
+
+
+def shards_of(config: Config, gid: int, at_least: int = 1) -> list[int]:
+    """Return the shards of a group. Raises `AssertionError` if it has fewer than the test needs."""
+    shards = [shard for shard, owner in enumerate(config.shards) if owner == gid]
+    if len(shards) < at_least:
+        raise AssertionError(
+            f"group {gid} has {len(shards)} shards, expected at least {at_least}, because the master must divide them "
+            f"evenly: {config}"
+        )
+    return shards
+
+
+def state_of(said: Shards, shard: int) -> str:
+    """Return the state of a shard at a server. A server without a configuration has no shards: all are "gone"."""
+    return said.shards[shard].state if shard < len(said.shards) else "gone"
+
+
+def has_state(said: Reports, shard: int, state: str) -> bool:
+    """Whether any of these servers reports this state of a shard."""
+    return any(state_of(shards, shard) == state for shards in said.values())
+
+
+def told(said: Reports) -> str:
+    """Summarize which shards the servers have. Group servers with the same answer. Leave out shards that are gone."""
+    who: dict[str, list[str]] = {}
+    for name, shards in said.items():
+        parts = []
+        for state in ("serving", "arriving", "leaving"):
+            found = [str(shard.shard) for shard in shards.shards if shard.state == state]
+            parts += [f"{state} {' '.join(found)}"] if found else []
+        who.setdefault(f"in configuration {shards.num}, {', '.join(parts) or 'nothing'}", []).append(name)
+    return "; ".join(f"{' '.join(names)}: {what}" for what, names in who.items()) or "no server answers"
+
+
+def owners(config: Config) -> str:
+    """Describe which shards belong to which group, as in `shards 0 1 at 100, 2 3 at 101`."""
+    owned = [
+        f"{' '.join(str(shard) for shard, owner in enumerate(config.shards) if owner == gid)} at {gid}"
+        for gid in sorted(set(config.shards))
+    ]
+    return "shards " + ", ".join(owned)
