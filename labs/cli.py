@@ -637,11 +637,11 @@ def trace(
 def recheck(course: Course, run: str, json: bool, steps: int | None) -> int:
     """Check the histories of a saved run again.
 
-    RUN is its folder, or its name in `runs`, such as `latest`.
+    RUN is its folder, or its name in `runs`, such as `latest`. A lab with its own check uses that one.
     """
     from labs.linearizability.judging import judge_run
 
-    return judge_run(run, json, steps)
+    return judge_run(course, run, json, steps)
 
 
 @lab.command()

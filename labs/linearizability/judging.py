@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labs.course import Course
 from labs.linearizability import Verdict, check, check_lazily, has_transactions, legal_prefix
 from labs.linearizability.phrases import describe
 from labs.linearizability.reading import load
@@ -20,6 +21,7 @@ from labs.linearizability.values import Name, bare
 from labs.support.paths import short
 from labs.support.text import counted, shown_part, visible
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
+from labs.traces import saved_calls
 from labs.traces.history import Operation
 
 VERSION: Final = 1
@@ -89,12 +91,12 @@ def _judge_file(file: Path, json: bool, html: Path | None, steps: float) -> tupl
     return verdict, _as_json(file, recording, verdict, prefix, seconds) if json else {}
 
 
-def judge_run(run: str, json: bool, steps: int | None) -> int:
+def judge_run(course: Course, run: str, json: bool, steps: int | None) -> int:
     """Check all histories that a run has saved. Return the exit status. Raises `BadUsage`."""
     from labs.support.runfolders import find_run
 
     folder = find_run(run)
-    files = sorted(file for file in folder.resolve().rglob(HISTORY) if file.stat().st_size)
+    files = sorted(file for file in folder.resolve().rglob(HISTORY) if file.stat().st_size or _has_own_check(file))
     if not files:
         raise BadUsage(
             f"there is no {HISTORY} in {short(folder)}: none of its tests used a clerk, or they wrote too much"
@@ -105,13 +107,12 @@ def judge_run(run: str, json: bool, steps: int | None) -> int:
     for file in files:
         name = str(file.parent.relative_to(folder.resolve()))
         try:
-            history = _load(file).operations
+            history = _load(file).operations if file.stat().st_size else []
+            verdict = verdicts[name] = _judge_saved(course, file, history, math.inf if steps is None else steps)
         except BadUsage as error:
             unreadable[name] = str(error)
             continue
         operations += len(history)
-        with _patience_asked():
-            verdict = verdicts[name] = check(history, math.inf if steps is None else steps)
         if not json and not verdict.ok:
             print(visible(name))
             print(visible(f"  {'' if verdict.ok is False else 'inconclusive: '}{verdict.explanation}"), flush=True)
@@ -120,11 +121,25 @@ def judge_run(run: str, json: bool, steps: int | None) -> int:
         found = {"version": VERSION, "run": str(folder), "operations": operations, "histories": histories}
         _print_json({**found, "unreadable": unreadable})
     else:
-        print(f"{_summary(list(verdicts.values()))}, {counted(operations, 'operation')}")
+        good = "correct by the check of their lab" if any(map(_has_own_check, files)) else "linearizable"
+        print(_summary(list(verdicts.values()), good) + f", {counted(operations, 'operation')}" * bool(operations))
     if unreadable:
         others = f" (and {counted(len(unreadable) - 1, 'history')} more)" if len(unreadable) > 1 else ""
         raise BadUsage(f"{next(iter(unreadable.values()))}{others}")
     return _status(list(verdicts.values()))
+
+
+def _has_own_check(history: Path) -> bool:
+    return history.with_name(saved_calls.FILE).is_file()
+
+
+def _judge_saved(course: Course, file: Path, operations: list[Operation], steps: float) -> Verdict:
+    """Check a history of a run as its test did. Raises `BadUsage`."""
+    if _has_own_check(file):
+        why = saved_calls.check_again(course, file)
+        return Verdict(not why, explanation=why)
+    with _patience_asked():
+        return check(operations, steps)
 
 
 @contextlib.contextmanager
@@ -174,8 +189,8 @@ def _write(file: Path, text: str) -> None:
 # --- words and JSON --------------------------------------------------------------------------------------------------
 
 
-def _summary(verdicts: Sequence[Verdict]) -> str:
-    return f"{sum(each.ok is True for each in verdicts):,} of {counted(len(verdicts), 'history')} linearizable"
+def _summary(verdicts: Sequence[Verdict], good: str = "linearizable") -> str:
+    return f"{sum(each.ok is True for each in verdicts):,} of {counted(len(verdicts), 'history')} {good}"
 
 
 def _sizes(operations: list[Operation]) -> dict[str, int]:

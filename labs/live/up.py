@@ -232,4 +232,4 @@ def _keep(session: CommandSession) -> None:
     assert folder is not None
     with contextlib.suppress(OSError):
         (folder / SCRIPT).write_text(scripts.as_script(session))
-        session.cluster.history.write(folder / "history.jsonl")
+        session.cluster.save_history(even_if_empty=True)

@@ -33,6 +33,7 @@ from labs.processes.harness_client import ELEMENT, MAX_REPLIES, HarnessClient, c
 from labs.processes.measuring import Processors, memory_of
 from labs.processes.servers import PackageNotImported, ServerProcess, ServerStarter
 from labs.processes.taps import Tap
+from labs.traces import saved_calls
 from labs.traces.recorder import Recorder
 
 R = TypeVar("R")
@@ -211,6 +212,15 @@ class ProcessCluster(Cluster):
         super().stop_recording()
 
     # --- time --------------------------------------------------------------------------------------------------------
+
+    def save_history(self, even_if_empty: bool = False) -> None:
+        """Write the history into the run's folder. For a lab with its own check, also write the test's requests."""
+        assert self.folder is not None
+        if self.history or self.rules.check or even_if_empty:
+            self.history.write(self.folder / "history.jsonl")
+        if self.rules.check:
+            calls = saved_calls.as_text(self.package, self.history)
+            (self.folder / saved_calls.FILE).write_text(calls, encoding="utf-8")
 
     def now(self) -> float:
         return time.monotonic() - self._began

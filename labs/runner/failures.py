@@ -13,7 +13,7 @@ from labs.cluster.grading import NoStart, NoStartInTime
 from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Cause, Failure, Status
 from labs.simulation.one_run import NOT_IMPORTED, Outcome
-from labs.traces import events
+from labs.traces import events, saved_calls
 from labs.traces.events import Event, Header, RunVerdict
 from labs.traces.history import History, Operation
 
@@ -100,6 +100,8 @@ def keep(outcome: Outcome, folder: Path, failure: Failure) -> None:
 def keep_history(outcome: Outcome, folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     History(outcome.operations).write(folder / "history.jsonl")
+    if outcome.calls:
+        (folder / saved_calls.FILE).write_text(outcome.calls, encoding="utf-8")
 
 
 def frames_of(error: BaseException | None) -> Iterator[traceback.FrameSummary]:

@@ -184,8 +184,7 @@ class ProcessRunner:
             recorder.add(verdict_of(status, cluster.recorded_until, failure, cluster.history))
         finally:
             recorder.close()
-            if cluster.history:  # write it when `Watch` has ended: a slow disk does not mean that the machine was busy
-                cluster.history.write(folder / "history.jsonl")
+            cluster.save_history()  # only when `Watch` has ended: a slow disk does not mean that the machine was busy
         if self.options.show_output:
             recorded = events.read(folder / events.FILE)[1]
             output.write(folder, seed, ((event.t, event.src, event.text) for event in recorded if event.kind == "log"))

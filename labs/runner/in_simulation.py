@@ -85,7 +85,7 @@ class SimRunner:
                     output.write(folder, outcome.seed, outcome.output)
                 if outcome.status != "passed":
                     failed.append(outcome)
-                if outcome.operations and outcome.seed in seeds[:KEPT_HISTORIES]:
+                if (outcome.operations or outcome.calls) and outcome.seed in seeds[:KEPT_HISTORIES]:
                     keep_history(outcome, folder / str(outcome.seed))
                 for what, mark in outcome.marks.items():
                     mark.happened = mark.happened or (what in marks and marks[what].happened)

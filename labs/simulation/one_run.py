@@ -23,6 +23,7 @@ from labs.simulation.digest import Digest
 from labs.simulation.errors import Deadlock, ForgottenAwait, NotSimulated, Runaway, SimulationError, TimeLimit
 from labs.simulation.event_loop import SimLoop
 from labs.simulation.sim_cluster import SimCluster
+from labs.traces import saved_calls
 from labs.traces.events import FILE, Header
 from labs.traces.history import Operation
 from labs.traces.recorder import Recorder
@@ -68,6 +69,8 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     """All random choices, except those that had their simplest outcome. Only recorded on request."""
     operations: list[Operation] = []
     """The operations of all clients."""
+    calls: str = ""
+    """If the lab has its own check of histories, the requests of the test (`saved_calls`)."""
     stuck: str = ""
     """A report of what all servers were doing when a time limit was reached (labs/cluster/stuck.py)."""
     runaway: bool = False
@@ -155,6 +158,7 @@ def run(
         outcome.virtual_seconds = outcome.virtual_seconds or loop.now
         outcome.messages = cluster.network.messages
         outcome.operations = cluster.history.operations
+        outcome.calls = saved_calls.as_text(package, cluster.history) if cluster.rules.check else ""
         outcome.marks = cluster.marks
         digest.add(loop.now, outcome.status)
         outcome.digest = str(digest)

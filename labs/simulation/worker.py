@@ -179,7 +179,7 @@ def _run(job: SimJob, test: Test, rules: Rules, seed: int, after: Sequence[Calla
             outcome.status = "error"
             outcome.message = f"{NOT_REPEATABLE}\n{outcome.message}"
     if outcome.status == "passed" and seed not in job.histories:
-        outcome.operations = []
+        outcome.operations, outcome.calls = [], ""
     return outcome
 
 

@@ -5,6 +5,7 @@ Real processes and the simulation write the same file format, so every tool that
 
 * `events`: The file format: a header, then one event per line.
 * `recorder`: Collects the events of a run, passes them on to subscribers, and writes the file.
+* `saved_calls`: The requests of a test, for a lab's own check of histories.
 * `history`: The clients' operations and their results. The linearizability check reads it.
 * `bodies`: Converts messages to JSON for the trace, and cuts long ones.
 * `causality`: Finds which events can have influenced which others.

@@ -65,7 +65,7 @@ class History:
     def __init__(self, operations: Iterable[Operation] = ()) -> None:
         self.operations: list[Operation] = list(operations)
         self.calls: list[HarnessCall] = []
-        """The test's own requests. They are only kept for a lab with its own check of histories, and are not saved."""
+        """The test's own requests. They are only kept for a lab with its own check of histories."""
         self.on_event: Callable[[int, Operation], None] = lambda number, operation: None
         """This function is called for each call and each answer, with the number of the operation (from 1)."""
         self._open: dict[int, tuple[int, Operation]] = {}

@@ -217,3 +217,11 @@ def test_an_idle_connection_needs_little_memory() -> None:
     tracemalloc.stop()
     assert reader.is_between_frames
     assert used < 100_000
+
+
+def test_two_requests_of_one_name_are_refused():
+    class Ping(Request[int]):
+        pass
+
+    with pytest.raises(TypeError, match=r"two requests named Ping: one from common.protocol, and one from .*test_wire"):
+        Methods({protocol.Ping: repr, Ping: repr})

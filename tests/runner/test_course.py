@@ -81,6 +81,11 @@ def test_own_check_fails_a_run_in_both_worlds_and_its_trace_has_names(staff):
     found = results(staff, "--course", "own", "--world", "both", "--submission", "wrong")
     assert ["sold twice" in test["message"] for test in found["tests"]] == [False, False, True, True]
     assert "customer" in lab("trace", "run/draw/test_twice.sim/1/trace.jsonl", "--course", "own", folder=staff).stdout
+    again = lab("recheck", "run", "--course", "own", folder=staff, status=1).stdout
+    assert "draw/test_twice.process\n  a ticket was sold twice" in again
+    assert "draw/test_twice.sim/1\n  a ticket was sold twice" in again
+    assert "test_once" not in again
+    assert "Name its lab with --course" in lab("recheck", "run", folder=staff, status=2).stderr
 
 
 def test_stuck_servers_are_asked_the_questions_of_their_lab(staff):
@@ -207,7 +212,7 @@ def test_a_mistake_in_a_manifest_is_explained(staff, settings, line, error):
 def test_a_mistake_in_the_own_check_is_explained(staff, settings, code, error):
     (staff / "own/unique.py").write_text(code)
     with pytest.raises(BadUsage, match=error):
-        inherited_course().history_check("ticketing")
+        inherited_course().rules("ticketing")
 
 
 def test_plain_pytest_accepts_a_package_as_the_submission_and_reads_no_course_there(staff):

@@ -1,0 +1,78 @@
+"""Save the requests of a test beside its history, so that `lab recheck` can run a lab's own check on them.
+
+The first line of the file names the lab's package. Each other line is a call, with its messages as they were sent.
+"""
+
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from common import protocol
+from common.wire import Request, decode_result, encode
+from labs.course import Course
+from labs.support.usage import BadUsage
+from labs.traces.history import LONGEST, HarnessCall, History
+
+FILE: Final = "calls.jsonl"
+
+
+class _Head(msgspec.Struct):
+    package: str
+    complete: bool
+    """False if the calls were left out, because they are longer than `LONGEST`."""
+
+
+class _Call(msgspec.Struct, rename={"return_": "return"}):
+    address: str
+    method: str
+    params: bytes
+    call: float
+    reply: bytes
+    return_: float | None
+
+
+def as_text(package: str, history: History) -> str:
+    """Return the content of the file."""
+    lines = msgspec.json.Encoder().encode_lines(
+        _Call(
+            each.address, type(each.request).__name__, encode(each.request), each.call, encode(each.reply), each.return_
+        )
+        for each in history.calls
+    )
+    fits = len(lines) <= LONGEST
+    return (msgspec.json.encode(_Head(package, fits)) + b"\n" + lines * fits).decode()
+
+
+def check_again(course: Course, history_file: Path) -> str:
+    """Run the lab's own check on a saved history and its calls. Return why it fails, or "". Raises `BadUsage`."""
+    file = history_file.with_name(FILE)
+    try:
+        first, _, rest = file.read_bytes().partition(b"\n")
+        head = msgspec.json.decode(first, type=_Head)
+        check = course.rules(head.package).check
+        if check is None:
+            raise BadUsage(f"this run needs the history check of {head.package}. Name its lab with --course")
+        if not head.complete:
+            raise BadUsage(f"{file} has no calls, because the test sent too much")
+        history = History.read(history_file)
+        modules = [protocol, *(lab.load(lab.messages) for lab in reversed(course.used_labs(head.package)))]
+        known = {name: each for module in modules for name, each in vars(module).items()}
+        history.calls = [_typed(each, known) for each in msgspec.json.Decoder(_Call).decode_lines(rest)]
+    except BadUsage:
+        raise
+    except (OSError, ValueError, msgspec.MsgspecError) as error:
+        raise BadUsage(f"cannot read {file}: {error}") from None
+    try:
+        check(history)
+    except AssertionError as error:
+        return str(error) or "an assertion of the lab's check does not hold"
+    return ""
+
+
+def _typed(call: _Call, known: dict[str, object]) -> HarnessCall:
+    kind = known.get(call.method)
+    if not (isinstance(kind, type) and issubclass(kind, Request)):
+        raise ValueError(f"{call.method} is not among the messages of the lab")
+    reply = None if call.return_ is None else decode_result(kind, call.reply)
+    return HarnessCall(call.address, msgspec.msgpack.decode(call.params, type=kind), call.call, reply, call.return_)
