@@ -72,6 +72,8 @@ class Host(Protocol):
 
         Handlers run concurrently: a new request does not wait for earlier ones. An exception that a handler does not
         catch stops this server with a traceback, except `BadRequest`, which refuses the request.
+
+        A request is known by the name of its class, so two requests of one name are an error.
         """
 
     async def call(self, address: str, request: Request[R], timeout: float = CALL_TIMEOUT) -> R:

@@ -88,6 +88,7 @@ class Cluster(Links):
         self.package = package
         """The lab whose roles this cluster runs, such as `lab1_pbservice`."""
         self.seed = seed
+        """The seed of this run's random choices."""
         self.random = Random(f"test {seed}")
         """Random numbers for the test itself."""
         self.folder = folder

@@ -102,6 +102,7 @@ def as_json(fate: Fate) -> list[Any]:
 LOSE: Final = Fate((), False, 0.0)
 """The request is lost."""
 NONE: Final = Faults()
+"""No faults. A tap with these odds only counts requests."""
 UNRELIABLE: Final = Faults(request_lost=0.1, reply_lost=0.2)
 """The unreliable network of the original course: 10 % of requests are lost, then 20 % of the remaining replies."""
 EVIL: Final = Faults(request_lost=0.1, reply_lost=0.2, duplicate=0.1, reorder=0.2)

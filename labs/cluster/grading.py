@@ -190,7 +190,10 @@ async def live_memory(cluster: Cluster, names: Sequence[str]) -> dict[str, int]:
 
 
 async def until_freed(cluster: Cluster, before: Mapping[str, int], allowed: int, since: str, hint: str) -> None:
-    """Like `check_memory`, but garbage does not count, and the servers have a few seconds to free their memory."""
+    """Check that each server soon uses at most `allowed` bytes more than `before`, a result of `live_memory`.
+
+    The error message has `since`, what the servers have done meanwhile, and `hint`, why they need no more memory now.
+    """
 
     async def is_freed() -> bool:
         now = await live_memory(cluster, list(before))

@@ -1,8 +1,8 @@
 """Make a repository for students: each lab's starting point, the harness, the graded tests, guides and the tutorial.
 
 It has neither the solution nor anything that only staff need. The students' code is in the folder `mine`.
-`course_files.py` adds the labs. `autograders.py` makes the files with which Gradescope and GitHub Actions run
-`lab grade`. `new_lab.py` writes a small lab from which staff can start their own.
+`course_files.py` adds the labs, and `guides.py` the guides. `autograders.py` makes the files with which Gradescope and
+GitHub Actions run `lab grade`. `new_lab.py` writes a small lab from which staff can start their own.
 """
 
 import configparser
@@ -17,6 +17,7 @@ from labs.course import Course
 from labs.course.manifest import MANIFEST, Lab
 from labs.course.version import version
 from labs.handout.course_files import add_course, place
+from labs.handout.guides import add_guides
 from labs.runner.discovery import check_tests
 from labs.runner.selection import load_course
 from labs.starter.update import LIST, Changes, apply, write_list
@@ -29,9 +30,8 @@ WORKFLOW: Final = ".github/workflows/classroom.yml"
 REPOSITORY: Final = (
     *("lab", "requirements.txt", "setup.cfg", "setup.py", "LICENSE", ".gitignore", ".gitattributes"),
     "docs/pictures",
-    "docs/students",
 )
-"""The files and folders that students get besides the harness and the labs. `setup.py` puts them into a wheel."""
+"""The files and folders that students get besides the harness, labs and guides. `setup.py` puts them into a wheel."""
 SETTINGS: Final = {
     "student.toml": "pyproject.toml",
     "settings.json": ".vscode/settings.json",
@@ -75,6 +75,7 @@ def build(
     check_tests(course, (file for suite in course.suites for file in suite.files if file.is_file()), strict=True)
     add_course(course, folder, references, compiled)
     copy_all(_harness(course, STAFF if grading else (*STAFF, "labs/grade")), folder)
+    add_guides(project_folder(), folder)
     (folder / "lab").chmod(0o755)
     for template, name in SETTINGS.items():
         copy(HERE / "settings" / template, folder / name)

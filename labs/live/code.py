@@ -20,6 +20,7 @@ def literal(value: object) -> str:
 
 
 def variable(name: str) -> str:
+    """Return the name of the variable for a server or clerk in a saved test: `ck_1` for `ck-1`."""
     return re.sub(r"\W", "_", name)
 
 

@@ -62,12 +62,14 @@ class GivenCommand:
 
 
 class LiveSession:
-    """A session. After `watch` has been called, it updates the state of its servers regularly."""
+    """A running `lab up`. It updates the state of its servers regularly, once it has begun to watch them."""
 
     def __init__(self, cluster: ProcessCluster, shape: Layout, recorder: Recorder) -> None:
         """`recorder` must be the recorder of `cluster`, so that the session sees all messages."""
         self.cluster = cluster
+        """The `Cluster` of real processes."""
         self.shape = shape
+        """The `Layout` with which the session began."""
         self.entries: list[GivenCommand] = []
         self.hearers: list[Callable[[str], None]] = []
         """These functions are called with a text when something happens without a command, such as a late answer."""
@@ -82,6 +84,7 @@ class LiveSession:
         self.unanswered: dict[asyncio.Task[Any], str] = {}
         """The operations and requests that continue in the background, each with its description."""
         self.paused: set[str] = set()
+        """The servers that the user has paused."""
         self.scripts = 0
         """How many scripts are running. There can be several, because a script can run another script."""
         self._observed: dict[str, Observed] = {}
@@ -95,7 +98,7 @@ class LiveSession:
         self._watching: asyncio.Task[None] | None = None
 
     def say(self, text: str) -> None:
-        """Pass a text to all functions in `hearers`."""
+        """Show a text to the user, outside of the answer to a command."""
         for hear in self.hearers:
             hear(text)
 

@@ -20,6 +20,7 @@ from labs.course import inherited_course
 from labs.course.version import version
 from labs.handout import handout
 from labs.handout.autograders import gradescope
+from labs.handout.guides import for_handout
 from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab_of
 
@@ -187,7 +188,7 @@ def test_the_textbook_solution_is_not_handed_out_with_the_reference(tmp_path: Pa
 
 def test_a_repository_contains_no_commands_for_staff(repository: Path) -> None:
     here, there = ({file.parent.name for file in root.glob("labs/*/__init__.py")} for root in (ROOT, repository))
-    assert there == here - {"course", "benchmark"}
+    assert there == here - {"benchmark", "grade", "handout", "mistakes"}
     shown = lab_of(repository, "--help")
     assert re.findall(r"^  ([a-z]+)  ", shown.stdout, re.MULTILINE) == [
         *("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "pack", "update", "doctor"),
@@ -196,10 +197,33 @@ def test_a_repository_contains_no_commands_for_staff(repository: Path) -> None:
     assert "No such command 'grade'" in lab_of(repository, "grade").stderr
 
 
+def test_a_repository_has_the_guides_for_students_with_their_commands(repository: Path) -> None:
+    pages = {page.relative_to(repository) for page in repository.glob("docs/**/*.md")}
+    expected = {page.relative_to(ROOT) for page in ROOT.glob("docs/students/*.md")}
+    assert pages == expected | {Path("docs/authors/reference.md")}
+    for page in pages:
+        assert not re.findall(r"--submission mine|not in a handout", (repository / page).read_text()), page
+        assert f"({page})" in (repository / "README.md").read_text()
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("./lab test lab1 --submission mine -x\n", "./lab test lab1 -x\n"),
+        ("./lab up --submission mine  # why\n", f"./lab up{' ' * 20}# why\n"),
+        ("./lab test --submission mine/old\n", "./lab test --submission mine/old\n"),
+        ("a\n\n<!-- not in a handout -->\nb\n<!-- end -->\n\nc\n", "a\n\nc\n"),
+    ],
+)
+def test_a_guide_is_adapted_to_a_handout(text: str, expected: str) -> None:
+    assert for_handout(text) == expected
+
+
 def texts_of(repository: Path) -> Iterator[tuple[Path, str]]:
     """Yield all texts for students: pages, and the help of commands. The links in a text are relative to its folder."""
     for page in repository.rglob("*.md"):
-        yield page.parent, page.read_text()
+        if not page.match("tests/graded/*/start/*/*"):  # `lab new` copies these; the same pages are in `mine`
+            yield page.parent, page.read_text()
     for name, command in COMMANDS.items():
         yield repository, command.get_help(click.Context(command, info_name=f"lab {name}"))
 

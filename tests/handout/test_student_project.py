@@ -9,10 +9,11 @@ import pytest
 from labs import starter
 from labs.course import inherited_course
 from labs.handout import handout
+from labs.handout.guides import for_handout
 from labs.starter.update import BEFORE, write_list
 from tests.commands import ROOT, python
 
-GUIDE = (ROOT / "docs/students/writing-tests.md").read_text()
+GUIDE = for_handout((ROOT / "docs/students/writing-tests.md").read_text())
 EXAMPLES = dict(re.findall(r"as `(mine/tests/\w+\.py)`.*?```python\n(.*?)```", GUIDE, re.DOTALL))
 
 

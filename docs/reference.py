@@ -1,0 +1,156 @@
+"""Write docs/authors/reference.md from the docstrings of the public names: `python -m docs.reference`."""
+
+import ast
+import inspect
+import re
+from collections.abc import Iterator
+from functools import cache
+from importlib import import_module
+from itertools import pairwise
+from pathlib import Path
+from textwrap import indent
+from typing import Final, NamedTuple
+
+PAGE: Final = Path(__file__).parent / "authors/reference.md"
+HEAD: Final = """# Reference
+
+<!-- Generated from the docstrings. Change those, and run `python -m docs.reference`. -->
+
+Tests import from [`labs.testing`](#labstesting), and layouts for `lab up` from [`labs.layout`](#labslayout).
+Servers use [`Host` and `Disk`](#common). Times are in seconds. For a first example, see
+[Writing tests](../students/writing-tests.md)."""
+HARNESS_ONLY: Final = {
+    "Attack": "draw_odds strike",
+    "Clerk": "__init__",
+    "Cluster": "__init__ last_messages record recorded_until recorder rules seen snapshot stop_recording",
+    "DiskFaults": "in_words",
+    "Edit": "apply",
+    "Faults": "changed draw in_words simplest",
+    "History": "on_event read stamp write",
+    "Layout": "lab options suite",
+    "LiveSession": "__init__ answer close entry followers hearers operate pending scripts unanswered watch",
+    "ServerDisk": "__init__ attach flip_bit life now server_died sync_seconds tell",
+    "TypedCommand": "entry",
+}
+"""The members that the page leaves out, by class."""
+Function = ast.FunctionDef | ast.AsyncFunctionDef
+
+
+class Entry(NamedTuple):
+    """A name with its declaration and its docstring."""
+
+    name: str
+    code: str
+    doc: str
+    is_field: bool = False
+
+
+@cache
+def source(module: str) -> str:
+    return inspect.getsource(import_module(module))
+
+
+@cache
+def statements(module: str) -> list[ast.stmt]:
+    return ast.parse(source(module)).body
+
+
+def signature(function: Function) -> str:
+    """Return the parameters of a function in parentheses, without `self`."""
+    parameters = re.sub(r"^(self|cls)(, |$)", "", ast.unparse(function.args))
+    return f"({parameters.replace('=', ' = ')})"
+
+
+def entries(body: list[ast.stmt]) -> Iterator[Entry]:
+    """Yield the functions, classes and variables that these statements define."""
+    for node, following in pairwise([*body, ast.Pass()]):
+        match following:
+            case ast.Expr(ast.Constant(str(text))):
+                below = inspect.cleandoc(text)
+            case _:
+                below = ""
+        match node:
+            case ast.FunctionDef() | ast.AsyncFunctionDef():
+                yield from function_entries(node)
+            case ast.ClassDef(name):
+                yield Entry(name, f"class {name}", ast.get_docstring(node) or "")
+            case ast.AnnAssign(ast.Name(name)) | ast.Assign([ast.Name(name)]):
+                yield Entry(name, ast.unparse(node).replace(": Final =", " ="), below, is_field=True)
+            case ast.AnnAssign(ast.Attribute(ast.Name("self"), name), annotation) if below:
+                yield Entry(name, f"{name}: {ast.unparse(annotation)}", below, is_field=True)
+            case ast.Assign([ast.Attribute(ast.Name("self"), name)]) if below:
+                yield Entry(name, name, below, is_field=True)
+
+
+def function_entries(function: Function) -> Iterator[Entry]:
+    """Yield a function or a property. For `__init__`, also yield the attributes that have a docstring."""
+    name, doc = function.name, ast.get_docstring(function) or ""
+    result = ast.unparse(function.returns) if function.returns else "None"
+    decorators = set(map(ast.unparse, function.decorator_list))
+    if name == "__init__":
+        yield Entry(name, signature(function), doc)
+        yield from (entry for entry in entries(function.body) if entry.is_field and entry.doc)
+    elif decorators & {"property", "cached_property"}:
+        yield Entry(name, f"{name}: {result}", doc)
+    elif "overload" not in decorators:
+        code = "async " * isinstance(function, ast.AsyncFunctionDef) + name + signature(function)
+        yield Entry(name, code + f" -> {result}" * (result != "None"), doc)
+
+
+def definition(module: str, name: str) -> Entry:
+    """Return the entry of a name in a module, which may have imported it."""
+    for node in statements(module):
+        if isinstance(node, ast.ImportFrom) and name in (alias.name for alias in node.names):
+            return definition(str(node.module), name)
+    return next(entry for entry in entries(statements(module)) if entry.name == name)
+
+
+def members(kind: type, listed: set[object]) -> dict[str, Entry]:
+    """Return the members of a class, also those that it inherits from classes that are not `listed` on the page."""
+    found: dict[str, Entry] = {}
+    for base in kind.__mro__:
+        if base.__module__.partition(".")[0] in ("labs", "common") and (base is kind or base not in listed):
+            classes = (node for node in statements(base.__module__) if isinstance(node, ast.ClassDef))
+            for entry in entries(next(node for node in classes if node.name == base.__name__).body):
+                if entry.name not in found or (entry.doc and not found[entry.name].doc):
+                    found[entry.name] = entry
+    return found
+
+
+def describe(module: str, name: str, listed: set[object]) -> Iterator[str]:
+    """Yield the paragraphs about a public name. Raises `ValueError` if it or one of its methods has no docstring."""
+    entry, value = definition(module, name), getattr(import_module(module), name)
+    code, shown = entry.code, []
+    if inspect.isclass(value):
+        found = members(value, listed)
+        hidden = HARNESS_ONLY.get(name, "").split()
+        if "__init__" in found and "__init__" not in hidden:
+            code += found["__init__"].code
+        code += "".join(f"  # extends {base.__name__}" for base in value.__bases__[:1] if base in listed)
+        shown = [each for each in found.values() if each.name not in hidden and not each.name.startswith("_")]
+    for each in (entry, *(member for member in shown if not member.is_field)):
+        if not each.doc:
+            raise ValueError(f"{name} in {module} is public. Write a docstring for `{each.code}`.")
+    yield from (f"#### `{name}`", f"```python\n{code}\n```", entry.doc)
+    if shown:
+        yield "\n".join(f"- `{each.code}`" + indent(f"\\\n{each.doc}", "  ")[2:] * bool(each.doc) for each in shown)
+
+
+def exported(module: str) -> Iterator[str]:
+    """Yield the paragraphs about the names in a module's `__all__`. The comments in that list are the headings."""
+    names = import_module(module)
+    listed: set[object] = {value for name in names.__all__ if inspect.isclass(value := getattr(names, name))}
+    yield f"## `{module}`"
+    for heading, name in re.findall(r'^    (?:# (.+)|"(\w+)",)$', source(module), re.MULTILINE):
+        yield from [f"### {heading}"] if heading else describe(module, name, listed)
+
+
+def page() -> str:
+    """Return the text of the page."""
+    parts = [HEAD, *exported("labs.testing"), *exported("labs.layout"), "## `common`", "### Servers"]
+    parts += [*describe("common.host", "Host", set()), *describe("common.disk", "Disk", set())]
+    return "\n\n".join([*parts, inspect.getdoc(import_module("common.disk")) or ""]) + "\n"
+
+
+if __name__ == "__main__":
+    PAGE.write_text(page(), encoding="utf-8")

@@ -1,0 +1,29 @@
+"""The guides of a handout, with the commands as students type them there."""
+
+import re
+from pathlib import Path
+from typing import Final
+
+PAGES: Final = ("docs/students/*.md", "docs/authors/reference.md")
+"""The guides that students get. They write tests, too, so they need the reference."""
+_CHECKOUT_ONLY: Final = re.compile(r"<!-- not in a handout -->\n.*?<!-- end -->\n\n?", re.DOTALL)
+_OPTION: Final = " --submission mine"
+_COMMAND: Final = re.compile(rf"(?<=lab )([^`#\n]*){_OPTION}(?![\w/-])([^`#\n]*)(#?)")
+
+
+def add_guides(project: Path, folder: Path) -> None:
+    """Write the guides from the folder `project` into a handout."""
+    for page in (page for pattern in PAGES for page in project.glob(pattern)):
+        target = folder / page.relative_to(project)
+        target.parent.mkdir(parents=True, exist_ok=True)
+        target.write_text(for_handout(page.read_text(encoding="utf-8")), encoding="utf-8")
+
+
+def for_handout(text: str) -> str:
+    """Remove the passages about a checkout, and `--submission mine`, which is the default in a handout."""
+
+    def shortened(command: re.Match[str]) -> str:
+        before, after, comment = command.groups()
+        return before + after + (" " * len(_OPTION) + comment if comment else "")  # comments stay in their column
+
+    return _COMMAND.sub(shortened, _CHECKOUT_ONLY.sub("", text))

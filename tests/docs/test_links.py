@@ -1,0 +1,38 @@
+"""Check that the relative links of all pages lead to files and headings that exist."""
+
+import re
+from pathlib import Path
+from typing import Final
+
+from tests.commands import ROOT
+
+PATTERNS: Final = ("*.md", "docs/**/*.md", "examples/**/*.md", "lab?_*/*.md", "tests/schedules/*.md")
+"""All pages but the README of a handout, whose links tests/handout checks."""
+
+
+def prose(page: Path) -> str:
+    return re.sub(r"(?ms)^```.*?^```$", "", page.read_text())
+
+
+def anchors(page: Path) -> set[str]:
+    headings = re.findall(r"(?m)^#+ (.+)", prose(page))
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def links(page: Path) -> list[tuple[Path, str]]:
+    found = re.findall(r"\]\(([^):#]*)#?([^):]*)\)", re.sub(r"`[^`\n]*`", "", prose(page)))
+    return [((page.parent / file).resolve() if file else page, anchor) for file, anchor in found]
+
+
+def test_all_relative_links_resolve() -> None:
+    found = [(page, *link) for pattern in PATTERNS for page in ROOT.glob(pattern) for link in links(page)]
+    assert len(found) > 100
+    assert not [
+        f"{page}: {target}#{anchor}"
+        for page, target, anchor in found
+        if not target.exists() or (anchor and anchor not in anchors(target))
+    ]
+
+
+def test_the_readme_lists_every_guide() -> None:
+    assert not set(ROOT.glob("docs/*/*.md")) - {target for target, _ in links(ROOT / "README.md")}
