@@ -71,7 +71,7 @@ class Attack:
         if kind == "pause":
             return [kind, seconds, random.choice(self.servers)]
         ends = [random.choice(["", *self.cluster.names]) for _ in range(2)]
-        return [kind, seconds, *ends, self.draw_odds().changed()] if kind == "disturb" else [kind, seconds, *ends]
+        return [kind, seconds, *ends, self.draw_odds().as_dict()] if kind == "disturb" else [kind, seconds, *ends]
 
     def draw_odds(self) -> Faults:
         """Draw how often a disturbed link loses, duplicates or reorders messages, and how long it delays them."""

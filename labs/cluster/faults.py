@@ -71,13 +71,13 @@ class Faults:
 
     def in_words(self) -> str:
         """Describe these faults in words. Leave out faults that never happen."""
-        said = [f"{name.replace('_', ' ')} {value:g}" for name, value in self.changed().items()]
+        said = [f"{name.replace('_', ' ')} {value:g}" for name, value in self.as_dict().items() if value]
         times = ("delay 1", "copy delay 1", "reorder window 1")
         return ", ".join(word if word in times else word.removesuffix(" 1") for word in said) or "no faults"
 
-    def changed(self) -> dict[str, Any]:
-        """Return the fields that do not have their default value."""
-        return {name: value for name, value in asdict(self).items() if value != getattr(NONE, name)}
+    def as_dict(self) -> dict[str, Any]:
+        """Return the fields as JSON. The usual window is left out, so that saved runs keep their digests."""
+        return {name: each for name, each in asdict(self).items() if (name, each) != ("reorder_window", REORDER_WINDOW)}
 
     def _held_back(self, random: Random) -> float:
         return random.random() * self.reorder_window if random.random() < self.reorder else 0.0

@@ -132,7 +132,7 @@ class Storm:
             reorder=random.uniform(0.0, 0.5),
             delay=random.choice([0.0, 0.0, random.uniform(0.0, 0.03)]),
         )
-        return ["weather", faults.changed()]
+        return ["weather", faults.as_dict()]
 
     def _pause(self) -> Fault:
         dispensable = self._dispensable()

@@ -64,6 +64,7 @@ class History:
 
     def __init__(self, operations: Iterable[Operation] = ()) -> None:
         self.operations: list[Operation] = list(operations)
+        """The operations of all clerks."""
         self.calls: list[HarnessCall] = []
         """The test's own requests. They are only kept for a lab with its own check of histories."""
         self.on_event: Callable[[int, Operation], None] = lambda number, operation: None

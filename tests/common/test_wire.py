@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from common import wire
+from common import protocol, wire
 from common.protocol import Ping, Value, View
 from common.wire import FrameReader, Malformed, Methods, RequestFrame, ResponseFrame, decode_frame
 from lab1_pbservice.pbservice.messages import Forward, NotPrimary, Read, Write
@@ -220,7 +220,7 @@ def test_an_idle_connection_needs_little_memory() -> None:
 
 
 def test_two_requests_of_one_name_are_refused():
-    class Ping(Request[int]):
+    class Ping(wire.Request[int]):
         pass
 
     with pytest.raises(TypeError, match=r"two requests named Ping: one from common.protocol, and one from .*test_wire"):

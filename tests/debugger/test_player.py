@@ -30,7 +30,7 @@ def item(test: str) -> GradedItem:
         HERE / "two_letters.py",
         nothing,
         GradingInfo("Echo", "A", 1, 60.0),
-        Suite("echo", "echo", "echo_lab", "Echo"),
+        Suite("echo", "echo", "echo_lab", "Echo", Path()),
     )
 
 

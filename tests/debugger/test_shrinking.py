@@ -298,7 +298,7 @@ def test_a_schedule_is_the_same_after_writing_and_reading(tmp_path: Path) -> Non
 def test_an_invalid_schedule_is_refused(content: str, message: str, tmp_path: Path) -> None:
     (tmp_path / "x.json").write_text(content)
     with pytest.raises(BadUsage, match=message):
-        Schedule.read(tmp_path / "x.json").item  # noqa: B018
+        Schedule.read(tmp_path / "x.json").item(inherited_course())
 
 
 def test_bad_usage_is_one_line(tmp_path: Path) -> None:

@@ -40,7 +40,7 @@ def today(lab1, tmp_path, monkeypatch):
     """The tests of lab 1, which a test may change. Only ann has handed in."""
     tests = [replace(test) for test in lab1]
 
-    def run(job, _files, folder, _earlier):
+    def run(_course, job, _files, folder, _earlier):
         folder.mkdir(parents=True)
         attempts = [replace(test, status="passed", runs=1) for test in tests]
         result = GradingResult("graded", "", grades.test_grades(job.tests, attempts, {}, ""), 1.0)
@@ -267,9 +267,9 @@ def test_work_that_waits_for_its_tests_needs_attention(monkeypatch, capsys):
         (("lab1",), "primary", "viewservice pbservice"),
     ],
 )
-def test_a_part_of_a_lab_does_not_have_the_name_of_the_lab(lab1, monkeypatch, labs, keyword, name):
-    monkeypatch.setattr(scale, "course", lambda: Mock(settings=Mock(checkpoints={"week2": []})))
-    assert scale.name(inherited_course(), JournalHeader(Mock(), lab1, 0.0, Selection(labs, keyword))) == name
+def test_a_part_of_a_lab_does_not_have_the_name_of_the_lab(lab1, labs, keyword, name):
+    course = Mock(settings=Mock(checkpoints={"week2": []}), find_suites=inherited_course().find_suites)
+    assert scale.name(course, JournalHeader(Mock(), lab1, 0.0, Selection(labs, keyword))) == name
 
 
 @pytest.mark.parametrize(

@@ -92,7 +92,7 @@ class Term(RuleBasedStateMachine):
             for name, points in zip(NAMES, self.points_today, strict=True)
         ]
 
-    def run_job(self, job, files, folder, _earlier):
+    def run_job(self, _course, job, files, folder, _earlier):
         if self.jobs_until_interrupt == 0:
             self.jobs_until_interrupt = None
             raise KeyboardInterrupt

@@ -32,7 +32,7 @@ def test_the_examples_name_servers_of_the_cluster() -> None:
 
 
 def test_send_reads_each_field_by_its_type() -> None:
-    requests = requests_of(shape(inherited_course(), "lab3").suite)
+    requests = requests_of(shape(inherited_course(), "lab3").lab)
     assert read_request(requests, "Put", ["1", "true"]) == Put("1", "true")
     assert read_request(requests, "Join", ["1", '["a"]']) == Join(1, ["a"])
     for name, error in [("Leave", "GID must be of the type int"), ("Put", "Put KEY VALUE"), ("View", "no request")]:

@@ -157,7 +157,9 @@ def test_a_mistake_without_a_conclusive_run_is_reported_as_unknown(interrupted: 
     assert ("nobody knows whether the mistake 'dead late' is noticed" in said) == (not interrupted)
     assert [each.name for each in came.mistakes] == ([] if interrupted else ["dead late"])
     assert came.is_good == interrupted  # mistakes that were not measured are left out
-    assert ("unknown: the machine was too busy" in document(came, {}, "lab mistakes")) == (not interrupted)
+    assert ("unknown: the machine was too busy" in document(inherited_course(), came, {}, "lab mistakes")) == (
+        not interrupted
+    )
 
 
 def test_a_mistake_that_cannot_be_planted_does_not_stop_the_others(tmp_path: Path) -> None:
@@ -179,7 +181,7 @@ def test_a_mistake_that_cannot_be_imported_does_not_count_as_noticed(tmp_path):
 def test_a_broken_table_is_reported_before_anything_is_measured(tmp_path: Path, table: str) -> None:
     there = tables(tmp_path, "GOOD")
     (there / table).write_text("KINDS = MISTAKES = {")
-    with pytest.raises(BadUsage, match=r"a table in .* cannot be read: SyntaxError"):
+    with pytest.raises(BadUsage, match=r"the table .* cannot be read: SyntaxError"):
         planting.run(planting.MistakesOptions(inherited_course(), folder=there))
 
 
@@ -300,13 +302,3 @@ def test_bad_usage_is_one_clear_line(tmp_path: Path, words: list[str], said: str
     if "--tables" not in words:
         words = [*words, "--tables", str(tables(tmp_path, "GOOD"))]
     assert said in refused("mistakes", *words, folder=tmp_path)
-
-
-def test_the_command_needs_a_checkout(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(planting, "is_checkout", lambda: False)
-    with pytest.raises(BadUsage, match="needs a checkout"):
-        planting.run(
-            planting.MistakesOptions(
-                inherited_course(),
-            )
-        )

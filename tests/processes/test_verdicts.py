@@ -26,7 +26,7 @@ from labs.traces.events import FILE, Event, Header, read
 from labs.traces.history import History
 
 HERE = Path(__file__).parent
-TOY = Suite("toy", "toy", "toy_lab", "Toy servers")
+TOY = Suite("toy", "toy", "toy_lab", "Toy servers", Path())
 
 Test = Callable[[Cluster], Awaitable[None]]
 
@@ -429,7 +429,7 @@ def test_the_import_does_not_count_towards_the_time_of_the_first_test(tmp_path: 
         assert isinstance(cluster, process_cluster.ProcessCluster)
         await cluster.prepare()
 
-    suite = Suite("slow", "slow", "slow_lab", "Slow servers")
+    suite = Suite("slow", "slow", "slow_lab", "Slow servers", Path())
     item = GradedItem("test_x", Path(__file__), needs_the_lab, GradingInfo("x", "A", 1, within=3.0), suite)
     runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=tmp_path, record=False))
     try:

@@ -260,7 +260,7 @@ def failure(submission: Path, world: World, code: str, folder: Path) -> str:
         "from lab1_pbservice.server import ViewServer\n\n"
         "async def viewserver(host):\n    await ViewServer(host).run()\n\nROLES = {'viewserver': viewserver}\n"
     )
-    runner = Runner(f"test-{time.time_ns()}", Options(submission=submission, record=False))
+    runner = Runner(f"test-{time.time_ns()}", Options(course=inherited_course(), submission=submission, record=False))
     try:
         report = runner.run(find_item(inherited_course(), "lab1", "test_first_primary"), world, [1], folder)
     finally:

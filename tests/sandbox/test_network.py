@@ -28,6 +28,7 @@ from common.tcp import MAX_RUNNING
 from labs.cluster import NotInTime, ServerStopped
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
+from labs.course import inherited_course
 from labs.processes import files, logs
 from labs.processes.files import TamperedFile
 from labs.processes.leftovers import Leftovers, belonging, sweep
@@ -63,7 +64,9 @@ def keeper(offered: dict[str, layers.Layer]) -> Iterator[ConfinedStarter]:
     if not offered["links"].works:
         pytest.skip(f"the layer links is missing: {offered['links'].found}")
     sandbox = Sandbox([layer for layer in offered.values() if layer.name != "network"], Limits())
-    keeper = ConfinedStarter("rogue_lab", f"test-{uuid.uuid4().hex}", [HERE], sandbox=sandbox)
+    keeper = ConfinedStarter(
+        "rogue_lab", f"test-{uuid.uuid4().hex}", [HERE], course=inherited_course(), sandbox=sandbox
+    )
     yield keeper
     keeper.close()
     assert sweep(keeper.run) == Leftovers(0, 0)
@@ -375,7 +378,7 @@ async def test_a_server_that_cannot_end_does_not_block_the_keeper(cluster: Confi
 async def test_servers_are_killed_before_the_harness_waits_for_a_blocked_keeper(
     keeper: ConfinedStarter, tmp_path: Path
 ) -> None:
-    own = ConfinedStarter(keeper.package, keeper.run, [HERE], sandbox=keeper.sandbox)
+    own = ConfinedStarter(keeper.package, keeper.run, [HERE], course=inherited_course(), sandbox=keeper.sandbox)
     async with ConfinedCluster("rogue_lab", own, folder=tmp_path) as cluster:
         await cluster.start("rogue", "a")
         server = psutil.Process(cluster.pid("a"))
@@ -726,13 +729,22 @@ async def test_a_restarted_server_can_be_called(cluster: ConfinedCluster) -> Non
 
 async def test_a_keeper_that_is_not_ready_in_time_is_not_the_fault_of_the_submission(keeper: ConfinedStarter) -> None:
     """Another submission can keep a folder locked that the keeper has to read."""
-    late = ConfinedStarter(keeper.package, keeper.run, [HERE], import_limit=-ANSWER_LIMIT, sandbox=keeper.sandbox)
+    late = ConfinedStarter(
+        keeper.package,
+        keeper.run,
+        [HERE],
+        import_limit=-ANSWER_LIMIT,
+        course=inherited_course(),
+        sandbox=keeper.sandbox,
+    )
     with pytest.raises(NotConfined, match="was not ready in time"):
         await late.open()
 
 
 async def test_the_copy_of_the_submission_is_deleted_as_soon_as_its_keeper_has_died(keeper: ConfinedStarter) -> None:
-    own = ConfinedStarter(keeper.package, f"test-{uuid.uuid4().hex}", [HERE], sandbox=keeper.sandbox)
+    own = ConfinedStarter(
+        keeper.package, f"test-{uuid.uuid4().hex}", [HERE], course=inherited_course(), sandbox=keeper.sandbox
+    )
     await own.open()
     (copy,) = (name for name in os.listdir(tempfile.gettempdir()) if own.run in name)
     assert own._process is not None

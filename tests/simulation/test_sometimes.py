@@ -20,7 +20,7 @@ from labs.traces.history import History
 
 HERE = Path(__file__).parent
 pytestmark = pytest.mark.simulated("echo_lab")
-ECHO = Suite("echo", "lab0", "echo_lab", "Echoes")
+ECHO = Suite("echo", "lab0", "echo_lab", "Echoes", Path())
 
 
 @pytest.fixture

@@ -39,7 +39,7 @@ def test_a_failure_shows_the_compared_values(worker: SimWorker, tmp_path: Path) 
     outcomes = run(worker, "test_fails_for_odd_seeds", range(4), tmp_path)
     assert [outcome.status for outcome in outcomes] == ["passed", "failed", "passed", "failed"]
     assert "assert counted == cluster.seed % 2" in outcomes[1].message
-    assert "assert 0 == (1 % 2)" in outcomes[1].message
+    assert "assert 0 == 1" in outcomes[1].message
     assert "hello from a" in outcomes[1].logs["a"]
     assert sorted(path.relative_to(tmp_path).as_posix() for path in tmp_path.rglob("*.jsonl")) == [
         "1/trace.jsonl",

@@ -32,7 +32,7 @@ def item_of(suite, test):
 def results(variant, item, worker, folder):
     """Yield the status and the message of each run of a test."""
     if variant.world == "process":
-        options = Options(submission=folder, record=False, patience=variant.patience)
+        options = Options(course=inherited_course(), submission=folder, record=False, patience=variant.patience)
         with closing(Runner(uuid.uuid4().hex, options)) as runner:
             report = runner.run(item, "process", variant.seeds, folder.with_name(item.name))
         yield report.status, report.failure.text() if report.failure else ""
