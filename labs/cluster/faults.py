@@ -4,7 +4,7 @@ In both worlds, this module uses the seed to decide what happens to each message
 carries it out.
 """
 
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from random import Random
 from typing import Any, ClassVar, Final, NamedTuple
 
@@ -44,7 +44,7 @@ class Faults:
     """If a request is duplicated, the second copy arrives this many seconds after the first."""
     silent: bool = False
     """Whether the caller hears nothing of a loss."""
-    reorder_window: float = REORDER_WINDOW
+    reorder_window: float = field(default=REORDER_WINDOW, repr=False)  # the digests of saved runs contain the repr
     """The longest delay of a reordered message, in seconds. Later messages can overtake it in this time."""
 
     def draw(self, random: Random) -> Fate:

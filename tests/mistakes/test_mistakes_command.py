@@ -149,7 +149,7 @@ def test_a_mistake_without_a_conclusive_run_is_reported_as_unknown(interrupted: 
     mistake = Mistake("VS10", "dead late", "Clerks wait.", (Edit("viewservice/core.py", "", ""),), (test,))
     tally = NoticeCount(test, "viewservice", named=True)
     tally.note(1, "inconclusive", 2.0, "the machine was too busy")
-    subject = MeasuredCase("lab1", "lab1_pbservice", mistake, "process", 1, {test: tally})
+    subject = MeasuredCase("lab1", "lab1_pbservice", mistake, "process", 1, {test: tally}, suite="viewservice")
     came = matrix([subject], {}, interrupted)
     with StringIO() as shown:
         Console(file=shown, width=200).print(*tables_of(came))
