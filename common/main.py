@@ -21,6 +21,7 @@ Then any MessagePack-RPC client can ask the clerk, at the host and port in /tmp/
 import asyncio
 import importlib
 import inspect
+import io
 import json
 import os
 import re
@@ -64,6 +65,9 @@ def prepare(package: str) -> dict[str, Role]:
     """Import everything that a process of this lab will need, and return its roles. Raises `BadUsage`."""
     event_loop_maker()
     mistakes.prepare()
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):  # whatever the locale is, a server can print any text
+            stream.reconfigure(encoding="utf-8", errors="backslashreplace")
     try:
         module = importlib.import_module(f"{package}.roles")
     except ModuleNotFoundError as error:

@@ -41,6 +41,7 @@ from common.wire import (
     decode_single,
     encode_error,
     encode_request,
+    error_text,
 )
 
 R = TypeVar("R")
@@ -329,7 +330,9 @@ class Served(Channel):
                 self._answer(frame.msgid, type(request), outcome)
         except BadRequest as error:
             self._refuse(frame.msgid, error)
-        except Exception as error:  # any other exception in a handler is a bug, and stops the server
+        except SystemExit:
+            raise  # the process ends with this status
+        except BaseException as error:  # any other exception in a handler is a bug, and stops the server
             self._host.crash(error)
 
     async def _wait(self, msgid: int | None, method: type[Request[Any]], outcome: Coroutine[Any, Any, Any]) -> None:
@@ -340,7 +343,9 @@ class Served(Channel):
         except BadRequest as error:
             self._one_less()
             self._refuse(msgid, error)
-        except Exception as error:
+        except (asyncio.CancelledError, GeneratorExit, SystemExit):
+            raise
+        except BaseException as error:
             self._host.crash(error)
 
     def _finish(self, msgid: int | None, method: type[Request[Any]], outcome: "asyncio.Future[Any]") -> None:
@@ -369,7 +374,7 @@ class Served(Channel):
 
     def _refuse(self, msgid: int | None, error: Exception) -> None:
         if msgid is not None:
-            self.send(encode_error(msgid, str(error)))
+            self.send(encode_error(msgid, error_text(error)))
 
     # If a peer sends requests too fast, or does not read its answers, we stop reading from it until it has caught up.
 
@@ -387,11 +392,13 @@ class Served(Channel):
 
 def stop_process(error: BaseException) -> None:
     """Handle a bug in a server that runs as a process: write a traceback to its log, and end the process."""
-    vars(sys.stderr).pop("write", None)  # the harness reads the traceback, so it gets no times (`main._stamp`)
-    traceback.print_exception(error)
-    sys.stdout.flush()
-    sys.stderr.flush()
-    os._exit(1)
+    try:
+        vars(sys.stderr).pop("write", None)  # the harness reads the traceback, so it gets no times (`main._stamp`)
+        traceback.print_exception(error)
+        sys.stdout.flush()
+        sys.stderr.flush()
+    finally:  # the server may have closed or replaced these streams
+        os._exit(1)
 
 
 class TcpHost:

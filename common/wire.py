@@ -115,6 +115,19 @@ def encode_error(msgid: int, error: str) -> bytes:
     return _encoder.encode((RESPONSE, msgid, error, None))
 
 
+def encodable(text: str) -> str:
+    """Escape lone surrogates, which UTF-8 cannot encode."""
+    return text if text.isascii() else text.encode(errors="backslashreplace").decode()
+
+
+def error_text(error: BaseException) -> str:
+    """Return the text of an exception in a form that can be sent, even if its `__str__` fails."""
+    try:
+        return encodable(str(error))
+    except Exception:
+        return f"<{type(error).__name__}: str() failed>"
+
+
 def reply_type(request: type[Request[Any]]) -> Any:
     """Return the `R` of a `class SomeRequest(Request[R])`."""
     for base in getattr(request, "__orig_bases__", ()):

@@ -10,6 +10,7 @@ from types import FrameType
 from typing import Final
 
 from common.snapshot import Place
+from common.wire import encodable
 from labs.course import built_in
 
 _ROOT: Final = str(Path(__file__).parents[2]) + os.sep
@@ -67,6 +68,7 @@ def own_lines(text: str) -> str:
 
     If there are no other lines, keep all.
     """
+    text = encodable(text)
     if not any(is_own_code(frame[2]) for frame in _FRAME.finditer(text)):
         return text
     return _FRAME.sub(lambda frame: frame[0] if is_own_code(frame[2]) else "", text)

@@ -10,6 +10,7 @@ the schedule. So no `finally` block of a killed process runs, as after SIGKILL.
 """
 
 import asyncio
+import signal
 import sys
 from asyncio import events
 from collections import deque
@@ -347,9 +348,11 @@ class SimLoop(asyncio.AbstractEventLoop):
                 )
             try:
                 handle.context.run(handle.callback, *handle.args)
-            except (SimulationError, KeyboardInterrupt):
+            except SimulationError:
                 raise
             except BaseException as error:
+                if isinstance(error, KeyboardInterrupt) and signal.getsignal(signal.SIGINT) != signal.SIG_IGN:
+                    raise  # Ctrl-C. A worker ignores that signal, so there the server itself has raised this.
                 owner = handle.context.get(OWNER)
                 self.on_error(
                     owner, {"message": "an exception escaped a callback", "exception": error, "handle": handle}

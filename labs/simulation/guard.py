@@ -21,7 +21,7 @@ import types
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from io import TextIOBase
+from io import TextIOWrapper
 from typing import Any, Final
 
 from common.mistakes import BLOCKED, watched
@@ -39,6 +39,7 @@ from labs.simulation.errors import (
     Runaway,
 )
 from labs.simulation.event_loop import OWNER, SimLoop
+from labs.simulation.output import Output
 
 
 class _Active:
@@ -203,6 +204,7 @@ def _replacements() -> Iterator[tuple[Any, str, Any]]:
     yield random, "_urandom", _forbidden(os.urandom, "the system's random numbers", USE_RANDOM)
     if hasattr(os, "getrandom"):
         yield os, "getrandom", _forbidden(os.getrandom, "the system's random numbers", USE_RANDOM)
+    yield os, "write", _write(os.write)
     yield os, "getpid", _forbidden(os.getpid, "os.getpid()", USE_NAME)
     for module in (asyncio, asyncio.tasks):
         yield module, "wait_for", uniform.wait_for
@@ -250,35 +252,34 @@ def installed() -> Iterator[None]:
             setattr(owner, name, function)
 
 
-class _Output(TextIOBase):
-    """Standard output and error during a run. What a process prints is added to its own log."""
+def _output(otherwise: Any) -> Output:
+    """Return standard output and error for runs. Outside a run, the text goes to the stream `otherwise`."""
+    return Output(lambda text: (otherwise.write if _active is None else _print)(text), otherwise.fileno)
 
-    def __init__(self, otherwise: Any) -> None:
-        self._otherwise = otherwise
 
-    def fileno(self) -> int:
-        return int(self._otherwise.fileno())
+def _print(text: str) -> None:
+    """Add text to the log of the process that is running, or to the output of the test."""
+    assert _active is not None
+    owner = OWNER.get()
+    (_active.test_output if owner is None else owner.write)(text)
 
-    def reconfigure(self, **_settings: object) -> None:
-        """Do nothing: a log has no buffer and no encoding."""
 
-    def writable(self) -> bool:
-        return True
+def _write(original: Callable[[int, Any], int]) -> Callable[[int, Any], int]:
+    """Return a replacement for `os.write`, which adds a server's standard output and error to its log."""
 
-    def write(self, text: str) -> int:
-        owner = OWNER.get()
-        if _active is None:
-            self._otherwise.write(text)
-        elif owner is None:
-            _active.test_output(text)
-        else:
-            owner.write(text)
-        return len(text)
+    def write(descriptor: int, data: Any) -> int:
+        if descriptor not in (1, 2) or not _in_run():
+            return original(descriptor, data)
+        return _output(sys.__stderr__).buffer.write(data)
+
+    return write
 
 
 def capture_output() -> None:
     """Replace the standard streams before a lab is imported, because a handler of `logging` keeps the one it finds."""
-    sys.stdout = sys.stderr = _Output(sys.stderr)
+    if isinstance(sys.stdout, TextIOWrapper):  # a server can still reach it, as `sys.__stdout__`
+        sys.stdout.reconfigure(errors="backslashreplace")
+    sys.stdout = sys.stderr = _output(sys.stderr)
 
 
 @contextmanager
@@ -293,7 +294,7 @@ def active(loop: SimLoop, test_output: Callable[[str], object], note_origins: bo
     old_output, old_errors = sys.stdout, sys.stderr
     old_depth = sys.get_coroutine_origin_tracking_depth()
     with installed():
-        sys.stdout = sys.stderr = _Output(old_errors)
+        sys.stdout = sys.stderr = _output(old_errors)
         sys.set_coroutine_origin_tracking_depth(1 if note_origins else 0)
         _active = _Active(loop, test_output)
         try:

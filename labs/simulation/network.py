@@ -27,7 +27,9 @@ from common.wire import (
     Methods,
     Request,
     decode_result,
+    encodable,
     encode,
+    error_text,
     request_frame,
     response_frame,
 )
@@ -113,7 +115,7 @@ class SimProcess:
         text = own_traceback(error)
         self.write(text)
         self.world.note("crash", self.name)
-        self.world.tell("crash", self.name, "".join(traceback.format_exception_only(error)).strip())
+        self.world.tell("crash", self.name, encodable("".join(traceback.format_exception_only(error)).strip()))
         self.end()
         self.world.on_crash(self, text)
 
@@ -390,7 +392,7 @@ class Network:
         try:
             request = process.methods.decode(call.request.__name__, call.params)
         except ValueError as error:
-            self._reply(call, NOTHING, str(error))
+            self._reply(call, NOTHING, error_text(error))
             return
         try:
             outcome = process.handlers[type(request)](request)
@@ -436,7 +438,7 @@ class Network:
     def _fail_to_reply(self, call: SimCall[Any], error: Exception) -> None:
         """Handle an exception of a handler. If it is `BadRequest`, refuse the request. Otherwise, end the process."""
         if isinstance(error, BadRequest):
-            self._reply(call, NOTHING, str(error))
+            self._reply(call, NOTHING, error_text(error))
         else:
             assert call.dst is not None
             call.dst.crash(error)
@@ -590,4 +592,4 @@ class SimHost:
                 call.timer.cancel()
 
     def log(self, text: str) -> None:
-        self._process.write(text + "\n")
+        self._process.write(encodable(f"{text}\n"))
