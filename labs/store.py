@@ -43,7 +43,7 @@ class Store:
         self._loop = asyncio.new_event_loop()
         self._thread = Thread(target=self._loop.run_forever, name="store", daemon=True)
         self._thread.start()
-        self._host = self._wait(_start(clerk, found.clerk, path))
+        self._host = self._wait(_start(clerk, found.clerk, path.resolve()))  # the program may call chdir
 
     def get(self, key: str) -> str:
         """Return the value of `key`, or the empty string if it was never written."""

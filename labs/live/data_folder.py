@@ -69,7 +69,7 @@ class DataFolder:
         self._description = Description(command, layout.suite.package, names, layout.clerk or {})
         self._peers = layout.peers
         try:
-            self.path.mkdir(parents=True, exist_ok=True)
+            _make(self.path)
             self._lock = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
                 fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -139,6 +139,7 @@ class DataFolder:
             link = self.path / CLIENTS / name
             if not link.is_symlink():
                 link.symlink_to(Path("..", NET, name, name))
+        _sync(self.path / "disks", self.path / "lives", self.path)  # a server syncs only what is inside its folder
 
     def _disk(self, name: str) -> Path:
         return self.path / "disks" / name
@@ -153,13 +154,20 @@ class DataFolder:
     def open(self, net: Path) -> None:
         """Let other programs use the cluster, because it has started."""
         if self.is_new:
-            _sync(self.path / UNFINISHED, self.path / "disks", self.path / "lives", self.path, self.path.parent)
+            _sync(self.path / UNFINISHED, self.path.parent)
             (self.path / UNFINISHED).rename(self.path / DESCRIPTION)
             _sync(self.path)  # Without the description, the next start would delete the data.
         draft = self.path / f"{NET}.new"
         draft.unlink(missing_ok=True)
         draft.symlink_to(net.absolute())
         draft.replace(self.path / NET)
+
+
+def _make(folder: Path) -> None:
+    """Create a folder and its missing parents, so that they survive a power failure."""
+    missing = [each for each in (folder, *folder.parents) if not each.exists()]
+    folder.mkdir(parents=True, exist_ok=True)
+    _sync(*(each.parent for each in missing))
 
 
 def _sync(*paths: Path) -> None:

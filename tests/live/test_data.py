@@ -62,10 +62,12 @@ def running(tmp_path: Path, lab: str, stop: signal.Signals = signal.SIGKILL) -> 
         process.wait(LIMIT)
 
 
-def test_a_store_continues_after_everything_was_killed(tmp_path: Path) -> None:
+def test_a_store_continues_after_everything_was_killed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The client's last Append begins while the store is dead. It is executed once, after the restart."""
     with running(tmp_path, "lab3") as folder:
-        store = Store(folder, timeout=LIMIT)
+        with monkeypatch.context() as patch:  # a relative path must still work in another working directory
+            patch.chdir(folder.parent)
+            store = Store(folder.name, timeout=LIMIT)
         for digit in "0123456789":
             store.append(digit, "a")
     append = Thread(target=store.append, args=("0", "b"))
@@ -164,6 +166,16 @@ def used(tmp_path: Path) -> Path:
 
 def contents(folder: Path) -> dict[str, bytes]:
     return {str(file): file.read_bytes() for file in folder.rglob("*") if file.is_file()}
+
+
+def test_each_new_folder_is_synced_into_its_parent(used: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    synced: set[int] = set()
+    monkeypatch.setattr("common.platforms.sync", lambda descriptor: synced.add(os.fstat(descriptor).st_ino))
+    top = used.parent
+    open_folder(top / "a/b/data").close()
+    shutil.rmtree(used / "disks/kv-0")
+    open_folder(used).close()
+    assert {each.stat().st_ino for each in (top, top / "a", top / "a/b", used / "disks")} <= synced
 
 
 def test_a_folder_can_be_used_again(used: Path) -> None:
