@@ -74,7 +74,8 @@ def update(source: str) -> int:
 def apply(handout: Path, repository: Path) -> Changes:
     """Replace the files in `repository` by those of a newer handout. Keep the files that the student has changed."""
     old, new = files_in(repository), files_in(handout)
-    own = {name for name in old | new if _is_own(name, repository, old)}
+    listed = _listed(repository)
+    own = {name for name in old | new if _is_own(name, repository, listed)}
     changed: list[str] = []
     for name in sorted((old | new).keys() - own):
         file = repository / name
@@ -90,7 +91,7 @@ def apply(handout: Path, repository: Path) -> Changes:
             continue
         changed.append(name)
     copy(handout / LIST, repository / LIST)
-    kept = {_owner(name) for name in own if old.get(name) != new.get(name)}
+    kept = {_owner(name) for name in own if listed.get(name) != new.get(name)}
     return Changes(changed if old else [], sorted(kept))
 
 
@@ -102,9 +103,12 @@ def write_list(folder: Path) -> None:
 
 def files_in(folder: Path) -> dict[str, str]:
     """Return the files that were handed out and still exist, with their hashes. If this is no handout, return {}."""
+    return {name: digest for name, digest in _listed(folder).items() if (folder / name).is_file()}
+
+
+def _listed(folder: Path) -> dict[str, str]:
     lines = (folder / LIST).read_text().splitlines() if (folder / LIST).is_file() else []
-    listed = (line.partition("  ") for line in lines)
-    return {name: digest for digest, _, name in listed if (folder / name).is_file()}
+    return {name: digest for digest, _, name in (line.partition("  ") for line in lines)}
 
 
 def version_of(handout: Path) -> str:
@@ -117,11 +121,17 @@ def version_of(handout: Path) -> str:
 def _is_own(name: str, repository: Path, handed_out: dict[str, str]) -> bool:
     """Whether a file belongs to the student.
 
-    As soon as the student has changed any code of a lab, all of its code belongs to the student.
+    As soon as the student has changed or deleted any code of a lab, all of its code belongs to the student. A lab that
+    was deleted stays so: the student may have written it in another language.
     """
     top = name.partition("/")[0]
     if top in HARNESS or f"{top}/__init__.py" in handed_out:  # later labs import the official solutions of earlier ones
         return False
+    if top == "mine":
+        lab = "/".join(name.split("/")[:2])
+        deleted = any(_owner(each) == lab != each and not (repository / each).exists() for each in handed_out)
+        if deleted and (_owner(name) == lab or not (repository / lab).exists()):
+            return True
     files = [repository / name]
     if _owner(name) != name:
         files = [file for file in all_files(repository / _owner(name)) if file.suffix == ".py"]

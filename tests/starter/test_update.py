@@ -150,3 +150,11 @@ def test_lab_handout_also_updates_an_existing_handout(first: Path, tmp_path: Pat
     (folder / TEST).write_text("old")
     assert handout(inherited_course(), folder).changed == [TEST]
     assert contents(folder) == contents(first)
+
+
+@pytest.mark.parametrize("deleted", ["mine/lab3_shardkv", "mine/lab3_shardkv/shardkv"])
+def test_code_that_the_student_has_deleted_does_not_come_back(repository: Path, corrected: Path, deleted: str) -> None:
+    shutil.rmtree(repository / deleted)
+    assert "mine/lab3_shardkv" in apply(corrected, repository).kept
+    assert not apply(corrected, repository).changed
+    assert not (repository / deleted).exists()
