@@ -5,7 +5,7 @@ import pdb  # noqa: T100
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from typing import IO, Any
+from typing import IO, Any, TextIO, cast
 
 from common.mistakes import NO_PROMPT, stop_timers
 from labs.course.tracebacks import caller
@@ -14,11 +14,35 @@ from labs.simulation.errors import NotSimulated
 from labs.simulation.event_loop import SimLoop
 
 
+class _Editor:
+    """Reads lines from the terminal, with editing and a history. Python's readline only works on standard input."""
+
+    def __init__(self, keys: TextIO, screen: TextIO) -> None:
+        from prompt_toolkit import PromptSession  # slow to import
+        from prompt_toolkit.input import create_input
+        from prompt_toolkit.output import create_output
+
+        self._session: PromptSession[str] = PromptSession(input=create_input(keys), output=create_output(screen))
+
+    def readline(self) -> str:
+        """Return the next line, or "" after Ctrl-D or Ctrl-C."""
+        try:
+            return self._session.prompt("(Pdb) ", in_thread=True) + "\n"  # this thread has the simulation's event loop
+        except (EOFError, KeyboardInterrupt):
+            return ""
+
+
 class _Prompt(pdb.Pdb):
     """Pdb on the user's terminal. It steps over the harness, and its commands may do what servers must not."""
 
-    def __init__(self, loop: SimLoop, keys: IO[str], screen: IO[str]) -> None:
-        super().__init__(stdin=keys, stdout=screen, skip=["labs.*", "common.*", "asyncio.*"], nosigint=True)
+    def __init__(self, loop: SimLoop, keys: TextIO, screen: TextIO) -> None:
+        super().__init__(
+            stdin=cast(IO[str], _Editor(keys, screen)),
+            stdout=screen,
+            skip=["labs.*", "common.*", "asyncio.*"],
+            nosigint=True,
+        )
+        self.prompt = ""  # the editor shows it
         self._loop = loop
 
     def interaction(self, *arguments: Any) -> None:
@@ -67,7 +91,8 @@ class Breakpoints:
             raise error
         if self._prompt is None:
             stop_timers()
-            keys, screen = (self._cleanup.enter_context(open(self._terminal, mode)) for mode in "rw")  # noqa: SIM115
+            keys = self._cleanup.enter_context(open(self._terminal))  # noqa: SIM115
+            screen = self._cleanup.enter_context(open(self._terminal, "w"))  # noqa: SIM115
             self._cleanup.callback(sys.settrace, sys.gettrace())
             with guard.suspended():
                 self._prompt = _Prompt(loop, keys, screen)

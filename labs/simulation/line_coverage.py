@@ -1,5 +1,6 @@
 """`lab test --coverage`: measure with coverage.py which lines of a solution the simulated tests reach."""
 
+import re
 from collections.abc import Sequence
 from functools import cache
 from io import StringIO
@@ -18,7 +19,9 @@ def _coverage(run: Path, suffix: bool | None = None, include: list[str] | None =
 @cache
 def measuring(run: str, *folders: str) -> Coverage:
     """Start to measure the code in these folders, unless this process does so already. `run` is the run's folder."""
-    coverage = _coverage(Path(run), True, [f"{Path(folder).resolve()}/*" for folder in folders])
+    # These are patterns, and coverage.py cannot escape a character such as the bracket in "CS [2026]".
+    patterns = [re.sub(r"[][*$\\]", "?", str(Path(folder).resolve())) + "/*" for folder in folders]
+    coverage = _coverage(Path(run), True, patterns)
     coverage.start()
     return coverage
 

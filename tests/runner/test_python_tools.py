@@ -65,34 +65,38 @@ def test_a_breakpoint_is_not_taken_for_a_run_that_does_not_repeat(tmp_path):
 
 
 def test_coverage_names_the_lines_that_were_not_reached(tmp_path):
+    tmp_path /= "CS [2026]"
     line = solution(tmp_path, "if self.value < 0:\n                self.value = 0")
     done = commands.lab(*TEST, "--world=sim", "--seeds=4", "-n2", "--coverage", folder=tmp_path)
     assert re.search(rf"counter/server.py .*% +{line + 1}\n", done.stdout), done.stdout + done.stderr
     assert (tmp_path / "run/coverage/index.html").exists()
 
 
-@pytest.mark.parametrize(("last", "end"), [("c", "1 passed"), ("q", "you ended the test")])
+@pytest.mark.parametrize(
+    ("last", "end"), [("c", "1 passed"), ("q", "you ended the test"), ("\x03", "you ended the test")]
+)
 def test_a_breakpoint_has_a_prompt_in_a_terminal(tmp_path, last, end):
     solution(tmp_path, "if self.value == 2: breakpoint()")
     ours, theirs = pty.openpty()
-    run = subprocess.Popen([*commands.LAB, *TEST, "--world=sim"], cwd=tmp_path, stdin=theirs, stdout=theirs)
+    terminal = {"stdin": theirs, "stdout": theirs, "env": os.environ | {"TERM": "xterm", "PROMPT_TOOLKIT_NO_CPR": "1"}}
+    run = subprocess.Popen([*commands.LAB, *TEST, "--world=sim"], cwd=tmp_path, **terminal)
     os.close(theirs)
 
-    def answer(typed, until="(Pdb) "):
+    def answer(typed, until=r"\x1b\[\?2004h.*\(Pdb\)"):  # the editor turns on bracketed paste for each new line
         os.write(ours, typed.encode())
         seen = b""
-        while until.encode() not in seen:
+        while not re.search(until.encode(), seen, re.DOTALL):
             assert select.select([ours], [], [], 60)[0], seen
             seen += os.read(ours, 65536)
         return seen.decode(errors="replace")
 
     try:
         assert "counter at 0." in answer("")
-        assert "\n42" in answer("p self.value + 40\n")
-        before = answer("p self.host.now()\n")
+        assert "42\r\n" in answer("p self.value + 0\x1b[D4\n")  # with the left arrow key
+        (before,) = re.findall(r"0\.\d+\r\n", answer("p self.host.now()\n"))
         time.sleep((LOOKS + 3) * LOOK_EVERY)  # a blocked server would be stopped by now
         assert "server.py" in answer("n\n")
-        assert answer("p self.host.now()\n") == before
+        assert before in answer("p self.host.now()\n")
         assert end in answer(f"{last}\n", "files in")
     finally:
         run.kill()
