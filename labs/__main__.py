@@ -1,5 +1,50 @@
-"""`python -m labs` is the `lab` command."""
+"""The start of the `lab` command, and of `python -m labs`. Ctrl-C at any moment ends it without a traceback."""
 
-from labs.cli import main
+import os
+import signal
+import sys
 
-main()
+
+def main() -> None:
+    """Import the command and run it."""
+    usual = signal.getsignal(signal.SIGINT)
+    # Before and after the command there is nothing to clean up, so the signal simply ends the process. A background
+    # job keeps ignoring it.
+    at_once = signal.SIG_DFL if callable(usual) else usual
+    signal.signal(signal.SIGINT, at_once)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})  # ./lab blocks it while Python starts
+    from labs import cli
+    from labs.support.usage import INTERRUPTED
+
+    sys.unraisablehook = _unraisable
+    try:
+        try:
+            signal.signal(signal.SIGINT, usual)
+            cli.main()
+        finally:
+            signal.signal(signal.SIGINT, at_once)
+    except BaseException as error:
+        if isinstance(error, SystemExit) or not is_interruption(error):
+            raise
+        sys.exit(INTERRUPTED)
+
+
+def is_interruption(error: BaseException | None) -> bool:
+    """Whether Ctrl-C has caused this error. During an import, Python may wrap it in another exception."""
+    while error is not None and not isinstance(error, KeyboardInterrupt):
+        error = error.__context__
+    return error is not None
+
+
+def _unraisable(thrown: "sys.UnraisableHookArgs") -> None:
+    """Repeat a Ctrl-C that has hit a destructor. Python would print it, and go on."""
+    if isinstance(thrown.exc_value, KeyboardInterrupt):
+        from threading import Timer
+
+        Timer(0.01, os.kill, (os.getpid(), signal.SIGINT)).start()
+    else:
+        sys.__unraisablehook__(thrown)
+
+
+if __name__ == "__main__":
+    main()

@@ -6,6 +6,6 @@ from labs.processes import system
 
 if __name__ == "__main__":
     system.die_with_parent(int(sys.argv.pop(1)))
-    from labs.cli import main
+    from labs.__main__ import main
 
     main()

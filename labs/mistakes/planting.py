@@ -29,6 +29,7 @@ from labs.mistakes.matrix import VERSION, Matrix, matrix
 from labs.mistakes.matrix_table import tables
 from labs.mistakes.measuring import MeasuredCase, MeasuringJob, NoticeCount, World
 from labs.processes import leftovers
+from labs.processes.interruption import held_back
 from labs.processes.quota import cores
 from labs.runner.display import Terminal
 from labs.sandbox.limits import Limits
@@ -124,6 +125,8 @@ def _tables(course: Course, folder: Path | None) -> dict[str, list[Mistake]]:
 def choose(course: Course, there: dict[str, list[Mistake]], targets: tuple[str, ...]) -> dict[str, list[Mistake]]:
     """Select the mistakes that match the targets, by lab. Raises `BadUsage` if there is no mistake for a target."""
     unknown = [target for target in targets if not _meant(course, there, target)]
+    if unknown and unknown[0] in course.known:
+        raise BadUsage(f"{unknown[0]} has no table of mistakes in {short(course.known[unknown[0]].mistakes)}")
     if unknown:
         raise BadUsage(f"expected a lab, a suite, a kind such as VS1, or words of a mistake's name, got {unknown[0]!r}")
     meant = {id(mistake) for target in targets for mistake in _meant(course, there, target)}
@@ -252,7 +255,8 @@ class Measurement:
         pending: dict[Future[list[NoticeCount] | str], tuple[MeasuredCase, MeasuringJob]] = {}
 
         def submit(subject: MeasuredCase, jobs: list[MeasuringJob]) -> None:
-            pending.update({pool.submit(measuring.do, job): (subject, job) for job in jobs})
+            with held_back():  # `submit` starts the workers
+                pending.update({pool.submit(measuring.do, job): (subject, job) for job in jobs})
 
         for subject in self._subjects:
             submit(subject, subject.begin())

@@ -2,8 +2,8 @@
 
 import asyncio
 import signal
-from collections.abc import Coroutine
-from contextlib import ExitStack
+from collections.abc import Coroutine, Iterator
+from contextlib import ExitStack, contextmanager
 from types import FrameType
 from typing import Any, TypeVar
 
@@ -11,6 +11,19 @@ from common.main import new_event_loop
 from labs.support.usage import handled
 
 T = TypeVar("T")
+
+
+@contextmanager
+def held_back() -> Iterator[None]:
+    """Postpone Ctrl-C until the end of this `with` block.
+
+    A child process that starts here inherits this. So Python prints no traceback if Ctrl-C comes during its start.
+    """
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
 
 def run(main: Coroutine[Any, Any, T]) -> T:

@@ -15,6 +15,7 @@ import signal
 import sys
 import threading
 import time
+from collections.abc import Generator
 from contextlib import closing
 from dataclasses import replace
 from itertools import chain
@@ -166,6 +167,19 @@ def _confined(options: TestOptions, handed: dict[str, Any] | None, run: Run, col
 def _interrupt(number: int, frame: FrameType | None) -> None:
     signal.signal(number, signal.SIG_IGN)  # a second signal must not interrupt the cleanup
     raise KeyboardInterrupt("SIGTERM")
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_setupnodes() -> None:
+    """Hold Ctrl-C back. Workers inherit this, and so print no traceback if it comes while they start."""
+    signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Let Ctrl-C through, because from here on pytest handles it."""
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
+    return (yield)
 
 
 @pytest.hookimpl(optionalhook=True)

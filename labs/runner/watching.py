@@ -24,6 +24,7 @@ from rich.text import Text
 from labs.course import Course
 from labs.course.submission import FILE, commands, module_path
 from labs.processes import system
+from labs.processes.interruption import held_back
 from labs.runner import suites_run
 from labs.runner.options import TestOptions
 from labs.scoring import points
@@ -200,12 +201,13 @@ class _Watcher:
         self._results.unlink(missing_ok=True)
         targets = tuple(str(self._options.course.locate(test)) for test in tests)
         options = replace(self._options, targets=targets, keyword=None, json=self._results)
-        self._run = subprocess.Popen(
-            [sys.executable, "-P", "-m", "labs", "test", *options.words()],
-            stdin=subprocess.DEVNULL,
-            process_group=0,  # Ctrl-C does not reach the new process; `stop` sends it the signal once
-            preexec_fn=partial(system.die_with_parent, os.getpid()),
-        )
+        with held_back():
+            self._run = subprocess.Popen(
+                [sys.executable, "-P", "-m", "labs", "test", *options.words()],
+                stdin=subprocess.DEVNULL,
+                process_group=0,  # Ctrl-C does not reach the new process; `stop` sends it the signal once
+                preexec_fn=partial(system.die_with_parent, os.getpid()),
+            )
 
     def stop(self) -> None:
         """Stop the current run, if there is one, as Ctrl-C would. Return when it has cleaned up."""
