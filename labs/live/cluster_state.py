@@ -1,11 +1,10 @@
 """Describe the state of a live cluster, using the answers of its servers. These functions never wait.
 
 The terminal and the panel both show a `ClusterPicture`. Some facts are not in any answer, such as which server is
-the leader. The leader is guessed from the number of requests between the servers, and the headline says that it is a
-guess.
+the leader. `leaders.py` finds it from the requests between the servers.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
@@ -19,10 +18,6 @@ from labs.traces.history import Operation
 
 State = Literal["running", "paused", "dead"]
 
-LEADS_FROM: Final = 4
-"""A leader must have sent at least this many requests to its peers lately."""
-LEADS_SHARE: Final = 0.55
-"""A leader must have sent at least this share of all requests between the peers."""
 RECENT: Final = 200
 """A picture contains this many of the newest operations."""
 
@@ -153,21 +148,6 @@ def _server(sight: ServerView, name: str, role: str) -> SeenServer:
     return SeenServer(name, role, seen.state, deaf=deaf, is_clerk=role.endswith("clerk"), disk=seen.disk)
 
 
-def leader(peers: Collection[str], before: Mapping[tuple[str, str], int], now: Mapping[tuple[str, str], int]) -> str:
-    """Return the leader: the peer that has sent most of the requests since `before`. Return "" if there is none.
-
-    In Paxos with a distinguished proposer, the proposer sends requests and the others only answer.
-    """
-    asked = {
-        src: sum(now.get((src, dst), 0) - before.get((src, dst), 0) for dst in peers if dst != src) for src in peers
-    }
-    if not asked:
-        return ""
-    most = max(asked, key=lambda src: asked[src])
-    leads = asked[most] >= LEADS_FROM and asked[most] >= LEADS_SHARE * sum(asked.values())
-    return most if leads else ""
-
-
 def _troubles(seen: Observed) -> list[str]:
     said = []
     if seen.silent and seen.state == "running":
@@ -186,7 +166,7 @@ def _busy(name: str, operations: Sequence[Operation]) -> str:
 
 def _headline(sight: ServerView, servers: list[SeenServer]) -> str:
     if sight.leaders:
-        return f"{', '.join(sight.leaders)} leads (it sends most requests)"
+        return f"{', '.join(sight.leaders)} leads (it skips phase 1)"
     alive = sum(server.state == "running" and not server.is_clerk for server in servers)
     return "1 server runs" if alive == 1 else f"{alive} servers run"
 

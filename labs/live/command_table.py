@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from labs.live.layouts import Layout, Start, requests_of
-from labs.live.live_session import GivenCommand, LiveSession, Trouble
+from labs.live.live_session import GivenCommand, LiveSession, Trouble, Unexpected
 from labs.processes.process_cluster import ProcessCluster
 from labs.prompt import grammar
 from labs.prompt.grammar import Arguments, BadCommand, find, split
@@ -98,11 +98,10 @@ async def carry_out(session: CommandSession, line: str) -> str:
     session.cluster.record("note", "", text=f"> {entry.line}")
     try:
         entry.said = await meant.action(TypedCommand(session, entry, arguments))
-    except BadCommand:
-        session.entries.remove(entry)
-        raise
     except Trouble as error:
         entry.failed, entry.said = True, str(error)
+        if isinstance(error, BadCommand) and not isinstance(error, Unexpected):
+            session.entries.remove(entry)
         raise
     finally:
         entry.ended = session.cluster.now()

@@ -12,6 +12,7 @@ from labs.linearizability.phrases import describe
 from labs.live.code import literal, variable
 from labs.live.command_table import TypedCommand, command
 from labs.live.layouts import FIRST_CLERKS
+from labs.live.live_session import Unexpected
 from labs.prompt.grammar import BadCommand
 from labs.support.text import counted, shown
 
@@ -103,7 +104,7 @@ async def stop(words: TypedCommand) -> str:
 async def expect(words: TypedCommand) -> str:
     """Get KEY, and fail unless it has this VALUE.
 
-    Use `expect` to check a value in a script. If the value is different, the script stops here.
+    Use `expect` to check a value in a script. If the value is different, the script stops here, and a saved test fails.
     """
     said = await get.action(words)
     operation = words.entry.operation
@@ -111,7 +112,7 @@ async def expect(words: TypedCommand) -> str:
     if not words.entry.awaited:
         raise NotInTime(f"expected {shown(words['VALUE'])}: {said}")
     if operation.result != words["VALUE"]:
-        raise BadCommand(f"expected {shown(words['VALUE'])}, got {shown(operation.result)}")
+        raise Unexpected(f"expected {shown(words['VALUE'])}, got {shown(operation.result)}")
     return f"as expected: {said}"
 
 
@@ -136,7 +137,7 @@ async def check(words: TypedCommand) -> str:
     """Check whether all answers so far are linearizable.
 
     Answers are linearizable if a single server that does one operation at a time could have given them. A lab
-    may have its own check instead.
+    may have its own check instead. If the check fails, a script stops here.
     """
     if words.session.shape.keeps_data:
         raise BadCommand("with --data, this is impossible: other sessions and programs may have written values, too")
@@ -145,13 +146,15 @@ async def check(words: TypedCommand) -> str:
         try:
             own_check(words.session.cluster.history)
         except AssertionError as error:
-            return f"the history fails this lab's check: {error}"
+            raise Unexpected(f"the history fails this lab's check: {error}") from None
         return "the history passes this lab's check"
     verdict = await asyncio.to_thread(linearizability.check, operations)
     count = f"{len(operations)} operations"
     if verdict.ok:
         return f"linearizable ({count})"
-    return f"not linearizable ({count}): {verdict.explanation}" if verdict.ok is False else verdict.explanation
+    raise Unexpected(
+        f"not linearizable ({count}): {verdict.explanation}" if verdict.ok is False else verdict.explanation
+    )
 
 
 def _clerk(words: TypedCommand) -> str:

@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections import Counter, deque
+from collections import Counter
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -12,8 +12,9 @@ from common.wire import Request
 from labs.cluster import Clerk, NotInTime, ServerStopped
 from labs.cluster.actors import Stream
 from labs.linearizability.phrases import describe
-from labs.live.cluster_state import ClusterPicture, Observed, ServerView, leader, picture
+from labs.live.cluster_state import ClusterPicture, Observed, ServerView, picture
 from labs.live.layouts import FIRST_CLERKS, Layout, Start
+from labs.live.leaders import Leadership
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import KeeperFailed, PackageNotImported
 from labs.prompt.grammar import BadCommand
@@ -30,10 +31,12 @@ RESTART_AFTER: Final = 2.0
 """With `--data`, a server that has ended by itself is restarted after this many seconds."""
 PATIENCE: Final = 1.0
 """Seconds that a command waits for an answer. After that, the operation continues in the background."""
-TRAFFIC: Final = 3.0
-"""To find the leader, the session counts the requests of this many seconds."""
 Trouble = (BadCommand, CallFailed, CallRefused, ServerStopped, NotInTime, KeeperFailed, PackageNotImported)
 """The exceptions with which a command can fail. Their message is shown to the user."""
+
+
+class Unexpected(BadCommand):
+    """The command was carried out, and has found a wrong answer."""
 
 
 @dataclass(slots=True)
@@ -53,12 +56,19 @@ class GivenCommand:
     request: Request[Any] | None = None
     """The request that `send` sent."""
     answered: bool = False
+    abandoned: bool = False
+    """Whether the operation ended without an answer, for example because its clerk was killed."""
     awaited: bool = False
     """Whether the operation was answered before the command ended."""
     said: str = ""
     """The answer that was shown to the user, or the error message."""
     failed: bool = False
     """Whether the command failed."""
+
+    @property
+    def is_repeated(self) -> bool:
+        """Whether saved scripts and tests repeat the command. They repeat a failed expectation, and fail there, too."""
+        return not self.failed or self.words[0] in ("expect", "until")
 
 
 class LiveSession:
@@ -90,8 +100,7 @@ class LiveSession:
         self._observed: dict[str, Observed] = {}
         self._refused: set[tuple[str, str]] = set()
         """Each server, with the name of a request that it refuses. Such requests are not sent again."""
-        self._traffic: deque[tuple[float, dict[tuple[str, str], int]]] = deque()
-        self._leaders: dict[int, str] = {}
+        self._groups = [Leadership(peers) for peers in shape.peers]
         self._requests: Counter[tuple[str, str]] = Counter()
         """The number of requests on each link."""
         recorder.subscribe(self._count)
@@ -138,7 +147,6 @@ class LiveSession:
             if self.shape.keeps_data:
                 self.cluster.spawn(self._restart(name))
         await asyncio.gather(*(self._look_at(name, start.role) for name, start in self.starts.items()))
-        self._look_at_traffic()
         self.shape.observer.update(self.cluster.now(), self._observed)
 
     async def _restart(self, name: str) -> None:
@@ -174,19 +182,10 @@ class LiveSession:
         except (CallFailed, ServerStopped):
             seen.silent = True
 
-    def _look_at_traffic(self) -> None:
-        now = self.cluster.now()
-        self._traffic.append((now, dict(self._requests)))
-        while len(self._traffic) > 1 and now - self._traffic[1][0] > TRAFFIC:
-            self._traffic.popleft()
-        for number, peers in enumerate(self.shape.peers):
-            running = [name for name in peers if self.cluster.running(name)]
-            found = leader(running, self._traffic[0][1], self._traffic[-1][1])
-            if found:
-                self._leaders[number] = found
-
     def _count(self, event: Event) -> None:
-        """Count an event of the trace if it is a request."""
+        """Count an event of the trace if it is a request, and look for leaders."""
+        for group in self._groups:
+            group.see(event)
         if event.kind == "request":
             self._requests[event.src, event.dst] += 1
 
@@ -211,7 +210,7 @@ class LiveSession:
                 pairs,
                 {pair: held for pair in pairs if (held := self.cluster.held(*pair))},
                 self._requests,
-                [name for name in self._leaders.values() if self.cluster.running(name)],
+                [group.leader for group in self._groups if group.leader and self.cluster.running(group.leader)],
                 self.cluster.history.operations,
             )
         )
@@ -260,7 +259,20 @@ class LiveSession:
 
     async def operate(self, entry: GivenCommand, clerk: str, kind: OperationKind, key: str, value: str | None) -> str:
         """Let a clerk carry out an operation. After a second without an answer, it continues in the background."""
-        ck = await self.free_clerk(clerk)
+        said = await self.record(entry, await self.free_clerk(clerk), kind, key, value, _answer)
+        return said or f"no answer yet. {clerk} keeps trying. You can go on with another clerk: by {self.new_clerk()}"
+
+    async def record(
+        self,
+        entry: GivenCommand,
+        ck: Clerk,
+        kind: OperationKind,
+        key: str,
+        value: str | None,
+        text: Callable[[Operation], str],
+    ) -> str:
+        """Begin an operation, and add it to the history. Return its `text`, or "" if it has no answer yet."""
+        clerk = ck.name
         does: dict[str, Callable[[], Coroutine[Any, Any, str | None]]] = {
             "get": lambda: ck.get(key),
             "put": lambda: ck.put(key, value or ""),
@@ -273,8 +285,7 @@ class LiveSession:
         entry.operation = operation = next(each for each in history[place:] if each.client == clerk)
         self.pending[clerk] = operation
         task.add_done_callback(lambda _: self.pending.pop(clerk, None))
-        said = await self.answer(entry, task, f"{clerk}: {_asked(operation)}", lambda _: _answer(operation))
-        return said or f"no answer yet. {clerk} keeps trying. You can go on with another clerk: by {self.new_clerk()}"
+        return await self.answer(entry, task, f"{clerk}: {_asked(operation)}", lambda _: text(operation))
 
     async def answer(
         self, entry: GivenCommand, task: "asyncio.Task[Any]", what: str, text: Callable[[Any], str]
@@ -288,6 +299,7 @@ class LiveSession:
                     self.say(f"{what}: {text(task.result())}")
                     entry.answered = True
             except Trouble as error:
+                entry.abandoned = True
                 self.say(f"{what} will never be answered: {error}")
 
         await asyncio.wait([task], timeout=PATIENCE * self.cluster.patience)

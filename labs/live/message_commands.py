@@ -6,11 +6,14 @@ from typing import Any
 
 import msgspec
 
+from common.protocol import Append, Done, Get, Put, Value
 from common.wire import Request
+from labs.cluster import Clerk
 from labs.live.command_table import TypedCommand, command
 from labs.live.layouts import requests_of
 from labs.prompt.grammar import BadCommand
 from labs.support.text import shown
+from labs.traces.history import Operation, OperationKind
 
 
 @command("send SERVER MESSAGE [FIELDS...]", "Messages", "send ck-1 Get a")
@@ -22,10 +25,20 @@ async def send(words: TypedCommand) -> str:
     """
     session, name = words.session, words.server()
     request = read_request(requests_of(session.shape.lab), words["MESSAGE"], words.arguments.get("FIELDS", []))
-    words.entry.request = request
-    task = session.cluster.spawn(session.cluster.call(name, request, timeout=None))
-    said = await session.answer(words.entry, task, f"{name}: {request!r}", repr)
+    if session.shape.clerk is not None and isinstance(request, Get | Put | Append):
+        # Without this operation in the history, `check` could not explain the answers to later ones.
+        ck = await session.free_clerk(name) if name in session.clerks else Clerk(session.cluster, name)
+        kind: OperationKind = "get" if isinstance(request, Get) else "put" if isinstance(request, Put) else "append"
+        said = await session.record(words.entry, ck, kind, request.key, getattr(request, "value", None), _reply)
+    else:
+        words.entry.request = request
+        task = session.cluster.spawn(session.cluster.call(name, request, timeout=None))
+        said = await session.answer(words.entry, task, f"{name}: {request!r}", repr)
     return said or "no answer yet. You can go on: it is shown when it comes"
+
+
+def _reply(operation: Operation) -> str:
+    return repr(Value(operation.result or "") if operation.op == "get" else Done())
 
 
 @command("messages", "Messages", "messages", recorded=False)

@@ -67,7 +67,7 @@ def as_script(session: CommandSession) -> str:
             text.append(joined(line.words))
             continue
         text.append(f"# {line.entry.began:.2f} s")
-        text.append(f"# {line.entry.line}" if line.entry.failed else line.entry.line)
+        text.append(line.entry.line if line.entry.is_repeated else f"# {line.entry.line}")
         text += [f"#   {said}" for said in line.entry.said.splitlines()]
     return "\n".join(text) + "\n"
 
@@ -110,12 +110,12 @@ class _Test:
         found = find(self.session.commands, joined(line.words))
         assert found is not None
         meant, arguments = found
-        if line.entry is not None and line.entry.failed:
+        if line.entry is not None and not line.entry.is_repeated:
             self.add(f"# {line.entry.line} failed: {line.entry.said.splitlines()[0]}")
         elif line.entry is not None and line.entry.operation is not None:
             self._operation(line.entry, line.entry.operation, arguments)
         elif line.words == ["until", "answered"]:
-            self._finish()
+            self._finish(all_of_them=True)
         elif line.entry is not None and line.entry.request is not None:
             self._message(line.entry, arguments)
         elif callable(meant.in_test):
@@ -139,9 +139,10 @@ class _Test:
             self._spawn(entry, f"{call}, timeout=None)")
 
     def _operation(self, entry: GivenCommand, operation: Operation, arguments: Arguments) -> None:
-        ck = self.clerk(operation.client)
+        name = operation.client
+        ck = self.clerk(name) if name in self.session.clerks else f"Clerk(cluster, {literal(name)})"
         key, value = literal(operation.key), "" if operation.value is None else f", {literal(operation.value)}"
-        if not entry.awaited:
+        if not entry.awaited and entry.words[0] != "expect":
             self._spawn(entry, f"{ck}.{operation.op}({key}{value})")
         elif operation.op == "get":
             expected = arguments.get("VALUE", [operation.result or ""])[0]
@@ -149,9 +150,9 @@ class _Test:
         else:
             self.add(f"await asking.{operation.op}({ck}, {key}{value})")
 
-    def _finish(self) -> None:
+    def _finish(self, all_of_them: bool = False) -> None:
         for number, entry in enumerate(self.late, 1):
-            if entry.answered:
+            if entry.answered or (all_of_them and not entry.abandoned):
                 self.add(f"await asking.finish(late_{number}, {literal(entry.line)})")
             else:
                 self.add(f"late_{number}.cancel()  # the session ended without an answer to it")

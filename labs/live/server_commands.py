@@ -18,7 +18,8 @@ SERVERS: Final = "Servers"
 async def status(words: TypedCommand) -> str:
     """Show all servers and clerks, and the links that are cut, held or tapped.
 
-    Servers report their state. The leader is found by counting who sends the most requests.
+    Servers report their state. A leader is a server that sends Accepts without a new Prepare for each. Basic Paxos has
+    none.
     """
     await words.session.look()
     seen = words.session.picture()

@@ -1,8 +1,9 @@
 """Test saved sessions: as a script they can be run again, and as a test they pass in both worlds."""
 
+import shutil
 from pathlib import Path
 
-from tests.commands import lab
+from tests.commands import ROOT, lab
 from tests.live.sessions import answers, script, up
 
 SESSION = (
@@ -105,3 +106,24 @@ def test_any_request_can_be_sent_and_a_saved_test_expects_the_same_reply(tmp_pat
     assert "ck-1: Increment(): Count(value=2)" in done.stdout
     assert 'GetCount())), "Count(value=2)")' in (tmp_path / "saved.py").read_text()
     lab("test", tmp_path / "saved.py", "-n0", "--out", tmp_path / "out", "--world=sim", "--seed=1", status=0)
+
+
+def test_sent_operations_are_in_the_history_and_a_failed_expectation_is_saved(tmp_path: Path) -> None:
+    lines = "send ck-1 Put a 1", "send kv-0 Put b 3", "send ck-2 Append a x", "send ck-1 Get a", "check", "expect a 2"
+    done = up(tmp_path, "lab2", *lines, "save saved.py", "save again.lab")
+    assert answers(done)["send ck-1 Get a"] == "Value(value='1x')"
+    assert "refused" in answers(done)["send kv-0 Put b 3"]
+    assert answers(done)["check"].startswith("linearizable")
+    assert "expect a 2" in (tmp_path / "again.lab").read_text().splitlines()
+    failed = lab("test", tmp_path / "saved.py", "-n0", "--out", tmp_path / "out", "--world=sim", "--seed=1", status=1)
+    assert 'gave "1x", expected "2"' in " ".join(failed.stdout.split())
+
+
+def test_a_check_that_fails_gives_the_exit_status_1(tmp_path: Path) -> None:
+    shutil.copytree(ROOT / "examples/lab2-textbook/lab2_kvpaxos", tmp_path / "mine/lab2_kvpaxos")
+    with (tmp_path / "mine/lab2_kvpaxos/kvpaxos/clerk.py").open("a") as file:
+        file.write("async def get(self, key): return 'never written'\nClerk.get = get\n")
+    done = up(tmp_path, "lab2", *["put a 1"] * 4, "status", "get a", "check", options=("--submission", "mine"))
+    assert "lead" not in answers(done)["status"], "basic Paxos has no leader"
+    assert answers(done)["check"].startswith("! not linearizable")
+    assert done.returncode == 1

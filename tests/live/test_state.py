@@ -2,14 +2,17 @@
 
 from typing import Any
 
+import pytest
 from lab3_layout import ranges
 
 from common.protocol import Applied, Config, Number, Shard, Shards, View
 from labs.cluster import Held, Link
 from labs.cluster.faults import UNRELIABLE, Faults
 from labs.course import inherited_course
-from labs.live.cluster_state import ClusterPicture, Observed, ServerView, State, leader, odds_text, picture
+from labs.live.cluster_state import ClusterPicture, Observed, ServerView, State, odds_text, picture
 from labs.live.layouts import Start, shape
+from labs.live.leaders import Leadership
+from labs.traces.events import Event
 from labs.traces.history import History
 
 
@@ -46,12 +49,26 @@ def test_without_a_reply_of_the_view_service_the_roles_are_unknown() -> None:
     assert set(duties(look("lab1", {})).values()) == {""}
 
 
-def test_the_server_that_sends_most_requests_is_the_leader() -> None:
-    before = {("a", "b"): 10, ("b", "a"): 100}
-    assert leader(["a", "b", "c"], before, {("a", "b"): 20, ("a", "c"): 9, ("b", "a"): 101}) == "a"
-    assert leader(["a", "b", "c"], before, {("a", "b"): 12, ("b", "a"): 101}) == ""  # too few requests for a leader
-    assert leader(["a", "b"], {}, {("a", "b"): 10, ("b", "a"): 10}) == ""  # two servers with the same number
-    assert leader([], {}, {}) == ""
+@pytest.mark.parametrize(
+    ("requests", "leader"),
+    [
+        ("a:Prepare a:Accept a:Decided a:Prepare a:Accept a:Decided a:Prepare a:Accept", ""),
+        ("a:Prepare a:Prepare a:Prepare a:Accept a:Accept a:Accept", ""),
+        ("a:Prepare a:Accept:again a:Accept:again", ""),
+        ("a:Ask a:Accept a:Ask a:Accept", ""),
+        ("a:Prepare a:Accept a:Accept b:Learn b:Learn b:Learn", "a"),
+        ("a:Prepare a:Accept a:Accept b:Prepare b:Accept", ""),
+        ("a:Prepare a:Accept a:Accept b:Prepare b:Accept b:Accept", "b"),
+        ("a:RequestVote a:AppendEntries:same a:AppendEntries:same", "a"),
+    ],
+)
+def test_a_leader_is_a_server_that_skips_the_first_phase(requests: str, leader: str) -> None:
+    group = Leadership(["a", "b", "c"])
+    for number, request in enumerate(requests.split()):
+        src, method, *body = request.split(":")
+        for dst in sorted({"a", "b", "c"} - {src}):
+            group.see(Event(number / 100, "request", src, dst, number, method, body or [number]))
+    assert group.leader == leader
 
 
 def test_a_leader_is_shown_unless_it_is_dead() -> None:

@@ -42,7 +42,8 @@ KVPAXOS: Final = (
         "What does a server do when it is cut off with a minority?",
         (
             Step("put a 1 by ck-2", "any server can accept it"),
-            Step("status", "which server is the leader? It is the one that sends the most requests"),
+            Step("put b 1 by ck-2", ""),
+            Step("status", "is there a leader? It is a server that needed no phase 1 for the second put"),
             Step("partition kv-0 ck-1 | kv-1 kv-2 ck-2", "kv-0 is alone with the clerk ck-1"),
             Step("put a 2 by ck-1", "no answer: a minority can decide nothing"),
             Step("get a by ck-2", "still 1, without delay: the majority continues"),

@@ -1,0 +1,65 @@
+"""Find the leader of a group of peers from the requests between them. No server reports who the leader is.
+
+The busiest server need not be a leader: in basic Paxos, it is just the one that the client has asked. A leader runs
+phase 1 (or an election) once, and then phase 2 again and again. The phases are recognised by the usual names of their
+requests. With other names, no leader is shown.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Collection
+from dataclasses import dataclass, field
+from typing import Final
+
+from labs.traces.events import Event
+
+ELECTS: Final = re.compile(r"prepare|vote|elect|phase_?1|p1a", re.IGNORECASE)
+LEADS: Final = re.compile(r"(?P<paxos>accept(?!ed)|phase_?2|p2a)|append_?entries|heartbeat", re.IGNORECASE)
+NEW_ATTEMPT: Final = 1.0
+"""If a server begins phase 1 after a pause of this many seconds, its earlier attempts no longer count."""
+
+
+@dataclass(slots=True)
+class _Attempts:
+    """How many requests of each phase a server has sent to each peer."""
+
+    last: float
+    first_phase: Counter[str] = field(default_factory=Counter)
+    second_phase: Counter[str] = field(default_factory=Counter)
+    bodies: dict[str, object] = field(default_factory=dict)
+    """The last request of phase 2 to each peer."""
+
+
+class Leadership:
+    """Watches the requests within one group of peers."""
+
+    def __init__(self, peers: Collection[str]) -> None:
+        self.leader = ""
+        """The peer that has last skipped phase 1, or "" if there is none."""
+        self._peers = peers
+        self._attempts: dict[str, _Attempts] = {}
+
+    def see(self, event: Event) -> None:
+        """Take note of an event of the trace."""
+        if event.kind == "start" and event.src == self.leader:
+            self.leader = ""
+        if event.kind != "request" or event.src not in self._peers or event.dst not in self._peers:
+            return
+        if ELECTS.search(event.method):
+            self._first_phase(event)
+        elif (found := LEADS.search(event.method)) and (attempts := self._attempts.get(event.src)):
+            if found["paxos"] and attempts.bodies.get(event.dst) == event.body:
+                return  # the same request is sent again
+            attempts.bodies[event.dst] = event.body
+            attempts.second_phase[event.dst] += 1
+            skipped = attempts.second_phase[event.dst] > max(attempts.first_phase.values())
+            self.leader = event.src if skipped or event.src == self.leader else ""
+
+    def _first_phase(self, event: Event) -> None:
+        attempts = self._attempts.get(event.src)
+        if attempts is None or event.src == self.leader or event.t - attempts.last > NEW_ATTEMPT:
+            attempts = self._attempts[event.src] = _Attempts(event.t)
+        attempts.last = event.t
+        attempts.first_phase[event.dst] += 1
+        if event.src == self.leader:
+            self.leader = ""
