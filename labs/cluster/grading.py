@@ -5,11 +5,13 @@ the title that a student sees. The rest says what the test does and which mistak
 """
 
 import re
+import sys
 from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import wraps
 from itertools import pairwise
+from pathlib import Path
 from typing import Any, Final, Protocol, TypeVar, cast
 
 from labs.cluster import Cluster, NotInTime
@@ -114,15 +116,19 @@ def graded(
     return mark
 
 
-def reuse(suite: str, *, part: str = "", leave_out: Collection[str] = ()) -> dict[str, GradedTest]:
+def reuse(suite: str, /, *, part: str = "", leave_out: Collection[str] = ()) -> dict[str, GradedTest]:
     """Return the graded tests of another lab's suite by name, to run them on this lab's package.
 
     Write `globals().update(reuse("kvpaxos"))` in a file of tests, with the suite's name in quotes. The package needs
     the roles that these tests start. They keep their points, and their part unless you give another `part`. They no
     longer point to the rules of their own assignment. `leave_out` names tests that do not fit.
     """
-    modules = map(load_tests, helpers.reused_files(suite, helpers.FINDER.folders))
-    tests = {name: test for module in modules for name, test in vars(module).items() if grade_of(test)}
+    caller, files = Path(sys._getframe(1).f_code.co_filename), helpers.reused_files(suite, helpers.FINDER.folders)
+    if caller.resolve() in map(Path.resolve, files):
+        raise ValueError(f"a suite cannot reuse one of the same name. Give yours another name than {suite!r}")
+    if not set(files) <= set(helpers.imported_by(caller, helpers.FINDER.folders)):  # else a handout would lack them
+        raise ValueError(f'write reuse("{suite}", …) with this name in quotes, and not in a variable')
+    tests = {name: test for module in map(load_tests, files) for name, test in vars(module).items() if grade_of(test)}
     if not tests:
         raise ValueError(f"there is no suite named {suite!r} to reuse")
     for name in sorted(set(leave_out) - tests.keys()):

@@ -27,7 +27,8 @@ class Storm:
     The seed also decides how frequent each kind of fault is, so some storms have almost only one kind. In each group of
     servers, a majority is alive and not paused at any time. Links fail within groups and between them.
 
-    With `restarts`, each killed server is soon started again, with its disk if it has one.
+    With `restarts`, each killed server is soon started again, with its disk if it has one. Then deaths also hit groups
+    of one or two servers, which have no majority in the meantime.
     """
 
     def __init__(
@@ -118,7 +119,7 @@ class Storm:
         return ["partition", *groups]
 
     def _cut(self) -> Fault:
-        return ["cut", *self.random.sample(self.servers, 2)]
+        return ["cut", *self.random.sample(self.servers, 2)] if len(self.servers) > 1 else []
 
     def _heal(self) -> Fault:
         return ["partition", self.servers]
@@ -142,7 +143,8 @@ class Storm:
         if not self._dispensable():
             self._wake(until=float("inf"))
         if self.restarts:  # if too many are dead, they are restarted first
-            return ["kill", self.random.choice(self._dispensable() or self.survivors), self.random.uniform(*DEAD)]
+            mortal = self._dispensable() or self.survivors or self.servers
+            return ["kill", self.random.choice(mortal), self.random.uniform(*DEAD)]
         return ["kill", self.random.choice(self._dispensable())]
 
     def _dispensable(self) -> list[str]:

@@ -7,6 +7,7 @@ its own helpers, and any lab can use ours. Installed packages come before both.
 import ast
 import sys
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from importlib.machinery import ModuleSpec
 from importlib.util import spec_from_file_location
 from pathlib import Path
@@ -34,11 +35,12 @@ def needed_by(files: Iterable[Path], folders: Sequence[Path]) -> list[Path]:
     """Return these files, and all helpers and reused tests that they import, directly or not."""
     found = [file for file in files if file.is_file()]
     for file in found:
-        found += [each for each in dict.fromkeys(_imported_by(file, folders)) if each not in found]
+        found += [each for each in dict.fromkeys(imported_by(file, folders)) if each not in found]
     return found
 
 
-def _imported_by(file: Path, folders: Sequence[Path]) -> Iterator[Path]:
+def imported_by(file: Path, folders: Sequence[Path]) -> Iterator[Path]:
+    """Yield the helpers and reused tests that the source of a file names."""
     for node in ast.walk(ast.parse(file.read_bytes(), file)):
         names: list[str] = []
         match node:
@@ -83,3 +85,17 @@ def install(folders: Sequence[Path] | None = None) -> None:
     FINDER.folders = FINDER.folders if folders is None else folders
     if FINDER not in sys.meta_path:
         sys.meta_path.append(FINDER)
+
+
+@contextmanager
+def hidden() -> Iterator[None]:
+    """Let no helper be found, as in the process of a real server. Its `ModuleNotFoundError` explains this."""
+    sys.meta_path.remove(FINDER)
+    try:
+        yield
+    except ModuleNotFoundError as error:
+        if error.name and find(error.name, FINDER.folders):
+            error.add_note("This is a helper of the tests. Servers cannot import those.")
+        raise
+    finally:
+        install()

@@ -75,6 +75,8 @@ def load(table: Path) -> list[Mistake]:
     mistakes = _run(table).get("MISTAKES", [])
     if not isinstance(mistakes, list | tuple) or not all(isinstance(each, Mistake) for each in mistakes):
         raise BadUsage(f"MISTAKES in {table} must be a list of Mistake")
+    for each in (each for each in mistakes if isinstance(each.caught_by, str) or isinstance(each.edits, Edit)):
+        raise BadUsage(f"{table}, {each.name!r}: the edits and the tests must be tuples. Add a comma, as in (x,)")
     return list(mistakes)
 
 

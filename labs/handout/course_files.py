@@ -15,6 +15,7 @@ import tomli_w
 from labs import starter
 from labs.course import COURSE, Course, built_in, helpers
 from labs.course.manifest import MANIFEST, Lab
+from labs.handout.guides import for_handout
 from labs.runner.discovery import graded_items
 from labs.runner.selection import course_tests
 from labs.scoring.results import rounded
@@ -49,6 +50,10 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
         else:
             copy_all(start, folder / "mine" / lab.package)
         _state_points(course, lab, [folder / home / lab.package for home in (f"{place(lab)}/start", "mine", ".")])
+    for page in (page for top in ("mine", "tests", "examples") for page in folder.glob(f"{top}/**/*.md")):
+        page.write_bytes(
+            for_handout(page.read_bytes().decode(errors="surrogateescape")).encode(errors="surrogateescape")
+        )
     if course.file:
         names = [lab.name for lab in course.labs]
         _write_toml(folder / COURSE, msgspec.to_builtins(course.settings) | {"labs": names})

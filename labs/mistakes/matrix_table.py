@@ -27,8 +27,9 @@ def tables(came: Matrix) -> Iterator[RenderableType]:
 def _table(suite: str, world: World, mistakes: list[MistakeResult]) -> Table:
     table = Table(title=f"{suite} ({world})", title_justify="left", title_style="bold")
     table.add_column("Mistake", ratio=4)
-    table.add_column("Kind")
-    table.add_column("2015")
+    has_kinds = any(mistake.kind for mistake in mistakes)
+    for heading in ("Kind", "2015") if has_kinds else ():
+        table.add_column(heading)
     table.add_column("Noticed by", ratio=5, overflow="fold")
     table.add_column("Rate", justify="right")
     table.add_column("Seconds", justify="right")
@@ -36,7 +37,7 @@ def _table(suite: str, world: World, mistakes: list[MistakeResult]) -> Table:
     for mistake in mistakes:
         came = mistake.worlds[world]
         tests = Text("\n").join(_test(each) for each in came.tests if each.named or each.caught)
-        cells: list[RenderableType] = [mistake.name, mistake.kind, mistake.in_2015, tests]
+        cells: list[RenderableType] = [mistake.name, *[mistake.kind, mistake.in_2015] * has_kinds, tests]
         rate = _percent(came.rate) if came.caught else "never" if came.tests else "unknown"
         cells.append(Text(rate, _colour(came.rate)))
         cells.append(f"{came.seconds:.1f}" if came.caught else "")
@@ -93,7 +94,7 @@ def _summary(came: Matrix) -> Text:
     }
     return Text.assemble(
         (f"{sure} of {len(came.mistakes)} mistakes noticed", "green" if sure == len(came.mistakes) else "red"),
-        f", {missed} of them of a kind that the suites of 2015 let through; ",
+        f", {missed} of them of a kind that the suites of 2015 let through" * bool(missed) + "; ",
         *(f"{count} in {WHERE[world]}, too; " for world, count in others.items()),
         (f"the reference failed in {failed} of {runs} runs", "red" if failed else "green"),
     )

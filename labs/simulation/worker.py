@@ -20,7 +20,7 @@ import msgspec
 from common import platforms
 from labs.cluster import Cluster
 from labs.cluster.grading import Inconclusive
-from labs.course import Rules, built_in, inherited_course
+from labs.course import Rules, built_in, helpers, inherited_course
 from labs.course.loading import load_tests
 from labs.course.tracebacks import own_traceback
 from labs.simulation import breakpoints, guard
@@ -145,8 +145,9 @@ def load(job: SimJob) -> tuple[Test, Rules]:
         sys.path += [folder for folder in solutions if folder not in sys.path]
         course.load_modules()
         rules = course.rules(job.package)
+        with helpers.hidden():
+            importlib.import_module(f"{job.package}.roles")
         test: Test = getattr(load_tests(Path(job.file)), job.test)
-        importlib.import_module(f"{job.package}.roles")
     except BaseException as error:
         raise NotImported(NOT_IMPORTED + own_traceback(error)) from None
     return test, rules

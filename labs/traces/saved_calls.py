@@ -11,6 +11,7 @@ import msgspec
 from common import protocol
 from common.wire import Request, decode_result, encode
 from labs.course import Course
+from labs.course.tracebacks import own_traceback
 from labs.support.usage import BadUsage
 from labs.traces.history import LONGEST, HarnessCall, History
 
@@ -67,12 +68,15 @@ def check_again(course: Course, history_file: Path) -> str:
         check(history)
     except AssertionError as error:
         return str(error) or "an assertion of the lab's check does not hold"
+    except Exception as error:
+        raise BadUsage(f"the history check of {head.package} has an error:\n{own_traceback(error)}") from None
     return ""
 
 
 def _typed(call: _Call, known: dict[str, object]) -> HarnessCall:
     kind = known.get(call.method)
     if not (isinstance(kind, type) and issubclass(kind, Request)):
-        raise ValueError(f"{call.method} is not among the messages of the lab")
+        stand_in = msgspec.defstruct(call.method, [])()  # a test has defined this request, so its fields are unknown
+        return HarnessCall(call.address, stand_in, call.call, msgspec.msgpack.decode(call.reply), call.return_)
     reply = None if call.return_ is None else decode_result(kind, call.reply)
     return HarnessCall(call.address, msgspec.msgpack.decode(call.params, type=kind), call.call, reply, call.return_)

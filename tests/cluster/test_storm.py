@@ -31,3 +31,14 @@ def test_a_test_chooses_how_long_messages_are_reordered():
     assert 1.9 < max(faults.draw(random).copies[0] for _ in range(200)) <= 2
     assert faults.in_words() == "reorder, reorder window 2"
     assert Faults(reorder=0.5).in_words() == "reorder 0.5"
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_storm_restarts_a_single_server(seed):
+    async def scenario(cluster):
+        service = await Service.start(cluster, 1, disks=True)
+        await Storm(cluster, service.servers, deaths=5, restarts=True).rage(3.0)
+        assert cluster.restarted == {"kv-0"}
+
+    outcome = run(scenario, "lab2_kvpaxos", seed)
+    assert outcome.status == "passed", outcome.message

@@ -128,6 +128,23 @@ def test_a_reused_test_keeps_its_points_but_not_the_rules_of_its_assignment():
         reuse("viewservice", leave_out=["test_first_primery"])
     with pytest.raises(ValueError, match="no suite named 'views'"):
         reuse("views")
+    with pytest.raises(ValueError, match="in quotes"):
+        reuse("paxos".lower())
+
+
+def test_a_suite_cannot_reuse_itself():
+    new_lab(Path("lock"))
+    write("lock/test_lock_more.py", 'from labs.testing import reuse\nreuse("lock")')
+    assert "another name than 'lock'" in lab("test", "--course", "lock", folder=Path.cwd(), status=2).stderr
+
+
+def test_a_simulated_server_cannot_import_a_helper():
+    new_lab(Path("lock"))
+    write("lock/lock_names.py", "NAME = 'machine'")
+    write("lock/test_lock_more.py", "import lock_names")
+    write("lock/solution/lock_service/__init__.py", "import lock_names")
+    done = lab("test", "--course", "lock", "--world", "sim", "--seed", "1", "--out", "run", folder=Path.cwd(), status=1)
+    assert "Servers cannot import those" in done.stdout
 
 
 def test_a_manifest_may_name_the_old_places_of_our_skeletons_and_layouts():
