@@ -14,7 +14,7 @@ from typing import Final
 from labs.traces.events import Event
 
 ELECTS: Final = re.compile(r"prepare|vote|elect|phase_?1|p1a", re.IGNORECASE)
-LEADS: Final = re.compile(r"(?P<paxos>accept(?!ed)|phase_?2|p2a)|append_?entries|heartbeat", re.IGNORECASE)
+LEADS: Final = re.compile(r"(?P<retried>accept(?!ed)|phase_?2|p2a)|append_?entries|heartbeat", re.IGNORECASE)
 NEW_ATTEMPT: Final = 1.0
 """If a server begins phase 1 after a pause of this many seconds, its earlier attempts no longer count."""
 
@@ -48,7 +48,7 @@ class Leadership:
         if ELECTS.search(event.method):
             self._first_phase(event)
         elif (found := LEADS.search(event.method)) and (attempts := self._attempts.get(event.src)):
-            if found["paxos"] and attempts.bodies.get(event.dst) == event.body:
+            if found["retried"] and attempts.bodies.get(event.dst) == event.body:
                 return  # the same request is sent again
             attempts.bodies[event.dst] = event.body
             attempts.second_phase[event.dst] += 1

@@ -259,33 +259,8 @@ class LiveSession:
 
     async def operate(self, entry: GivenCommand, clerk: str, kind: OperationKind, key: str, value: str | None) -> str:
         """Let a clerk carry out an operation. After a second without an answer, it continues in the background."""
-        said = await self.record(entry, await self.free_clerk(clerk), kind, key, value, _answer)
+        said = await record(self, entry, await self.free_clerk(clerk), kind, key, value, _answer)
         return said or f"no answer yet. {clerk} keeps trying. You can go on with another clerk: by {self.new_clerk()}"
-
-    async def record(
-        self,
-        entry: GivenCommand,
-        ck: Clerk,
-        kind: OperationKind,
-        key: str,
-        value: str | None,
-        text: Callable[[Operation], str],
-    ) -> str:
-        """Begin an operation, and add it to the history. Return its `text`, or "" if it has no answer yet."""
-        clerk = ck.name
-        does: dict[str, Callable[[], Coroutine[Any, Any, str | None]]] = {
-            "get": lambda: ck.get(key),
-            "put": lambda: ck.put(key, value or ""),
-            "append": lambda: ck.append(key, value or ""),
-        }
-        history = self.cluster.history.operations
-        place = len(history)
-        task = self.cluster.spawn(does[kind]())
-        await asyncio.sleep(0)  # let the task begin
-        entry.operation = operation = next(each for each in history[place:] if each.client == clerk)
-        self.pending[clerk] = operation
-        task.add_done_callback(lambda _: self.pending.pop(clerk, None))
-        return await self.answer(entry, task, f"{clerk}: {_asked(operation)}", lambda _: text(operation))
 
     async def answer(
         self, entry: GivenCommand, task: "asyncio.Task[Any]", what: str, text: Callable[[Any], str]
@@ -310,6 +285,32 @@ class LiveSession:
         self.unanswered[task] = what
         task.add_done_callback(late)
         return ""
+
+
+async def record(
+    session: LiveSession,
+    entry: GivenCommand,
+    ck: Clerk,
+    kind: OperationKind,
+    key: str,
+    value: str | None,
+    text: Callable[[Operation], str],
+) -> str:
+    """Begin an operation, and add it to the history. Return its `text`, or "" if it has no answer yet."""
+    clerk = ck.name
+    does: dict[str, Callable[[], Coroutine[Any, Any, str | None]]] = {
+        "get": lambda: ck.get(key),
+        "put": lambda: ck.put(key, value or ""),
+        "append": lambda: ck.append(key, value or ""),
+    }
+    history = session.cluster.history.operations
+    place = len(history)
+    task = session.cluster.spawn(does[kind]())
+    await asyncio.sleep(0)  # let the task begin
+    entry.operation = operation = next(each for each in history[place:] if each.client == clerk)
+    session.pending[clerk] = operation
+    task.add_done_callback(lambda _: session.pending.pop(clerk, None))
+    return await session.answer(entry, task, f"{clerk}: {_asked(operation)}", lambda _: text(operation))
 
 
 def _asked(operation: Operation) -> str:

@@ -11,6 +11,7 @@ from common.wire import Request
 from labs.cluster import Clerk
 from labs.live.command_table import TypedCommand, command
 from labs.live.layouts import requests_of
+from labs.live.live_session import record
 from labs.prompt.grammar import BadCommand
 from labs.support.text import shown
 from labs.traces.history import Operation, OperationKind
@@ -29,7 +30,7 @@ async def send(words: TypedCommand) -> str:
         # Without this operation in the history, `check` could not explain the answers to later ones.
         ck = await session.free_clerk(name) if name in session.clerks else Clerk(session.cluster, name)
         kind: OperationKind = "get" if isinstance(request, Get) else "put" if isinstance(request, Put) else "append"
-        said = await session.record(words.entry, ck, kind, request.key, getattr(request, "value", None), _reply)
+        said = await record(session, words.entry, ck, kind, request.key, getattr(request, "value", None), _reply)
     else:
         words.entry.request = request
         task = session.cluster.spawn(session.cluster.call(name, request, timeout=None))
