@@ -2,11 +2,11 @@
 
 import asyncio
 from collections.abc import Sequence
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from common.host import Host
 from lab2_kvpaxos.durable.paxos import DurablePaxos
-from lab2_kvpaxos.paxosrsm.rsm import Machine, PaxosRSM
+from lab2_kvpaxos.paxosrsm.rsm import Copyable, Machine, PaxosRSM
 
 Op = TypeVar("Op")
 
@@ -17,7 +17,13 @@ class DurableRSM(PaxosRSM[Op]):
     paxos: DurablePaxos
     WINDOW = 1  # Larger batches need fewer syncs.
 
-    def __init__(self, host: Host, peers: Sequence[str], machine: Machine[Op], op_type: type[Op]) -> None:
+    def __init__(self, host: Host, peers: Sequence[str], machine: Machine[Op], op_type: Any) -> None:
+        if not isinstance(machine, Copyable):
+            raise TypeError(
+                f"A replica with a disk saves the state of its machine. Give {type(machine).__name__} the methods"
+                " snapshot() -> bytes and restore(state: bytes)."
+            )
+        self._state = machine
         self._opened = asyncio.Event()
         super().__init__(host, peers, machine, op_type)
 
@@ -31,11 +37,11 @@ class DurableRSM(PaxosRSM[Op]):
 
     def save(self) -> tuple[int, bytes]:
         """Return the number of applied instances, and the state of the machine."""
-        return self.applied, self.machine.snapshot()
+        return self.applied, self._state.snapshot()
 
     def load(self, applied: int, state: bytes) -> None:
         """Continue with a state that `save` returned."""
-        self.machine.restore(state)
+        self._state.restore(state)
         self.applied = applied
 
     def lacks_state(self) -> bool:

@@ -78,7 +78,7 @@ class ShardKV:
     def __init__(self, host: Host, gid: int, masters: list[str], servers: list[str]) -> None:
         self.host = host
         self.group = Group(gid, servers)
-        self.rsm: PaxosRSM[Entry] = new_replica(host, servers, self, Entry)  # type: ignore[arg-type]  # a union is no class
+        self.rsm: PaxosRSM[Entry] = new_replica(host, servers, self, Entry)
         self._masters = News(host, masters)
         self.ops: ClientOps[Op | Part] = ClientOps(host, self.rsm)
         self._seeker = Caller(host)

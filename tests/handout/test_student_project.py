@@ -12,6 +12,7 @@ from labs.handout import handout
 from labs.handout.guides import for_handout
 from labs.starter.update import BEFORE, write_list
 from tests.commands import ROOT, python
+from tests.lab2_kvpaxos.skeleton import skeleton_example
 
 GUIDE = for_handout((ROOT / "docs/students/writing-tests.md").read_text())
 EXAMPLES = dict(re.findall(r"as `(mine/tests/\w+\.py)`.*?```python\n(.*?)```", GUIDE, re.DOTALL))
@@ -59,6 +60,9 @@ def test_the_examples_of_the_guide_pass_only_with_a_solution(repository):
 def test_mypy_accepts_the_skeletons_and_knows_their_types(repository):
     starter.new(inherited_course(), "counter", repository / "mine")
     (repository / "mine/wrong.py").write_text("from lab2_kvpaxos.paxos.paxos import Paxos\nPaxos(1, [])\n")
+    imports = "from common.host import Host\nfrom common.wire import Record\n"
+    imports += "from lab2_kvpaxos.paxosrsm.rsm import PaxosRSM\n"
+    (repository / "mine/account.py").write_text(imports + skeleton_example())
     error, _summary = run(repository, "mypy", "--strict", ".", status=1).splitlines()
     assert re.match(r'mine/wrong.py:2: .*expected "Host"', error)
 

@@ -12,7 +12,8 @@ import pytest
 from common.disk import Disk
 from common.host import CallFailed, Handlers
 from common.protocol import GetApplied, Submit
-from common.wire import Request, encode
+from common.wire import Record, Request, encode
+from lab2_kvpaxos.durable.rsm import DurableRSM
 from lab2_kvpaxos.paxos.messages import Learn, Learned
 from lab2_kvpaxos.paxosrsm import rsm as module
 from lab2_kvpaxos.paxosrsm.messages import FetchState, StatePart
@@ -20,6 +21,7 @@ from lab2_kvpaxos.paxosrsm.rsm import PaxosRSM
 from lab2_kvpaxos.paxosrsm.server import List
 from labs.cluster import Cluster
 from labs.cluster.faults import EVIL
+from tests.lab2_kvpaxos.skeleton import skeleton_example
 
 pytestmark = [pytest.mark.anyio, pytest.mark.simulated("lab2_kvpaxos")]
 
@@ -317,3 +319,29 @@ async def test_a_replica_catches_up_although_another_one_is_dead(cluster: Cluste
         return len((await cluster.call("c", GetApplied())).operations) == 30
 
     await cluster.until(has_all, 10.0, "c to have applied all thirty operations")
+
+
+class Bare:
+    """A machine with no more than the skeleton asks for."""
+
+    def apply(self, op: str) -> str:
+        return op
+
+
+async def test_a_machine_without_a_snapshot_does_not_ask_for_a_state() -> None:
+    host = IdleHost("a", lives=1)
+    await PaxosRSM(host, PEERS, Bare(), str)._fetch_state("b")  # a call would raise CallFailed
+
+
+async def test_a_replica_with_a_disk_names_the_methods_that_its_machine_lacks() -> None:
+    with pytest.raises(TypeError, match="Give Bare the methods snapshot"):
+        DurableRSM(IdleHost("a", lives=0), PEERS, Bare(), str)
+
+
+async def test_the_example_of_the_skeleton_works_with_the_reference() -> None:
+    example: dict[str, Any] = {"Record": Record, "Host": IdleHost, "PaxosRSM": PaxosRSM}
+    exec(skeleton_example(), example)
+    rsm = example["new_account"](IdleHost("a", lives=0), PEERS)
+    rsm.paxos.core.learn_values([(0, encode((1, [example["Deposit"](200), example["AddInterest"](5)])))])
+    rsm._advance()
+    assert rsm.machine.balance == 210

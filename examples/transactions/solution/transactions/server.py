@@ -51,7 +51,7 @@ class Server:
     def __init__(self, host: Host, gid: int, masters: list[str], servers: list[str]) -> None:
         self.host = host
         self.group = Group(Store(gid))
-        self.rsm: PaxosRSM[Entry] = PaxosRSM(host, servers, self, Entry)  # type: ignore[arg-type]  # a union is no class
+        self.rsm: PaxosRSM[Entry] = PaxosRSM(host, servers, self, Entry)
         self._first = servers[0]
         self._masters = News(host, masters)
         self._groups = GroupCaller(host)

@@ -1,4 +1,7 @@
-"""One server of a group. See part B of README.md."""
+"""One server of a group. See part B of README.md.
+
+One log can hold several kinds of operation. The top of lab2_kvpaxos/paxosrsm/rsm.py has an example.
+"""
 
 from common.host import Host
 

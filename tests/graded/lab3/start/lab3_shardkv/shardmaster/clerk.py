@@ -12,7 +12,7 @@ class Clerk:
         self.servers = servers
 
     async def join(self, gid: int, servers: list[str]) -> None:
-        """Add a group. Raises `BadRequest` if `gid` is below 1, or if `servers` is empty or has a name twice."""
+        """Add a group."""
         raise NotImplementedError("Clerk.join is still to be written: lab3_shardkv/shardmaster/clerk.py")
 
     async def leave(self, gid: int) -> None:
@@ -24,8 +24,5 @@ class Clerk:
         raise NotImplementedError("Clerk.move is still to be written: lab3_shardkv/shardmaster/clerk.py")
 
     async def query(self, num: int = -1) -> Config:
-        """Return the configuration `num`, or the newest if `num` is -1 or too high.
-
-        Raises `BadRequest` if `num` is below -1.
-        """
+        """Return the configuration `num`, or the newest if `num` is -1 or too high."""
         raise NotImplementedError("Clerk.query is still to be written: lab3_shardkv/shardmaster/clerk.py")

@@ -1,4 +1,7 @@
-"""A shard master. Each one has a replica of all configurations. See part A of README.md."""
+"""A shard master. Each one has a replica of all configurations. See part A of README.md.
+
+One log can hold several kinds of operation. The top of lab2_kvpaxos/paxosrsm/rsm.py has an example.
+"""
 
 from common.host import Host
 from common.protocol import DEFAULT_SHARDS
