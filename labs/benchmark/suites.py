@@ -1,6 +1,7 @@
 """Measure how long the graded suites take: with the reference solutions in both worlds, and with unfinished ones."""
 
 import json
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -18,6 +19,12 @@ PROCESS_SECONDS: Final = 100.0
 SIM_SECONDS: Final = 15.0
 UNFINISHED: Final = ("a proposer tries once", "a decision is not told")
 """Mistakes of lab 2 that leave out a part of a solution, so that tests wait until their time is up."""
+TEXTBOOK: Final = ("examples/lab2-textbook/lab2_kvpaxos", "tests/solutions/lab3_pulled_shards/lab3_shardkv")
+TEXTBOOK_RUNS: Final = {
+    "one seed": ["--world", "sim", "--seeds", "1"],
+    "simulated by default": ["--world", "sim"],
+    "in processes": [],
+}
 
 
 def measure(options: Options) -> list[Figure]:
@@ -36,6 +43,7 @@ def measure(options: Options) -> list[Figure]:
         Figure("one seed of all graded tests, simulated", "s", found["sim"], at_most=SIM_SECONDS),
         Figure("  of these failed", "tests", found["sim, failed"], at_most=0),
         *_unfinished(options),
+        *_textbook(options),
     ]
 
 
@@ -52,6 +60,24 @@ def _unfinished(options: Options) -> Iterator[Figure]:
             seconds, failed = zip(*(_run(words) for _ in range(options.rounds)), strict=True)
         yield Figure(f"three seeds of {mistake.suite}, if {mistake.name}", "s", seconds, at_most=SIM_SECONDS)
         yield Figure(f"  failed because {mistake.name}", "tests", failed, at_least=1)
+
+
+def _textbook(options: Options) -> Iterator[Figure]:
+    """Measure a lab 3 of another design on a textbook Paxos, as students have it. Only a checkout has this code."""
+    parts = [paths.root() / each for each in TEXTBOOK]
+    if not all(part.is_dir() for part in parts):
+        return
+    what = ["shardkv", "-k", "test_basic_join_leave"] if options.small else ["lab3"]
+    with tempfile.TemporaryDirectory(prefix="lab-textbook-") as folder:
+        for part in parts:
+            shutil.copytree(part, Path(folder, part.name))
+        for name, words in TEXTBOOK_RUNS.items():
+            options.say(f"lab 3 on a textbook Paxos: {name}")
+            seconds, failed = zip(
+                *(_run([*what, *words, "--submission", folder]) for _ in range(options.rounds)), strict=True
+            )
+            yield Figure(f"lab 3 on a textbook Paxos, {name}", "s", seconds)
+            yield Figure("  of its tests failed", "tests", failed, at_most=0)
 
 
 def _run(words: list[str]) -> tuple[float, int]:

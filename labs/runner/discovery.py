@@ -136,7 +136,7 @@ def check_tests(course: Course, paths: Iterable[Path], strict: bool) -> None:
         _check_names(course, files)
     for file in files:
         for name, reason in (file.skipped | file.unusable).items():
-            _remark(f"Left out: {name} in {short(file.path)} {reason}.")
+            remark(f"Left out: {name} in {short(file.path)} {reason}.")
 
 
 def _check_names(course: Course, files: list[GradedFile]) -> None:
@@ -155,7 +155,7 @@ def _check_names(course: Course, files: list[GradedFile]) -> None:
 
 
 @cache
-def _remark(text: str) -> None:
+def remark(text: str) -> None:
     """Print a remark once, however often a command lists the tests."""
     print(text, file=sys.stderr)
 

@@ -75,13 +75,15 @@ class Reporter:
         simplify: Simplify | None = None,
         table: bool = False,
         out_of_100: Collection[str] = (),
+        counts_seeds: bool = False,
     ) -> None:
         """`report` writes the report and returns its file, or returns None if there is nothing to report.
 
         `total` is the label before the sum of the points. With `table`, the results have a row for each test. The
-        points of the labs in `out_of_100` are also scaled to 100.
+        points of the labs in `out_of_100` are also scaled to 100. With `counts_seeds`, a line says how many seeds ran.
         """
         self._out_of_100 = out_of_100
+        self._counts_seeds = counts_seeds
         self._table = table
         self._announced = False
         self.animated = console.is_terminal
@@ -262,6 +264,8 @@ class Reporter:
                 self.console.print(summary.points_of_parts(lab, parts, self.selected(lab), self._total))
             if lab in self._out_of_100:
                 self.console.print(summary.out_of_100(lab, self.selected(lab)))
+        if self._counts_seeds and (line := summary.seeds(self.attempts())):
+            self.console.print(Text(line), soft_wrap=True)
         for remark in remarks(self.attempts()):
             self.console.print(Text(f"* {remark}", "yellow"), soft_wrap=True)
         failed = [attempt for attempts in tests if (attempt := _failed(attempts)) is not None]

@@ -10,7 +10,7 @@ from typing import Final
 
 from labs.cluster import Situation
 from labs.course.submission import module_path
-from labs.runner import output
+from labs.runner import more_seeds, output
 from labs.runner.failures import (
     failure_of,
     header_of,
@@ -27,10 +27,10 @@ from labs.simulation.worker import SimJob
 from labs.simulation.workers import MANY_SEEDS, SimWorker
 from labs.support.paths import packages_folder
 
-KEPT_HISTORIES: Final = 20
-"""In the simulation, only the first 20 seeds of a test save the history of their clients.
+SMALL_HISTORY: Final = 20_000
+"""If a test passes, only its first seed saves the history of the clients, and only up to about this many bytes.
 
-Thousands of histories would fill the disk. To get the history of another seed, replay that seed.
+To get another history, run only that seed.
 """
 _NEVER: Final = (
     "No seed failed, but the test did not test everything it should. In none of {} seeds did this happen:\n{}"
@@ -52,6 +52,11 @@ class SimRunner:
         """The folder for the data of coverage.py, if coverage is measured."""
         self._ahead: dict[Path, Outcome] = {}
         """The outcomes of `run_first_seeds`, by the folder of the test."""
+        self.more_seconds = more_seeds.SECONDS
+        """The time for the further seeds of a test that runs by itself, and not after `run_first_seeds`."""
+        self._counts: dict[Path, int] = {}
+        """If the time decides, the number of seeds of each test."""
+        self._processes = processes
 
     def close(self) -> None:
         """Stop all processes that were started."""
@@ -71,10 +76,18 @@ class SimRunner:
             self._ahead[folder] = outcome
             if outcome.is_wrong or len(seeds) == 1:
                 yield folder
+        if self.options.seeds_by_time:
+            passed = {folder: each.real_seconds for folder, each in self._ahead.items() if not each.is_wrong}
+            seconds = more_seeds.SECONDS if len(tests) > 1 else self.more_seconds
+            self._counts = more_seeds.share(passed, seconds * self._processes, len(seeds))
 
     def run(self, item: GradedItem, seeds: Sequence[int], folder: Path) -> WorldReport:
         """Run the test with these seeds, in rising order, until one fails."""
         earlier = self._ahead[folder].real_seconds if folder in self._ahead else 0.0
+        if self.options.seeds_by_time:
+            if folder not in self._ahead:
+                [*self.run_first_seeds({folder: item}, seeds)]
+            seeds = seeds[: self._counts.get(folder, 1)]
         failed: list[Outcome] = []
         tried: set[int] = set()
         marks: dict[str, Situation] = {}
@@ -85,7 +98,7 @@ class SimRunner:
                     output.write(folder, outcome.seed, outcome.output)
                 if outcome.status != "passed":
                     failed.append(outcome)
-                if (outcome.operations or outcome.calls) and outcome.seed in seeds[:KEPT_HISTORIES]:
+                if (outcome.operations or outcome.calls) and outcome.seed == seeds[0]:
                     keep_history(outcome, folder / str(outcome.seed))
                 for what, mark in outcome.marks.items():
                     mark.happened = mark.happened or (what in marks and marks[what].happened)
@@ -144,7 +157,8 @@ class SimRunner:
         job = self._job(item, seeds, folder)
         if (first := self._ahead.pop(folder, None)) is not None:
             yield first
-            job.first_twice, seeds = False, [] if first.is_wrong else seeds[1:]
+            job.first_twice = self.options.seeds_by_time and len(seeds) >= MANY_SEEDS  # it can afford this check now
+            seeds = [] if first.is_wrong else seeds[1:]
         if seeds:
             yield from self._workers.run_seeds(job, list(seeds))
 
@@ -161,8 +175,10 @@ class SimRunner:
             limit=item.grade.within * self.options.patience,
             folder=str(folder),
             header=header_of(item, "sim", seeds[0], item.replay(self.options, "sim", seeds[0])),
-            histories=list(seeds[:KEPT_HISTORIES]),
-            first_twice=len(seeds) >= MANY_SEEDS,
+            histories=[seeds[0]],
+            longest_history=None if self.options.seed is not None and self.options.seeds is None else SMALL_HISTORY,
+            digests=False,
+            first_twice=len(seeds) >= MANY_SEEDS and not self.options.seeds_by_time,
             until_failure=True,
             terminal=self._terminal,
             note_output=self.options.show_output,

@@ -24,7 +24,7 @@ C = TypeVar("C", bound=Callable[..., Any])
 OWN_CODE: Final = own_code()
 """The submission that is tested by default. None means the reference solution."""
 DEFAULT_SEEDS: Final = 20
-"""In the simulation, each test runs with this many seeds."""
+"""Without `--seeds`, each test is simulated with at most this many seeds."""
 
 
 class _Factor(click.FloatRange):
@@ -103,7 +103,7 @@ class TestOptions:
         "--seeds",
         type=AT_LEAST_ONE,
         metavar="N",
-        help=f"Simulate each test with N seeds, or until one fails.  [default: {DEFAULT_SEEDS}]",
+        help=f"Simulate each test with N seeds, or until one fails.  [default: 1 to {DEFAULT_SEEDS}, as time allows]",
     )
     seed: int | None = _option("--seed", type=int, metavar="K", help="The first seed. Without --seeds, the only one.")
     repeat: int | None = _option(
@@ -182,6 +182,11 @@ class TestOptions:
         None means all, which is the default without the sandbox. With `--reference ""`, there are none.
         """
         return None if self.reference is None and not self.sandbox else lab_names(self.reference)
+
+    @property
+    def seeds_by_time(self) -> bool:
+        """Whether the time decides how many of `seeds_from` are simulated. See `more_seeds`."""
+        return self.seeds is None and self.seed is None
 
     def seeds_from(self, repeat: int = 0) -> range:
         """Return the seeds of each test. Every repeat starts one seed later, so that the repeats differ."""

@@ -32,7 +32,7 @@ from labs.cluster.grading import grade_of
 from labs.course import inherited_course
 from labs.course.loading import load_tests
 from labs.course.submission import packages, submission_around
-from labs.processes import leftovers, system
+from labs.processes import leftovers, quota, system
 from labs.runner import output
 from labs.runner.discovery import is_called, tests_of
 from labs.runner.one_test import GradedItem, Runner, World
@@ -281,8 +281,11 @@ def _select_by_title(config: pytest.Config, items: list[pytest.Item]) -> None:
         config.option.keyword = ""
 
 
-def pytest_collection_finish() -> None:
-    """Let the garbage collector skip all that is loaded by now. Pytest runs it five times at the end of a session."""
+def pytest_collection_finish(session: pytest.Session) -> None:
+    """Share the time for further seeds. Spare the garbage collector all that is loaded: pytest runs it often."""
+    tests = {item.nodeid.partition("[")[0] for item in session.items if grade_of(getattr(item, "function", None))}
+    workers = getattr(session.config, "workerinput", {}).get("workercount", 1)
+    session.config.stash[RUNNER].simulation.more_seconds /= max(1, len(tests) / min(workers, quota.cores()))
     gc.freeze()
 
 

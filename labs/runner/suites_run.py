@@ -2,7 +2,7 @@
 
 import os
 import sys
-from contextlib import redirect_stderr
+from contextlib import redirect_stderr, suppress
 from dataclasses import replace
 from functools import partial
 from io import StringIO
@@ -13,10 +13,11 @@ import msgspec
 import pytest
 
 from labs.course import Course
-from labs.course.manifest import Suite
+from labs.course.manifest import MANIFEST, Suite
+from labs.course.submission import FILE as LAB_TOML
 from labs.course.submission import check_offered, module_path, packages
 from labs.processes import quota
-from labs.runner.discovery import check_tests, items_called, read_tests
+from labs.runner.discovery import check_tests, items_called, read_tests, remark
 from labs.runner.display import Reporter, Simplify, Terminal
 from labs.runner.options import OWN_CODE, TestOptions
 from labs.runner.pytest_plugin import blank_attempt
@@ -24,7 +25,8 @@ from labs.runner.selection import course_tests
 from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, Attempt, RunResult, TestResult
 from labs.simulation.guard import in_editor
-from labs.support.paths import command, packages_folder, root, runs_folder
+from labs.support.files import matching
+from labs.support.paths import command, packages_folder, root, runs_folder, short
 from labs.support.usage import FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
 
 WIDTH: Final = 100
@@ -54,7 +56,9 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
         out_of_100 = _whole_labs(options.course, files) if options.original and not options.keyword else set()
         table = options.table or options.until_confident or options.repeat is not None  # it has the pass rates
         console = Terminal(file=terminal, width=width)
-        reporter = Reporter(console, heading, expected, report, total, simplify, table, out_of_100)
+        reporter = Reporter(
+            console, heading, expected, report, total, simplify, table, out_of_100, options.seeds_by_time
+        )
         reporter.animated &= not prompt
         code = pytest.main([*_arguments(options, files, workers), *prompt], plugins=[reporter])
         if options.coverage:
@@ -185,6 +189,9 @@ def selected(options: TestOptions) -> tuple[list[Suite], dict[str, Attempt]]:
 def _find(options: TestOptions, strict: bool = False) -> tuple[list[Suite], list[str]]:
     """Return the selected suites, and the arguments that select them in pytest. See `check_tests` for `strict`."""
     offered = _offered(options.course, options.submission)
+    if not strict:  # in `lab grade`, a misspelt lab could be the name of a student's folder
+        targets = (each for target in options.targets for each in _files_in(options.course, target) or [target])
+        options = replace(options, targets=tuple(targets))
     suites, files = _meant(options, offered)
     check_tests(options.course, (Path(file.partition("::")[0]) for file in files), strict)
     for suite in suites:
@@ -230,6 +237,25 @@ def _meant(options: TestOptions, offered: list[Suite]) -> tuple[list[Suite], lis
             )
         suites += meant
     return suites, files
+
+
+def _files_in(course: Course, target: str) -> list[str]:
+    """Return the files of graded tests in a folder. Return [] if the target is no such folder, or a name of tests."""
+    folder = Path(target)
+    if not folder.is_dir() or any((folder / name).exists() for name in (*course.packages, LAB_TOML)):  # a submission
+        return []
+    with suppress(BadUsage):
+        course.find_suites(target)
+        return []
+    if (folder / MANIFEST).is_file() and all(folder.resolve() != lab.folder for lab in course.labs):
+        return []
+    files = [*matching(folder, ["**/test_*.py"]).values()]
+    graded = [file for file in files if b"SUITE" in file.read_bytes()]
+    if files and not graded:
+        raise BadUsage(f"{target} has no graded tests, which need a line SUITE = …. Run unit tests with pytest")
+    for file in (file for file in files if file not in graded):
+        remark(f"Left out: {short(file)} has no SUITE. Run unit tests with pytest.")
+    return [*map(str, graded)]
 
 
 def _tests(course: Course, suites: list[Suite], test: str) -> list[str]:

@@ -20,6 +20,7 @@ from labs.scoring.results import (
     remarks,
     summarise,
 )
+from labs.support.text import counted
 
 COLOURS: Final[dict[Status, str]] = {
     "passed": "green",
@@ -50,6 +51,15 @@ def points_of_parts(lab: str, parts: dict[str, str], selected: list[TestResult],
 def out_of_100(lab: str, selected: list[TestResult]) -> Text:
     """Return a line with the points of a lab, scaled so that the selected tests give 100."""
     return Text(f"{lab} as in 2015: {percent(total(selected), max_points(selected)):g} out of 100", "bold")
+
+
+def seeds(attempts: list[Attempt]) -> str:
+    """Say with how many seeds the simulated tests have passed, and how to get more. Empty if none has passed."""
+    runs = [attempt.runs for attempt in attempts if (attempt.world, attempt.status) == ("sim", "passed")]
+    if not runs:
+        return ""
+    count = f"{min(runs)} to " * (min(runs) < max(runs)) + counted(max(runs), "seed")
+    return f"Each passed test ran with {count}. More seeds find rarer mistakes: add --seeds 200, or --for 5m."
 
 
 def table_of_tests(lab: str, tests: list[list[Attempt]], selected: list[TestResult], label: str) -> Table:

@@ -28,7 +28,7 @@ from labs.processes.interruption import held_back
 from labs.runner import suites_run
 from labs.runner.options import TestOptions
 from labs.scoring import points
-from labs.scoring.results import Attempt, RunResult, assume
+from labs.scoring.results import RESULT, Attempt, RunResult, assume
 from labs.support.paths import packages_folder, runs_folder, short
 from labs.support.usage import INTERRUPTED, BadUsage, handled
 
@@ -52,6 +52,10 @@ class WatchPlan:
         """The tests that did not pass when they last ran."""
         self._due = set(self.tests)
         """The tests that have not run since the last change."""
+
+    def begin_with(self, failed: Iterable[str]) -> None:
+        """Let the tests run first that failed before the watch began."""
+        self.failed = set(failed).intersection(self.tests)
 
     def change(self) -> None:
         """Let all tests run again, because the code has changed."""
@@ -105,7 +109,9 @@ def watch(options: TestOptions) -> int:
     console = Console(highlight=False, soft_wrap=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix="lab-watch-") as place:
-        watcher = _Watcher(options, WatchPlan(blanks), folders, console, Path(place) / "result.json")
+        plan = WatchPlan(blanks)
+        plan.begin_with(failed_last(options))
+        watcher = _Watcher(options, plan, folders, console, Path(place) / "result.json")
         try:
             watcher.go_on()
             for changes in watchfiles.watch(
@@ -134,6 +140,33 @@ def watched(course: Course, submission: Path | None, packages: Iterable[str]) ->
         places = [*module_path(course, submission, package), packages_folder()]
         folders += [place / package for place in places if (place / package).is_dir()][:1]
     return folders + [file for file in [submission and submission / FILE] if file and file.is_file()]
+
+
+def failed_last(options: TestOptions) -> list[str]:
+    """Return the tests whose newest result for this submission, among the runs in `runs`, is a failure."""
+    passed: dict[str, bool] = {}
+    for found in map(_read, sorted(runs_folder().glob(f"[0-9]*/{RESULT}"))):
+        if found and (found.submission and Path(found.submission).resolve()) == (
+            options.submission and options.submission.resolve()
+        ):
+            passed |= _passed(found)
+    return [test for test, has_passed in passed.items() if not has_passed]
+
+
+def _read(file: Path) -> RunResult | None:
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=RunResult)
+    except (OSError, msgspec.MsgspecError):
+        return None
+
+
+def _passed(found: RunResult) -> dict[str, bool]:
+    """Return for each test whether it has passed. A test that runs in both worlds has to pass in both."""
+    passed: dict[str, bool] = {}
+    for test in found.tests:
+        name = test.id.partition("[")[0]
+        passed[name] = passed.get(name, True) and test.status == "passed"
+    return passed
 
 
 def syntax_errors(folders: Iterable[Path]) -> Iterator[str]:
@@ -223,16 +256,10 @@ class _Watcher:
 
     def _note(self) -> bool:
         """Save the results of the last run. Return False if there are none."""
-        try:
-            found = msgspec.json.decode(self._results.read_bytes(), type=RunResult)
-        except (OSError, msgspec.MsgspecError):
-            return False
-        passed: dict[str, bool] = {}
-        for test in found.tests:  # a test that runs in both worlds has to pass in both
-            name = test.id.partition("[")[0]
-            passed[name] = passed.get(name, True) and test.status == "passed"
-        self._plan.note(passed)
-        return True
+        found = _read(self._results)
+        if found is not None:
+            self._plan.note(_passed(found))
+        return found is not None
 
     def _waits(self) -> str:
         return f"watching {', '.join(map(short, self._folders))}, Ctrl-C ends it"

@@ -199,7 +199,7 @@ def _check_length(frame: bytes) -> None:
 class Network:
     """All processes of a run, and the links between them."""
 
-    def __init__(self, loop: SimLoop, seed: int, digest: Digest) -> None:
+    def __init__(self, loop: SimLoop, seed: int, digest: Digest | None) -> None:
         self.loop = loop
         self.seed = seed
         self.digest = digest
@@ -233,15 +233,20 @@ class Network:
 
     def note(self, kind: str, src: str = "", dst: str = "", text: str = "") -> None:
         """Add an event to the digest."""
-        self.digest.add(self.loop.now, f"{kind} {src} {dst} {text}")
+        if self.digest is not None:
+            self.digest.add(self.loop.now, f"{kind} {src} {dst} {text}")
 
     def _note_request(self, kind: str, call: "SimCall[Any]") -> None:
         """Add an event of a request to the digest."""
-        self.digest.add(self.loop.now, f"{kind} {call.src.name} {call.dst_name} {call.request.__name__}", call.params)
+        if self.digest is not None:
+            self.digest.add(
+                self.loop.now, f"{kind} {call.src.name} {call.dst_name} {call.request.__name__}", call.params
+            )
 
     def _note_reply(self, kind: str, call: "SimCall[Any]", result: bytes, error: str | None) -> None:
         """Add an event of a reply to the digest."""
-        self.digest.add(self.loop.now, f"{kind} {call.dst_name} {call.src.name} {error}", result)
+        if self.digest is not None:
+            self.digest.add(self.loop.now, f"{kind} {call.dst_name} {call.src.name} {error}", result)
 
     def tell(self, kind: Kind, name: str, text: str = "") -> None:
         """Record an event of a process in the trace."""
@@ -327,8 +332,9 @@ class Network:
         call.dst = target
         target.incoming[call.number] = call
         self.messages += 1
-        self._note_request("request", call)
-        slowdown = self._slowdown(call)
+        if self.digest is not None:
+            self._note_request("request", call)
+        slowdown = self._slowdown(call) if self.slowdowns else None
         if slowdown is None:
             self.loop.call_at(self.loop.now + delay, self._arrive, call, context=target.context)
         else:
@@ -336,7 +342,7 @@ class Network:
             self.loop.call_at(late, self._arrive_slowly, call, slowdown, context=target.context)
 
     def _slowdown(self, call: SimCall[Any]) -> Slowdown | None:
-        return self.slowdowns.get((call.src.name, call.dst_name)) if self.slowdowns and not call.control else None
+        return None if call.control else self.slowdowns.get((call.src.name, call.dst_name))
 
     def _arrive_slowly(self, call: SimCall[Any], slowdown: Slowdown) -> None:
         if slowdown.is_over:
@@ -472,8 +478,9 @@ class Network:
             self._lose(call)
             return
         delay = CONTROL_DELAY if call.control else call.reply_delay + self.delay(process.name, call.src.name)
-        self._note_reply("reply", call, result, error)
-        slowdown = self._slowdown(call)
+        if self.digest is not None:
+            self._note_reply("reply", call, result, error)
+        slowdown = self._slowdown(call) if self.slowdowns else None
         if slowdown is None:
             self.loop.call_at(self.loop.now + delay, self._return, call, result, error, context=call.src.context)
         else:

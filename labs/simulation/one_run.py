@@ -114,6 +114,7 @@ def run(
     stage: Stage | None = None,
     note_output: bool = False,
     rules: Rules | None = None,
+    digest: bool = True,
 ) -> Outcome:
     """Run `test` with this seed.
 
@@ -124,7 +125,7 @@ def run(
     `await`, it is repeated with `note_origins`, to find the line.
     """
     started = perf_counter()
-    digest = Digest()
+    checksum = Digest() if digest else None
     recorder = None
     if folder is not None:
         recorder = Recorder(header or Header(world="sim", package=package, seed=seed), folder / FILE)
@@ -136,7 +137,7 @@ def run(
     output: list[str] = []
     loop.on_error = _Errors(loop, output)
     with _no_collection(), guard.active(loop, output.append, note_origins):
-        cluster = SimCluster(package, seed, loop, digest, folder, patience, stage.recorder)
+        cluster = SimCluster(package, seed, loop, checksum, folder, patience, stage.recorder)
         cluster.rules = rules or cluster.rules
         if note_choices or schedule is not None:
             cluster.choices = cluster.network.choices = choices = Choices(schedule, loop.time, stage.instead)
@@ -160,8 +161,9 @@ def run(
         outcome.operations = cluster.history.operations
         outcome.calls = saved_calls.as_text(package, cluster.history) if cluster.rules.check else ""
         outcome.marks = cluster.marks
-        digest.add(loop.now, outcome.status)
-        outcome.digest = str(digest)
+        if checksum is not None:
+            checksum.add(loop.now, outcome.status)
+            outcome.digest = str(checksum)
         logs = {name: _last_lines(cluster.log(name)) for name in cluster.names}
         if outcome.status == "failed":
             outcome.stuck = _task_errors(loop) + outcome.stuck
@@ -171,7 +173,23 @@ def run(
     if recorder is not None:
         recorder.close()
     if forgotten and not note_origins:
-        return run(test, package, seed, limit, folder, patience, after, note_choices, schedule, header, True)
+        return run(
+            test,
+            package,
+            seed,
+            limit,
+            folder,
+            patience,
+            after,
+            note_choices,
+            schedule,
+            header,
+            True,
+            None,
+            note_output,
+            rules,
+            digest,
+        )
     if outcome.status == "passed":
         try:
             for look in after:

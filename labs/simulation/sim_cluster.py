@@ -26,6 +26,7 @@ from labs.simulation.event_loop import SimHandle, SimLoop, all_tasks, wake
 from labs.simulation.network import Network, SimCall, SimHost, SimProcess
 from labs.traces.events import Kind
 from labs.traces.recorder import Recorder
+from labs.traces.shapes import shapes_of_solution
 
 R = TypeVar("R")
 
@@ -47,7 +48,7 @@ class SimCluster(Cluster):
         package: str,
         seed: int,
         loop: SimLoop,
-        digest: Digest,
+        digest: Digest | None,
         folder: Path | None = None,
         patience: float = 1.0,
         recorder: Recorder | None = None,
@@ -59,7 +60,10 @@ class SimCluster(Cluster):
         self.network.on_reply = self._check_reply
         self.network.seen = self.seen
         self.network.recorder = recorder
-        self._roles = importlib.import_module(f"{package}.roles").ROLES
+        roles = importlib.import_module(f"{package}.roles")
+        self._roles = roles.ROLES
+        if recorder is not None:
+            self.shapes = shapes_of_solution(roles)
         self._started: dict[str, tuple[str, bytes, int]] = {}
         """For each name: role, encoded arguments (so that no objects are shared), and number of starts."""
         self._logs: defaultdict[str, list[str]] = defaultdict(list)

@@ -53,6 +53,10 @@ class SimJob(msgspec.Struct):
     """The header of these traces."""
     histories: list[int] = []
     """The outcomes of these seeds include the history of the run, even if it passed."""
+    longest_history: int | None = None
+    """They do not if the history has more bytes than about this."""
+    digests: bool = True
+    """Whether every outcome needs a digest. A run without one is faster."""
     first_twice: bool = False
     """Whether to run the first seed twice, to check that both runs are the same."""
     failed_twice: bool = True
@@ -162,10 +166,11 @@ def say(answers: BinaryIO, answer: msgspec.Struct) -> None:
 
 def _run(job: SimJob, test: Test, rules: Rules, seed: int, after: Sequence[Callable[[Cluster], None]]) -> Outcome:
     first = job.first_twice and seed == job.seeds[0]
+    digest = job.digests or first
 
     def once(folder: Path | None = None) -> Outcome:
         about = folder, job.patience, after, job.note_choices, job.schedule, job.header and _with_seed(job.header, seed)
-        return run(test, job.package, seed, job.limit, *about, note_output=job.note_output, rules=rules)
+        return run(test, job.package, seed, job.limit, *about, note_output=job.note_output, rules=rules, digest=digest)
 
     # No second run: callers compare the digest of a schedule, and an editor would stop at its breakpoints again.
     if job.schedule is not None or guard.in_editor():
@@ -176,12 +181,23 @@ def _run(job: SimJob, test: Test, rules: Rules, seed: int, after: Sequence[Calla
     failed = outcome.status == "failed"
     if (job.failed_twice if failed else first) and not outcome.runaway:
         again = once(Path(job.folder) / str(seed) if failed and job.folder is not None else None)
-        if again.digest != outcome.digest and not stops.reached:  # the second run has skipped the breakpoint
+        if (
+            _fingerprint(again) != _fingerprint(outcome) and not stops.reached
+        ):  # the second run has skipped the breakpoint
             outcome.status = "error"
             outcome.message = f"{NOT_REPEATABLE}\n{outcome.message}"
-    if outcome.status == "passed" and seed not in job.histories:
+    if outcome.status == "passed" and (seed not in job.histories or _is_too_long(outcome, job.longest_history)):
         outcome.operations, outcome.calls = [], ""
     return outcome
+
+
+def _fingerprint(outcome: Outcome) -> tuple[object, ...]:
+    """Return what must be equal if a run is repeated."""
+    return outcome.digest, outcome.status, outcome.virtual_seconds, outcome.messages, outcome.operations
+
+
+def _is_too_long(outcome: Outcome, most: int | None) -> bool:
+    return most is not None and len(outcome.calls) + len(msgspec.json.encode(outcome.operations)) > most
 
 
 def _with_seed(header: Header, seed: int) -> Header:

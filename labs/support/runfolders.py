@@ -15,6 +15,8 @@ from labs.support.usage import BadUsage
 
 KEPT: Final = 20
 """How many runs keep their folders. Older folders are deleted."""
+MOST_BYTES: Final = 200 * 10**6
+"""Older folders are also deleted if all together have more bytes. The newest run and the one before it always stay."""
 MARKER: Final = ".made-by-lab"
 """This file marks run folders that the user did not choose. Only these may be deleted. A run locks its file."""
 
@@ -65,13 +67,25 @@ def find_run(name: str) -> Path:
 def prune(folder: Path) -> None:
     """Delete all but the newest runs. Keep runs that are in progress, and folders that the user chose."""
     markers = sorted((marker for marker in folder.glob(f"*/{MARKER}") if not marker.parent.is_symlink()), reverse=True)
-    for marker in markers[KEPT:]:
+    total = 0
+    for number, marker in enumerate(markers):
         try:
-            with marker.open("rb") as lock:
+            with marker.open("r+b") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                shutil.rmtree(marker.parent, ignore_errors=True)
+                total += _size(marker.parent, lock)
+                if number >= KEPT or (number > 1 and total > MOST_BYTES):
+                    shutil.rmtree(marker.parent, ignore_errors=True)
         except OSError:  # the run is in progress, or another process deletes the folder
             continue
+
+
+def _size(run: Path, marker: IO[bytes]) -> int:
+    """Return the bytes of a finished run. They are counted only once, and then written into its marker."""
+    if (noted := marker.read()).isdigit():
+        return int(noted)
+    size = sum(os.lstat(os.path.join(parent, name)).st_size for parent, _, names in os.walk(run) for name in names)
+    marker.write(b"%d" % size)
+    return size
 
 
 class RunLock:

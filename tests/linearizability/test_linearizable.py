@@ -15,7 +15,6 @@ from click.testing import CliRunner, Result
 
 from labs.cli import lab
 from labs.linearizability import judging
-from labs.runner.in_simulation import KEPT_HISTORIES
 from labs.support.usage import BadUsage
 from tests import commands
 
@@ -278,7 +277,7 @@ def test_a_run_keeps_the_histories_of_its_tests_in_both_worlds(tmp_path: Path) -
         "--world",
         "both",
         "--seeds",
-        "21",
+        "3",
         "--out",
         str(tmp_path / "run"),
     ]
@@ -287,7 +286,7 @@ def test_a_run_keeps_the_histories_of_its_tests_in_both_worlds(tmp_path: Path) -
     assert status(result) == 0
     histories = [each["history"] for each in json.loads(result.output)["histories"]]
     assert sum(".process" in each for each in histories) == 1
-    assert sum(".sim/" in each for each in histories) == KEPT_HISTORIES
+    assert sum(".sim/" in each for each in histories) == 1
 
 
 def test_recheck_goes_on_after_a_history_that_cannot_be_read(tmp_path: Path) -> None:

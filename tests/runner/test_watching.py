@@ -12,12 +12,14 @@ from pathlib import Path
 from typing import Final, Self
 from uuid import uuid4
 
+import msgspec
 import psutil
 import pytest
 
 from labs.course import inherited_course
+from labs.runner import options, watching
 from labs.runner.watching import WatchPlan, syntax_errors, watched
-from labs.scoring.results import Attempt
+from labs.scoring.results import Attempt, assume
 from tests.commands import LIMIT, ROOT
 from tests.marked import MARK, marked
 
@@ -40,6 +42,19 @@ def test_failed_tests_run_first_and_then_the_others() -> None:
     assert plan.total() == "20 of 20 points", "tests that passed before the change count, too"
     plan.note({"a": True, "c": True})
     assert (plan.next(), plan.verdict()) == ([], "all 4 passed")
+
+
+def test_the_watch_begins_with_the_tests_that_failed_last_for_this_submission(tmp_path, monkeypatch) -> None:
+    blanks = {name: Attempt(name, "Title", "A", "paxos", "lab2", "sim", 5) for name in "abcd"}
+    for number, (submission, passed, failed) in enumerate([("mine", "", "abc"), ("mine", "a", ""), ("other", "", "d")]):
+        tests = [assume(blanks[name], "passed" if name in passed else "failed") for name in passed + failed]
+        (tmp_path / str(number)).mkdir()
+        result = {"version": 1, "lab": "lab2", "submission": submission, "world": "sim", "points": 0, "max_points": 0}
+        (tmp_path / f"{number}/result.json").write_bytes(msgspec.json.encode(result | {"tests": tests}))
+    monkeypatch.setattr(watching, "runs_folder", lambda: tmp_path)
+    plan = WatchPlan(blanks)
+    plan.begin_with(watching.failed_last(options.TestOptions(course=inherited_course(), submission=Path("mine"))))
+    assert plan.next() == ["b", "c"]
 
 
 def test_the_others_only_run_when_the_failed_tests_pass() -> None:

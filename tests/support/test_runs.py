@@ -5,7 +5,7 @@ import time
 from pathlib import Path
 from threading import Thread
 
-from labs.support.runfolders import KEPT, MARKER, Run, RunLock, prune
+from labs.support.runfolders import KEPT, MARKER, MOST_BYTES, Run, RunLock, prune
 
 A_WHILE = 0.2
 """Seconds for which a test waits to see that nothing happens."""
@@ -45,6 +45,17 @@ def test_the_newest_runs_are_kept(tmp_path: Path) -> None:
     prune(tmp_path)
     assert [run for run in runs if run.exists()] == runs[3:]
     assert (tmp_path / "latest" / MARKER).exists()
+
+
+def test_old_runs_are_deleted_if_they_are_too_large_but_never_the_last_two(tmp_path: Path) -> None:
+    runs = make_runs(tmp_path, 5)
+    for size, kept in ((MOST_BYTES // 3, 3), (2 * MOST_BYTES, 2)):
+        for run in filter(Path.exists, runs):
+            (run / MARKER).write_text("")
+            with (run / "trace.jsonl").open("wb") as file:
+                file.truncate(size)
+        prune(tmp_path)
+        assert [run for run in runs if run.exists()] == runs[-kept:]
 
 
 def test_a_run_in_progress_is_kept(tmp_path: Path) -> None:

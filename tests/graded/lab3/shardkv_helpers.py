@@ -258,11 +258,13 @@ class Service(Asking):
             return await self.hope_for(partial(self._are_settled, config), seconds, *away)
 
         if not await is_reported():
+            lacks_only_deletion = self._are_serving(config, await self.look(*away))
             # A request could wake up a group that fails to hand a shard over by itself. So begin with the receivers.
             receivers = {gid for _, gid in set(enumerate(config.shards)) - set(enumerate(self._settled))}
             for gids in (receivers & self.groups.keys(), self.groups.keys() - receivers):
                 await self.cluster.gather(*(self._probe(gid, config, away, within) for gid in sorted(gids)))
-            self._report_within = A_WHILE if await is_reported() else self._report_within / 2
+            helps = not lacks_only_deletion and await is_reported()
+            self._report_within = A_WHILE if helps else self._report_within / 2
         self._settled = config.shards
         return config
 
@@ -291,6 +293,12 @@ class Service(Asking):
 
     def _are_settled(self, config: Config, said: Reports) -> bool:
         return all(self._has_settled(self.group_of(name), shards, config) for name, shards in said.items())
+
+    def _are_serving(self, config: Config, said: Reports) -> bool:
+        """Return whether there are reports, and each server serves all shards of its group."""
+        pairs = product(enumerate(config.shards), said.items())
+        states = [state_of(has, shard) for (shard, gid), (name, has) in pairs if self.group_of(name) == gid]
+        return set(states) == {"serving"}
 
     def _has_settled(self, gid: int, said: Shards, config: Config) -> bool:
         """Return whether a server has exactly the shards that its group has in this configuration."""
@@ -354,7 +362,7 @@ class Service(Asking):
     async def expect_keys(self, counts: list[int]) -> None:
         """Wait until the servers report that shard i has `counts[i]` keys at its group, and is gone from all others."""
         config = await self.settle()
-        what = f"GetShards to show that configuration {config.num} is carried out, {owners(config)}, and no old copies"
+        what = f"old copies to be deleted, and gone from GetShards. Configuration {config.num} has {owners(config)}"
         await self.until(partial(self._are_settled, config), what)
         expected = {(gid, shard): counts[shard] for shard, gid in enumerate(config.shards)}
         wrong: list[str] = []
