@@ -614,8 +614,8 @@ def trace(
     """Print what happened in a run: messages, operations, faults, logs.
 
     FILE is a trace.jsonl. FOLDER is the folder of a test or a run, or the name of a run in `runs`.
-    docs/students/traces.md describes the traces. Fields only have names in the messages of common/protocol.py. In other
-    messages, --key, --seq, --view and --config search all fields.
+    docs/students/traces.md describes the traces. --key, --seq, --view and --config look at the fields key, seq, viewnum
+    and num. In a message of your own without such a field, they search all fields.
 
     \b
     lab trace runs/latest                                     the only trace, or a list of them
@@ -627,7 +627,8 @@ def trace(
     from labs.traces.filters import TraceFilter
 
     wish["methods"] = tuple(method.lower() for method in wish["methods"])
-    return printing.run(printing.TraceOptions(place, TraceFilter(**wish), follow, causes, effects, shiviz, perfetto))
+    options = printing.TraceOptions(place, TraceFilter(**wish), follow, causes, effects, shiviz, perfetto, course)
+    return printing.run(options)
 
 
 @lab.command()
@@ -654,7 +655,7 @@ def show(course: Course, run: str, opens: bool) -> int:
     """
     from labs.report import showing
 
-    return showing.show(run, opens)
+    return showing.show(run, opens, course)
 
 
 for name, part in STAFF.items():

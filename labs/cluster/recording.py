@@ -11,6 +11,7 @@ from labs.traces.bodies import MOST, cut_text
 from labs.traces.events import Event, Kind
 from labs.traces.history import History, Operation
 from labs.traces.recorder import Recorder
+from labs.traces.shapes import Shape
 
 LastMessage = tuple[float, bool, type, str]
 """When a message was sent, whether it was a reply, the type of the request, and the receiver."""
@@ -48,6 +49,9 @@ class Recording(Timing):
         self.history = History()
         """The operations of all clerks so far."""
         self.history.on_event = self._record_operation
+        self.shapes: list[Shape] = []
+        """The shapes of the messages. The first `start` event carries them into the trace."""
+        self._has_started = False
         self.seen = MessageCounts()
         """What the simulated network has counted, such as `repeated` and `duplicates`."""
 
@@ -56,6 +60,8 @@ class Recording(Timing):
     ) -> None:
         """Add an event to the trace, with the current time. See `labs.traces.events.Event`."""
         if self.recorder is not None:
+            if kind == "start" and not self._has_started:
+                body, self._has_started = self.shapes or None, True
             self.recorder.add(Event(self.now(), kind, src, dst, number, method, body, text))
 
     def stop_recording(self) -> None:

@@ -1,8 +1,9 @@
 """Report what every server was doing when a test ran out of time: who waits for whom, and which links were cut.
 
-Each server provides a snapshot of its unanswered calls and its tasks (`common/snapshot.py`). If servers wait for each
-other in a cycle, the report begins with this cycle. The harness also asks every running server for its state, with the
-`QUESTIONS` among its lab's messages. A server refuses the requests that it does not know.
+Each server provides a snapshot of its unanswered calls and its tasks (`common/snapshot.py`). The report begins with
+the lines at which clerks wait, and with the cycle if servers wait for each other in one. The harness also asks every
+running server for its state, with the `QUESTIONS` among its lab's messages. A server refuses the requests that it does
+not know.
 
 The first paragraph of the report is added to the failure message. The whole report is saved as `stuck.txt`, beside the
 logs of the run.
@@ -16,11 +17,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from common.host import CallFailed, CallRefused
-from common.snapshot import Place, Snapshot
+from common.snapshot import Place, Snapshot, Task
 from common.wire import Request
 from labs.cluster import Cluster
 from labs.course.tracebacks import is_own_code
 from labs.support.text import shortened, shown, shown_part
+from labs.traces.shapes import is_of_layer_below
 
 FILE: Final = "stuck.txt"
 LONG: Final = 0.1
@@ -37,7 +39,8 @@ MOST_SERVERS: Final = 6
 HANDLES: Final = "_wait"
 """The function that waits for a handler, in both worlds."""
 LOCKS: Final = os.path.join("asyncio", "locks.py")
-CLERK: Final = os.path.join("common", "clerk.py")
+MOST_CLERKS: Final = 2
+MOST_CLERK_PLACES: Final = 3
 MOST_TASKS: Final = 8
 MOST_PLACES: Final = 4
 """For each task, at most this many lines of code are shown: the innermost ones."""
@@ -140,6 +143,7 @@ def summary(text: str) -> str:
 
 def _summary(cluster: Cluster, found: Mapping[str, Snapshot], waits: list[Wait], now: float) -> Iterator[str]:
     yield f"At {now:.1f} s:"
+    yield from _clerks(cluster, found)
     # A paused server cannot read its replies, and a held request has not arrived. Neither is a deadlock.
     waits = [wait for wait in waits if found[wait.src].state != "paused"]
     cycle = find_cycle([wait for wait in waits if not cluster.link(wait.src, wait.dst).held])
@@ -160,7 +164,7 @@ def _summary(cluster: Cluster, found: Mapping[str, Snapshot], waits: list[Wait],
         if names:
             yield f"  {state}: {', '.join(names)}"
     yield from (f"  {cut}" for cut in cuts(cluster))
-    unanswered = list(_unanswered(found))
+    unanswered = list(_unanswered({name: each for name, each in found.items() if name not in cluster._clerks}))
     yield from unanswered[:MOST_UNANSWERED]
     if len(unanswered) > MOST_UNANSWERED:
         yield f"  … and {len(unanswered) - MOST_UNANSWERED} more requests are not answered"
@@ -168,14 +172,35 @@ def _summary(cluster: Cluster, found: Mapping[str, Snapshot], waits: list[Wait],
     # If a real process reports no tasks, it is a program in another language. We do not know what it waits for.
     if not (waits or unanswered) and (cluster.world == "sim" or all(each.tasks for each in running.values())):
         yield "  no server waits for a reply from another server"
-    yield from _activities(cluster, running)
+    yield from _activities(cluster, {name: each for name, each in running.items() if name not in cluster._clerks})
+
+
+def _clerks(cluster: Cluster, found: Mapping[str, Snapshot]) -> Iterator[str]:
+    """Describe where clerks wait with a request of the test, the outermost line first. Equal ones share the lines."""
+    alike: dict[tuple[str, tuple[Place, ...]], list[str]] = {}
+    for name in (name for name in found if name in cluster._clerks):
+        handlers = (task for task in found[name].tasks[:MOST_READ] if _is_handler(task))
+        if task := next(handlers, None):
+            alike.setdefault((task.name, tuple(_own(task.places)[-MOST_CLERK_PLACES:])), []).append(name)
+    for (request, places), names in list(alike.items())[:MOST_CLERKS]:
+        yield f"  {', '.join(names)} {'has' if len(names) == 1 else 'have'} not answered {request}, waiting at"
+        yield from (f"    {each._replace(file='/'.join(each.file.split('/')[-2:]))}" for each in places)
+    if len(alike) > MOST_CLERKS:
+        yield f"  … more clerks that wait are in {FILE}"
+
+
+def _is_handler(task: Task) -> bool:
+    """Whether a task handles a request, and waits in the solution's own code."""
+    return bool(task.places and task.places[0].function == HANDLES and _own(task.places))
 
 
 def _activities(cluster: Cluster, running: Mapping[str, Snapshot]) -> Iterator[str]:
     """Describe what each server did last, and where its tasks wait. Servers with the same description share a line."""
     alike: dict[str, list[str]] = {}
     for name, snapshot in running.items():
-        parts = [_last_message(cluster, name) or _last_output(cluster, name), _own_tasks(cluster, snapshot)]
+        last = cluster.last_messages.get(name)
+        sent = "" if last and is_of_layer_below(last[2], cluster.package) else _last_message(cluster, name)
+        parts = [sent or _last_output(cluster, name), _own_tasks(cluster, snapshot)]
         if any(parts):
             alike.setdefault("; ".join(filter(None, parts)), []).append(name)
     for activity, names in list(alike.items())[:MOST_SERVERS]:
@@ -193,8 +218,7 @@ def _unanswered(found: Mapping[str, Snapshot]) -> Iterator[str]:
         (name, task.name, own[-1], LOCKS in task.places[-1].file)
         for name, snapshot in found.items()
         for task in snapshot.tasks[:MOST_READ]
-        if task.places and task.places[0].function == HANDLES and (own := _own(task.places))
-        if not any(place.file.endswith(CLERK) for place in task.places)  # the failure already names the operation
+        if _is_handler(task) and (own := _own(task.places))
     )
     for (name, request, where, _), count in sorted(waiting.items(), key=lambda item: not item[0][3]):
         times = f" ({count} times)" if count > 1 else ""
@@ -274,8 +298,13 @@ def _last_message(cluster: Cluster, name: str) -> str:
 
 
 def _own_tasks(cluster: Cluster, snapshot: Snapshot) -> str:
-    """Name the line of the server's own code at which most tasks wait, or say that it has no tasks."""
-    places = Counter(own[-1] for task in snapshot.tasks[:MOST_READ] if (own := _own(task.places)))
+    """Name the line of the server's own code at which most tasks wait, or say that it has no tasks.
+
+    Lines of this lab come before those of a lab that it builds on.
+    """
+    tasks = [own for task in snapshot.tasks[:MOST_READ] if (own := _own(task.places))]
+    of_lab = [lab for own in tasks if (lab := [each for each in own if cluster.package in each.file.split("/")])]
+    places = Counter(own[-1] for own in of_lab or tasks)
     if not places:
         return "no task is running" if cluster.world == "sim" and not snapshot.tasks else ""
     ((place, _),) = places.most_common(1)

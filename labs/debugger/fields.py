@@ -19,6 +19,9 @@ import msgspec
 
 from labs.debugger.messages import Field
 from labs.support.text import visible
+from labs.traces.bodies import MOST, cut_text
+from labs.traces.naming import decoded_bytes
+from labs.traces.wording import said
 
 WIDTH: Final = 140
 """The maximum length of a value on one line. Longer values are split into their parts."""
@@ -148,6 +151,8 @@ class _Walk:
             case str():
                 cut = value if len(value) <= TEXT else value[:TEXT] + "…"
                 return '"' + cut.replace("\n", "\\n") + '"' + f" ({len(value)} characters)" * (len(value) > TEXT)
+            case bytes() if (decoded := _decoded(value)) is not None:
+                return f"encoded {decoded}"
             case bytes() | bytearray():
                 return repr(bytes(value[:TEXT])) + f"… ({len(value)} bytes)" * (len(value) > TEXT)
             case asyncio.Lock():
@@ -199,6 +204,12 @@ class _Walk:
                 return None
             texts.append(f"{name}={text}")
         return f"{type(value).__name__}({', '.join(texts)})"
+
+
+def _decoded(data: bytes) -> str | None:
+    """Write the array or map of MessagePack in these bytes, such as an entry of a log. None for other bytes."""
+    value = decoded_bytes(data[:MOST].hex() + "…" * (len(data) > MOST))
+    return None if value is None else cut_text(said(value), 2 * TEXT)
 
 
 def _variables(function: FunctionType) -> Iterator[tuple[str, Any]]:

@@ -108,7 +108,7 @@ class Shell:
         self._find(" ".join(given["WHAT"]), back=True)
 
     def _find(self, what: str, back: bool) -> None:
-        words_of = self.session.timeline.words
+        timeline = self.session.timeline
         if what == "fault":
             self.session.find(is_fault, "fault", back)
         elif what == "op":
@@ -116,7 +116,7 @@ class Shell:
         elif what in self.names():
             self.session.find(message_to(what), f"message that reaches {what}", back)
         else:
-            self.session.find(lambda event: what in words_of(event), f"event with {what!r} in it", back)
+            self.session.find(lambda event: timeline.mentions(event, what), f"event with {what!r} in it", back)
         self.show()
 
     def goto(self, given: Arguments) -> None:

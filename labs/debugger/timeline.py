@@ -9,6 +9,8 @@ from labs.debugger.event_lines import in_words
 from labs.debugger.messages import Recording
 from labs.simulation.one_run import Outcome
 from labs.traces.events import HARNESS, Event
+from labs.traces.naming import named
+from labs.traces.wording import content, said
 
 FAULTS: Final = frozenset(
     (
@@ -39,15 +41,16 @@ class Timeline:
         self.moments: list[Moment] = []
         self._asked: dict[tuple[str, int], Event] = {}
         self._answered: dict[int, Event] = {}
-        for event in recording.events:
+        events = list(named(recording.events))
+        for event in events:
             if event.kind in ("request", "call"):
                 self._asked.setdefault((event.kind, event.id), event)
             elif event.kind == "reply":
                 self._answered[event.id] = event
-        dull = set(self._dull(recording.events))
+        dull = set(self._dull(events))
         told = (
             event
-            for event in recording.events
+            for event in events
             if event.src != HARNESS or (event.id not in dull and event.kind not in ("arrive", "return"))
         )
         self.moments = [Moment(time, tuple(events)) for time, events in groupby(told, lambda event: event.t)]
@@ -82,6 +85,10 @@ class Timeline:
         """Describe an event in one line."""
         kind = "call" if event.kind in OPERATIONS else "request"
         return in_words(event, self._asked.get((kind, event.id)), self._answered.get(event.id))
+
+    def mentions(self, event: Event, text: str) -> bool:
+        """Whether this text is in the line of an event, or in a part of its message that the line leaves out."""
+        return text in self.words(event) or (event.kind in ("request", "reply") and text in said(content(event)))
 
     def forward(self, place: int, wanted: Wanted) -> int | None:
         """Search forward for a wanted event. Return the position just after it, or None if there is none."""

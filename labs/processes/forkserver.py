@@ -15,7 +15,7 @@ started by a command, PACKAGE is empty and nothing is imported.
                       {"id": 1, "do": "start", "argv", "folder", "name", "net", "log"}      for a command
                       {"id": 2, "do": "kill", "pid": 2345}
                       {"id": 3, "do": "end", "net"}
-    to the harness    {"ready": true} or {"failed": "reason and traceback"}, if the import fails
+    to the harness    {"ready": true, "shapes"} or {"failed": "reason and traceback"}, if the import fails
                       {"id": 1, "pid": 2345, "net"} or {"id": 1, "failed": "reason"}
                       {"id": 2}
                       {"ended": 2345, "code": 1, "read": 0, "written": 4096}
@@ -34,10 +34,12 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from typing import Any, Final, NoReturn
+
+import msgspec
 
 from common import main as common_main
 from common import platforms
@@ -47,6 +49,7 @@ from labs.course.tracebacks import own_traceback
 from labs.processes import system
 from labs.processes.files import remove_tree
 from labs.support.paths import packages_folder
+from labs.traces.shapes import Shape, shapes_of_solution
 
 BLOCK: Final = 512
 """The unit in which the system counts what a process reads from the disk and writes to it, in bytes."""
@@ -78,12 +81,15 @@ class ForkServer:
         for number in (signal.SIGCHLD, signal.SIGTERM):
             signal.signal(number, lambda *_: None)  # without a handler, Python would not write to the pipe
 
-    def run(self) -> None:
-        """Execute commands until the socket closes or SIGTERM arrives, then clean up."""
+    def run(self, shapes: Sequence[Shape] = ()) -> None:
+        """Execute commands until the socket closes or SIGTERM arrives, then clean up.
+
+        `shapes` describes the messages of the package, if this process has imported it.
+        """
         try:
             gc.collect()
             gc.freeze()  # otherwise, garbage collection in a server would copy these shared pages
-            self.say(ready=True)
+            self.say(ready=True, shapes=msgspec.to_builtins(shapes))
             while self._turn():
                 pass
         except (BrokenPipeError, ConnectionResetError):
@@ -300,7 +306,7 @@ def main() -> None:
     with socket.socket(fileno=int(descriptor)) as control:
         keeper = ForkServer(package, control)
         if failure is None:
-            keeper.run()
+            keeper.run(shapes_of_solution(sys.modules[f"{package}.roles"]) if package else ())
         else:
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the harness may have ended
                 keeper.say(failed=failure)

@@ -35,6 +35,7 @@ from labs.processes.servers import PackageNotImported, ServerProcess, ServerStar
 from labs.processes.taps import Tap
 from labs.traces import saved_calls
 from labs.traces.recorder import Recorder
+from labs.traces.shapes import loaded_shapes
 
 R = TypeVar("R")
 
@@ -164,6 +165,8 @@ class ProcessCluster(Cluster):
         """Wait until servers can be started. The first time, this copies or imports the lab, which takes a while."""
         try:
             await self._keeper.open()
+            if self.recorder is not None and not self.shapes:  # this process has imported only official messages
+                self.shapes = self._keeper.shapes or loaded_shapes()
         except PackageNotImported:
             self.not_loaded = True
             raise
@@ -267,8 +270,8 @@ class ProcessCluster(Cluster):
         if name in self.disks:
             await self._serve_disk(name, server)
         await self._logs.mark(name, f"start as {server.role}")
-        self.record("start", name, text=server.role)
         await self.prepare()  # after this, nothing waits between the next check and the start
+        self.record("start", name, text=server.role)
         self._check_not_over(name)
         server.process = process = await self._keeper.start(
             server.role, name, server.arguments, self.net, self._logs.files[name]

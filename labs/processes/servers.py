@@ -18,6 +18,7 @@ from labs.course.submission import WITHHELD, SubmissionCommand
 from labs.processes import leftovers, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
 from labs.support.paths import python_path
+from labs.traces.shapes import Shape, checked
 
 IMPORT_LIMIT: Final = 30.0
 """The time limit for importing a lab's package, in seconds."""
@@ -143,6 +144,8 @@ class ServerStarter:
         self._descriptors: list[int] = []
         """The open files from messages that were received, but not processed yet."""
         self._is_ready = False
+        self.shapes: list[Shape] = []
+        """The shapes of the solution's messages. Empty if the keeper has not imported it."""
 
     # --- for the cluster ---------------------------------------------------------------------------------------------
 
@@ -319,6 +322,7 @@ class ServerStarter:
             code, traffic = message["code"], Traffic(message["read"], message["written"])
             self._processes.pop(message["ended"]).end(system.describe_end(code), code, traffic)
         elif "ready" in message:
+            self.shapes = checked(message.get("shapes"))
             self._is_ready = True
             self._ready.set_result(None)
         else:

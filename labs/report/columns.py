@@ -1,11 +1,13 @@
 """Pack a trace as columns: one list for each field of the events, with each repeated value stored once."""
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Sequence
 from typing import Any, Final, get_args
 
 import msgspec
 
+from labs.traces.configurations import sightings
 from labs.traces.events import Event, Kind
+from labs.traces.wording import NamedEvent, content, is_below, said
 
 SCALE: Final = 1_000_000
 """Time units per second. Each time is stored as the difference from the previous one, in whole microseconds."""
@@ -25,6 +27,25 @@ class _Table:
         if place == len(self.values):
             self.values.append(value)
         return place
+
+
+def meanings(events: Sequence[Event]) -> dict[str, Any]:
+    """Return more columns, for events that have names: each message in words, its layer, and new configurations."""
+    words = _Table()
+    words.place("", "")
+
+    def place(event: Event) -> int:
+        if not isinstance(event, NamedEvent) or event.body is None:
+            return 0
+        text = said(content(event), event.method if event.kind == "request" else "")
+        return words.place(text, text)
+
+    return {
+        "said": [*map(place, events)],
+        "words": words.values,
+        "below": [int(is_below(event)) for event in events],
+        "configurations": [each[:3] for each in sightings(events)],
+    }
 
 
 def columns(events: Iterable[Event]) -> dict[str, Any]:

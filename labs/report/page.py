@@ -15,12 +15,14 @@ from typing import Final
 
 import msgspec
 
-from labs.report.columns import columns
+from labs.course import Course
+from labs.report.columns import columns, meanings
 from labs.report.gathering import FailedTest, ReportedRun
 from labs.support.html import render
 from labs.support.paths import LABS, command, short
 from labs.traces import events, story
 from labs.traces.events import Event, Header
+from labs.traces.naming import named
 
 MODULES: Final = ("dom", "model", "painter", "list", "details", "diagram", "report")
 """The modules of the script. Each comes after the modules that it imports."""
@@ -57,10 +59,10 @@ class Section:
         return [times[0], times[-1]]
 
 
-def page(run: ReportedRun) -> str:
-    """Return the report as HTML."""
+def page(run: ReportedRun, course: Course | None = None) -> str:
+    """Return the report as HTML. The messages of `course` give the names to traces of earlier releases."""
     name = f"{run.result.lab}: {run.name}" if run.result else run.name
-    sections = list(_sections(run.scenes))
+    sections = list(_sections(run.scenes, course))
     counts = Counter[str](test.status for test in run.tests)
     return render(
         "report/page.html",
@@ -77,7 +79,7 @@ def page(run: ReportedRun) -> str:
     )
 
 
-def _sections(scenes: Iterable[FailedTest]) -> Iterator[Section]:
+def _sections(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[Section]:
     """Make the sections of the page, with as many traces as fit."""
     room = MOST
     for number, scene in enumerate(scenes):
@@ -91,6 +93,7 @@ def _sections(scenes: Iterable[FailedTest]) -> Iterator[Section]:
             room -= size
             try:
                 header, found = events.read(scene.trace)
+                found = list(named(found, course))
                 section.data, section.story = pack(header, found), story.tell(header, found)
                 section.parting = found[-1].body.get("parting", "") if section.story else ""
             except (events.Unreadable, OSError) as error:
@@ -116,5 +119,5 @@ def _script() -> str:
 
 def pack(header: Header, found: list[Event]) -> str:
     """Return a trace as base64 text, which is safe inside HTML."""
-    whole = msgspec.json.encode({"header": header, "columns": columns(found)})
+    whole = msgspec.json.encode({"header": header, "columns": columns(found) | meanings(found)})
     return b64encode(gzip.compress(whole, COMPRESSION, mtime=0)).decode()

@@ -7,6 +7,7 @@ from tempfile import mkdtemp
 from typing import Final
 
 from common import platforms
+from labs.course import Course
 from labs.report.gathering import ReportedRun, gather
 from labs.report.page import page
 from labs.scoring.results import ATTEMPTS, RESULT
@@ -18,26 +19,26 @@ FILE: Final = "report.html"
 """The report's name in the folder of its run."""
 
 
-def show(run: str, opens: bool) -> int:
+def show(run: str, opens: bool, course: Course | None = None) -> int:
     """Make the report if needed, and open it if `opens` is true. Returns the exit status. Raises `BadUsage`."""
     place = Path(run) if Path(run).is_file() else find_run(run)
     file = place.with_suffix(".html") if place.is_file() else place.resolve() / FILE
     if file == place:
         raise BadUsage(f"{place} is already a report. Open it in a browser")
     if not _is_new(file, place):
-        file = write(file, gather(place))
+        file = write(file, gather(place), course)
     print(f"report  {short(file)}")
     if opens and not _open(file):
         print("There is no screen here. Open the report in a browser.")
     return PASSED
 
 
-def write(file: Path, run: ReportedRun) -> Path:
+def write(file: Path, run: ReportedRun, course: Course | None = None) -> Path:
     """Write the report, and return its path. If its folder is read-only, use a temporary folder. Raises `BadUsage`."""
     if not os.access(file.parent, os.W_OK):
         file = Path(mkdtemp(prefix="lab-report-")) / file.name
     try:
-        file.write_text(page(run))
+        file.write_text(page(run, course))
     except OSError as error:
         raise BadUsage(f"cannot write the report: {error}") from None
     return file

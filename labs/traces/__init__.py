@@ -10,6 +10,8 @@ Real processes and the simulation write the same file format, so every tool that
 * `bodies`: Converts messages to JSON for the trace, and cuts long ones.
 * `causality`: Finds which events can have influenced which others.
 * `filters`: Selects events, such as those of one server or one key.
+* `shapes`: Describes the classes of a solution's messages. `naming` gives the fields in a trace their names with them.
+* `configurations`: Finds when each server first sees a configuration.
 * `wording`: Describes an event in a few words.
 * `story`: Tells in a few lines how a run came to its failure. `subject` finds out what the failure is about, and
   `exchanges` describes requests with their replies.

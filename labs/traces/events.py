@@ -23,7 +23,7 @@ HARNESS: Final = "the harness"
 
 Kind = Literal[
     # A process. `src` is its name.
-    "start",  # The process begins. `text` is its role.
+    "start",  # The process begins. `text` is its role. The first `body` has the shapes of the messages.
     "serve",  # The process now listens, and its socket file exists.
     "kill",  # The harness killed the process with SIGKILL.
     "crash",  # The process ended by itself. `text` is the reason.

@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -15,6 +15,10 @@ from labs.traces.wording import NamedMessage, content, said
 MOST_SAID: Final = 44
 MOST_REPLIED: Final = 16
 """Requests and replies with more characters are shortened."""
+FOR_NAMES: Final = 12
+"""A message may have this many more characters if its fields have names."""
+MOST_KEPT: Final = 4
+"""At most this many fields of a shortened message are kept although they do not fit."""
 LATE: Final = 0.05
 """If a request or its reply takes more seconds than this, its time of arrival is shown."""
 
@@ -102,9 +106,9 @@ def merged(exchanges: Iterable[Exchange]) -> list[Exchange]:
 def carried(message: Event | None, subject: Subject) -> list[str]:
     """Return the values of the subject that are in this request or reply.
 
-    If the subject has a key, a request must contain it, too.
+    If the subject has a key, the message must contain it, too.
     """
-    if message is None or (subject.key and message.kind == "reply"):
+    if message is None:
         return []
     texts = [*_strings(message.body)]
     if subject.key and not _count(texts, subject.key):
@@ -149,7 +153,7 @@ def describe(exchange: Exchange, subject: Subject) -> str:
     """Describe an exchange in one line."""
     request = exchange.request
     src = "the test" if request.src == HARNESS else request.src
-    what = _brief(request, said(content(request), request.method), MOST_SAID, subject)
+    what = _brief(request, MOST_SAID, subject)
     if exchange.times > 1:
         what += f", {exchange.times} times until {exchange.until:.4f} s"
     ends: dict[str, list[str]] = {}
@@ -181,44 +185,68 @@ def _end(call: Call, subject: Subject) -> str:
     if call.reply.text:
         return f"refused: {call.reply.text}"
     most = MOST_SAID if call.reply.src == HARNESS else MOST_REPLIED
-    answer = _brief(call.reply, said(content(call.reply)), most, subject)
+    answer = _brief(call.reply, most, subject)
     if call.fate:
         return f"{answer}, but {call.fate}"
     return f"{answer}, which arrives after a later reply" if call.reply_overtaken else answer
 
 
-def _brief(message: Event, text: str, most: int, subject: Subject) -> str:
-    """Shorten a message: leave out encoded data, most of a long id, and the fields after the values of the subject."""
-    text = re.sub(r"\d{9,}(\d{3})", r"…\1", re.sub(r'\{"hex":"[^"]*"\}', "…", text))
+def _brief(message: Event, most: int, subject: Subject) -> str:
+    """Shorten a message to about `most` characters. The subject's key and values are always kept."""
+    value = content(message)
+    if isinstance(value, list) and message.kind == "request":
+        value = NamedMessage(message.method, dict(enumerate(value)))
+    elif isinstance(value, NamedMessage) and str in map(type, value.fields):
+        most += FOR_NAMES
     values = carried(message, subject)
-    shown = max((text.find(f'"{value}"') + len(value) + 2 for value in values if f'"{value}"' in text), default=0)
-    if len(text) > most:
-        kept = text[:shown] if 0 < shown <= MOST_SAID else text[:most].rpartition(", ")[0]
-        if most == MOST_REPLIED and (outline := _outline(content(message), values)):
-            text = outline
-        else:
-            kept = "" if most == MOST_REPLIED and not shown else kept
-            text = f"{kept}, …)" if kept else f"{text.partition('(')[0]}(…)"
+    text = shortened(value, most, [*values, subject.key] if subject.key else values)
+    if message.kind == "request" and not isinstance(value, NamedMessage):
+        text = f"{message.method}({text})"
     hidden = [value for value in values if f'"{value}"' not in text]
     return f'{text} with "{hidden[0]}"' if len(hidden) == 1 else text
 
 
-def _outline(reply: Any, values: list[str]) -> str:
-    """Shorten a reply to these values and the fields that may mean yes or no, such as `false` or "ErrWrongGroup".
+def shortened(value: Any, most: int, wanted: Sequence[str] = ()) -> str:
+    """Write a value in about `most` characters.
 
-    Return "" if it has no field that may mean yes or no.
+    Parts with a `wanted` text come first, and so do fields that may mean yes or no, such as `false` or "ErrWrongGroup".
+    So does a number in the first named field, which is often an instance or a term. The other parts follow in order, as
+    long as they fit.
     """
-    if not isinstance(reply, NamedMessage):
-        return ""
-    if not any(_is_verdict(value) and value not in values for value in reply.fields.values()):
-        return ""
-    parts: list[str] = []
-    for name, value in reply.fields.items():
-        if _is_verdict(value) or (value in values and len(value) <= MOST_REPLIED):
-            parts.append(f"{name}={said(value)}" if isinstance(name, str) else said(value))
-        elif parts[-1:] != ["…"]:
-            parts.append("…")
-    return f"{reply.name}({', '.join(parts)})"
+    text = _compact(value)
+    parts: list[tuple[str, Any]]
+    match value:
+        case _ if len(text) <= most:
+            return text
+        case NamedMessage(name, fields):
+            form, parts = (f"{name}(", ")"), [(f"{key}=" * isinstance(key, str), each) for key, each in fields.items()]
+        case dict():
+            form, parts = ("{", "}"), [(f"{said(key)}:", each) for key, each in value.items()]
+        case list():
+            form, parts = ("[", "]"), [("", each) for each in value]
+        case _:
+            return text if len(text) <= MOST_SAID else f"{text[:MOST_SAID]}…"
+    first = [at for at, (label, each) in enumerate(parts) if any(said(text) in label + said(each) for text in wanted)]
+    first += [at for at, (_, each) in enumerate(parts) if isinstance(value, NamedMessage) and _is_verdict(each)]
+    first += [0] if isinstance(value, NamedMessage) and parts and parts[0][0] and type(parts[0][1]) is int else []
+    room = most - len(form[0])
+    kept: dict[int, str] = {}
+    for at in dict.fromkeys([*first[:MOST_KEPT], *range(len(parts))]):
+        label, each = parts[at]
+        part = label + shortened(each, room - len(label), wanted)
+        if at not in first[:MOST_KEPT] and len(part) > room:
+            break
+        kept[at] = part
+        room -= len(part) + len(", ")
+    shown = [kept.get(at, "…") for at in range(len(parts)) if at in kept or at == 0 or at - 1 in kept]
+    return ", ".join(shown).join(form)
+
+
+def _compact(value: Any) -> str:
+    """Write a value without encoded data, with only the end of a long id, and with a count for a repeated number."""
+    text = re.sub(r'\{"hex":"[^"]*"\}', "…", said(value))
+    text = re.sub(r'(?<![\w"])\d{9,}(\d{3})', r"…\1", text)
+    return re.sub(r"(?<=[\[ ])(\d+)(?:, \1\b){4,}", lambda run: f"{run[1]} ({run[0].count(',') + 1} times)", text)
 
 
 def _is_verdict(value: Any) -> bool:

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from common import protocol
 from labs.traces.events import HARNESS, Event, Kind
 from labs.traces.wording import LINKS, MESSAGES, content, scalars
 
@@ -87,15 +88,21 @@ class Selection:
     def _is_about(self, event: Event) -> bool:
         wish = self.wish
         said = list(scalars(content(event)))
+        is_official = not event.dst or hasattr(protocol, event.method)
         words = [value for _, value in said] + [event.text]
         return all(
-            _says(said, name, wanted) for each, name in FIELDS.items() if (wanted := getattr(wish, each)) is not None
+            _says(said, name, wanted, is_official)
+            for each, name in FIELDS.items()
+            if (wanted := getattr(wish, each)) is not None
         ) and all(any(_contains(word, value) for word in words) for value in wish.values)
 
 
-def _says(said: list[tuple[str | None, Any]], name: str, wanted: Any) -> bool:
-    """Whether a field with this name has this value. If the message has no field names, search all fields."""
-    named = any(field is not None for field, _ in said)
+def _says(said: list[tuple[str | None, Any]], name: str, wanted: Any, is_official: bool) -> bool:
+    """Whether a field with this name has this value.
+
+    A solution may call the field otherwise. So if one of its messages has no such field, search all fields.
+    """
+    named = any(field == name or (field is not None and is_official) for field, _ in said)
     return any(
         value == wanted and isinstance(value, type(wanted)) and not isinstance(value, bool)
         for field, value in said

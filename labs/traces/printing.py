@@ -12,6 +12,7 @@ import msgspec
 from rich.console import Console
 from rich.text import Text
 
+from labs.course import Course
 from labs.support.paths import runs_folder, short
 from labs.support.text import visible
 from labs.support.usage import PASSED, BadUsage, discard
@@ -19,6 +20,7 @@ from labs.traces import perfetto, shiviz
 from labs.traces.causality import future, past
 from labs.traces.events import FILE, Event, Header, Kind, Unreadable, read, read_lines
 from labs.traces.filters import KINDS, Selection, TraceFilter
+from labs.traces.naming import named
 from labs.traces.wording import BACK, what
 
 LOOK_EVERY: Final = 0.2
@@ -46,6 +48,8 @@ class TraceOptions:
     effects: int | None = None
     shiviz: Path | None = None
     perfetto: Path | None = None
+    course: Course | None = None
+    """Its messages give the names to a trace of an earlier release."""
 
 
 def run(options: TraceOptions) -> int:
@@ -71,10 +75,10 @@ def _run(options: TraceOptions) -> int:
         return PASSED
     if options.follow:
         newest = max(files, key=lambda file: file.stat().st_mtime)
-        _print(console, _followed(newest, options.wish), [])
+        _print(console, _followed(newest, options), [])
         return PASSED
     header, events = _read(files[0])
-    chosen = _related(options, events)
+    chosen = _related(options, list(named(events, options.course)))
     selected = list(Selection(options.wish).of(chosen))
     for export, file in ((options.shiviz, "shiviz"), (options.perfetto, "perfetto")):
         if export is not None:
@@ -180,12 +184,12 @@ def _number(event: Event) -> str:
     return f"{'#' if event.dst else 'o'}{event.id}" if event.id else ""
 
 
-def _followed(file: Path, wish: TraceFilter) -> Iterator[Event]:
+def _followed(file: Path, options: TraceOptions) -> Iterator[Event]:
     """Yield the events of a trace as they are written, until its verdict."""
-    selection = Selection(wish)
+    selection = Selection(options.wish)
     with file.open("rb") as lines:
         _ = next(_grown(lines))
-        for each in read_lines(file, _grown(lines)):
+        for each in named(read_lines(file, _grown(lines)), options.course):
             selection.learn(each)
             if selection.fits(each):
                 yield each

@@ -3,26 +3,29 @@
 Every line repeats recorded events, and nothing is guessed. These rules choose the lines:
 
 * A failure is about an operation with a wrong answer, or else about the values that its message quotes.
-* Messages with the key and a value of this operation come first. Then come faults and the servers' own log lines, and
-  then the latest other messages.
+* Messages with the key and a value of this operation come first, with the last changes that the test asked for, and
+  the requests of a client that still waits. Then come faults, configurations and the servers' own log lines, and then
+  the latest other messages.
+* The messages of the layer below the lab share one line. Only those with the disputed value may get their own.
 * The same request to several servers, or several times, is one line.
 """
 
+import math
 import textwrap
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final, NamedTuple
-
-import msgspec
+from typing import Any, Final, NamedTuple
 
 from labs.support.text import visible
+from labs.traces.configurations import Sighting, sightings
 from labs.traces.events import HARNESS, Event, Header
-from labs.traces.exchanges import MOST_SAID, Exchange, carried, describe, exchanges_of, merged, numbers
+from labs.traces.exchanges import MOST_SAID, Exchange, carried, describe, exchanges_of, merged, numbers, shortened
+from labs.traces.naming import named
 from labs.traces.recorder import LEFT_OUT
 from labs.traces.subject import Subject, subject_of
-from labs.traces.wording import said
+from labs.traces.wording import NamedMessage, content, is_below, said, scalars
 
-LINES: Final = 14
+LINES: Final = 16
 """A story has at most this many lines."""
 WIDTH: Final = 84
 """Longer lines are wrapped once."""
@@ -34,6 +37,8 @@ ROUTINE: Final = 8
 """Requests of a kind that a server sends this often are left out, unless they have to do with the failure."""
 HASTE: Final = 300
 """A request that a server repeats this often in a second is always shown, because the server should pause."""
+CHANGES: Final = 4
+"""The last so many changes that the test asked a clerk for, such as Join, are as important as the disputed value."""
 
 
 class Line(NamedTuple):
@@ -53,15 +58,18 @@ def tell(header: Header, events: Sequence[Event]) -> list[str]:
     verdict = events[-1] if events and events[-1].kind == "verdict" else None
     if verdict is None or not verdict.text or not header.complete:
         return []
+    events = list(named(events))
     subject = subject_of(events, verdict)
     end = subject.answer.t if subject.answer is not None else verdict.t
     before = [event for event in events if event.t <= end]
-    lines = [*_messages(before, subject), *_faults(before), *_logs(before)]
+    lines = [*_messages(before, subject), *_faults(before, subject), *_logs(before), *_configurations(before)]
     if subject.answer is None:
         lines += _silence(before, end)
     else:
         lines += [*_missing(before, subject), Line(end, 11, _answer(before, subject.answer))]
-    return [row for line in _chosen(lines) for row in _rows(line)]
+    folded = _folded(before)
+    rows = [row for line in _chosen(lines, LINES - len(folded)) for row in _rows(line)]
+    return rows and rows + folded
 
 
 def _rows(line: Line) -> list[str]:
@@ -75,12 +83,23 @@ def _rows(line: Line) -> list[str]:
 def _messages(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
     """Yield a line for each request that may have to do with the failure."""
     servers = _servers(events)
-    exchanges = merged(exchanges_of(events))
+    exchanges = exchanges_of(events)
+    changes = [each for each in exchanges if _is_change(each, servers)]
+    for place, change in enumerate(reversed(changes)):
+        yield Line(change.request.t, 7 if place < CHANGES else 3, describe(change, subject))
+    calm = next((event.t for event in events if event.kind in ("cut", "kill", "crash")), math.inf)
+    exchanges = merged(each for each in exchanges if not _is_change(each, servers) and not _is_early(each, calm))
+    last_tries = {each.request.method: each for each in sorted(exchanges, key=_tries) if _is_try(each, subject)}
     often = Counter(event.src + event.method for event in events if event.kind == "request")
     asked = {(each.request.method, repr(each.request.body)): each for each in exchanges if each.request.src == HARNESS}
     known: set[str | tuple[bool, str]] = set()
     for exchange in exchanges:
         request = exchange.request
+        is_hasty = exchange.times >= HASTE * max(exchange.until - request.t, 1.0)
+        if is_below(request) and not is_hasty:
+            if carried(request, subject):
+                yield Line(request.t, 2, describe(exchange, subject))
+            continue
         is_test = request.src == HARNESS
         asks_again = is_test and asked[request.method, repr(request.body)] is not exchange
         weight = _weight(exchange, subject, asks_again, request.src not in servers)
@@ -91,10 +110,58 @@ def _messages(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
             known |= {*values, request.method}
         is_routine = (exchange.times if is_test else often[request.src + request.method]) >= ROUTINE
         is_aside = subject.key != "" and request.src not in servers
-        if exchange.times >= HASTE * max(exchange.until - request.t, 1.0):
+        if is_hasty:
             weight, is_routine = 8, False
+        elif _is_try(exchange, subject):
+            weight = 6 if last_tries[request.method] is exchange else min(weight, 3)
         if weight > 1 or not (is_routine or is_aside):
             yield Line(request.t, weight, describe(exchange, subject))
+
+
+def _is_change(exchange: Exchange, servers: set[str]) -> bool:
+    """Whether the test asked a clerk to do something. The reply to a mere question has fields."""
+    replies = (content(call.reply) for call in exchange.calls if call.reply)
+    is_question = any(not isinstance(reply, NamedMessage) or reply.fields for reply in replies)
+    return exchange.request.src == HARNESS and exchange.request.dst not in servers and not is_question
+
+
+def _is_early(exchange: Exchange, first_fault: float) -> bool:
+    """Whether a request found no link only because the test was still starting the servers."""
+    return exchange.request.t < first_fault and all("no link" in call.fate for call in exchange.calls)
+
+
+def _is_try(exchange: Exchange, subject: Subject) -> bool:
+    """Whether a client sent this request for the operation that got no answer."""
+    waiting = subject.waiting
+    return waiting is not None and exchange.request.src == waiting.src and exchange.until >= waiting.t
+
+
+def _tries(exchange: Exchange) -> tuple[bool, float]:
+    """Order requests by their last time. Repeated ones come last, because a single one may just be on its way."""
+    return exchange.times > 1, exchange.until
+
+
+def _folded(events: Iterable[Event]) -> list[str]:
+    """Return a row that stands for the messages of the layer below, if there are any."""
+    counts = Counter(event.method for event in events if event.kind == "request" and is_below(event))
+    methods = _cut(", ".join(method for method, _ in counts.most_common()), MOST_SAID - 8)
+    return [f"{'':11}(the report has {counts.total()} calls of the layer below: {methods})"] if counts else []
+
+
+def _configurations(events: Sequence[Event]) -> Iterator[Line]:
+    """Yield a line for each configuration that has reached servers. Servers that have made it are left out."""
+    servers = _servers(events)
+    reached: dict[int, list[Sighting]] = {}
+    for each in sightings(events):
+        if each.is_received and each.process in servers:
+            reached.setdefault(each.number, []).append(each)
+    for number, found in reached.items():
+        names = sorted({each.process for each in found})
+        who = " ".join(names) if len(names) <= 3 else f"{len(names)} servers"
+        fields = [*found[0].configuration.fields.items()][1:2]
+        what = "".join(f": {name}={shortened(value, MOST_SAID)}" for name, value in fields)
+        weight = 4 if number > max(reached) - CHANGES else 2
+        yield Line(events[found[0].event].t, weight, f"configuration {number} reaches {who}{what}")
 
 
 def _weight(exchange: Exchange, subject: Subject, asks_again: bool, is_client: bool) -> int:
@@ -127,7 +194,8 @@ def _silence(events: Sequence[Event], end: float) -> Iterator[Line]:
     last = {method: event.t for method, event in latest.items() if not killed[event.src]}
     stopped = {method: time for method, time in last.items() if time <= end - SILENCE}
     if stopped:
-        what = f"no {' and no '.join(stopped)}" if len(stopped) < len(last) else "nothing"
+        own = [method for method in stopped if not is_below(latest[method])] or stopped
+        what = f"no {' and no '.join(own)}" if len(stopped) < len(last) else "nothing"
         yield Line(max(stopped.values()), 10, f"after this, the servers send each other {what}, until {end:.1f} s")
 
 
@@ -136,19 +204,28 @@ def _missing(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
     answer = subject.answer
     if answer is None or answer.kind == "crash" or not (server := _server(events, answer)):
         return
-    sent = {(event.kind, event.id): event.body for event in events if event.kind in ("request", "reply")}
+    sent = {(event.kind, event.id): content(event) for event in events if event.kind in ("request", "reply")}
     came = [sent.get(("request", event.id)) for event in events if event.kind == "arrive" and event.dst == server]
     came += [sent.get(("reply", event.id)) for event in events if event.kind == "return" and event.src == server]
-    received = msgspec.json.encode(came).decode()
+    received = said(came)
     if "…" in received or _is_cut(events):
         return  # the missing part of the trace may have the value
+    names = {event.src for event in events if event.kind == "start"}
     asked = next(event.t for event in events if event.kind == "call" and event.id == answer.id)
     answered = {event.id for event in events if event.kind == "answer" and event.t <= asked}
     written = [event.body.get("value") for event in events if event.kind == "call" and event.id in answered]
     for value in subject.values:
-        encoded = msgspec.json.encode(value).decode()[1:-1]
-        if value in written and encoded not in received and value.encode().hex() not in received:
+        if value in written and not any(_may_have(body, value, subject.key, names) for body in came):
             yield Line(answer.t, 10, f'until then, no message with "{value}" reached {server}')
+
+
+def _may_have(body: Any, value: str, key: str, names: set[str]) -> bool:
+    """Whether a value may be in a message: in a text that is not just the key or a longer name, or in encoded data."""
+    texts = [(field, text) for field, text in scalars(body) if isinstance(text, str)]
+    if any(value.encode().hex() in text for field, text in texts if field == "hex"):
+        return True
+    found = [field for field, text in texts if text == value or (value in text and text not in (*names, key))]
+    return any(value == field != key for field, _ in scalars(body)) or len(found) + found.count(key) > (value == key)
 
 
 def _is_cut(events: Iterable[Event]) -> bool:
@@ -171,9 +248,10 @@ def _servers(events: Iterable[Event]) -> set[str]:
 _FAULTS: Final = {"kill": "is killed", "start": "starts again"}
 
 
-def _faults(events: Sequence[Event]) -> Iterator[Line]:
-    """Yield what the test did to the servers, their links and their disks."""
+def _faults(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
+    """Yield what the test did to the servers, their links and their disks, and to the links of a waiting client."""
     servers = _servers(events)
+    callers = servers | {subject.waiting.src} if subject.waiting else servers
     started: set[str] = set()
     paused: dict[str, float] = {}
     links: dict[tuple[float, str], list[tuple[str, str]]] = {}
@@ -186,7 +264,7 @@ def _faults(events: Sequence[Event]) -> Iterator[Line]:
             yield Line(paused[event.src], 4, f"{event.src} is paused until {event.t:.4f} s")
         elif event.kind == "disk fault":
             yield Line(event.t, 4, f"the disk of {event.src}: {event.text}")
-        elif event.kind in ("cut", "join") and {event.src, event.dst} <= servers:
+        elif event.kind in ("cut", "join") and event.src in callers and event.dst in servers:
             links.setdefault((event.t, event.kind), []).append((event.src, event.dst))
         if event.kind == "start":
             started.add(event.src)
@@ -228,10 +306,9 @@ def _answer(events: Sequence[Event], answer: Event) -> str:
     return f"{answer.src} gets {given}{f' from {server}' if server else ''} for {asked}"
 
 
-def _chosen(lines: Sequence[Line]) -> list[Line]:
+def _chosen(lines: Sequence[Line], room: int) -> list[Line]:
     """Choose the most important lines, and the last ones of those that are equally important."""
     chosen: list[Line] = []
-    room = LINES
     for line in sorted(lines, key=lambda line: (line.weight, line.time), reverse=True):
         room -= len(_rows(line))
         if room < 0:

@@ -4,11 +4,18 @@ import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+import msgspec
+
 from labs.traces.events import Event
 
 LAST_MOMENT: Final = 1.0
 """An answer at most this many seconds before the end of the run may be the one on which the test failed."""
+LONG_WAIT: Final = 5.0
+"""If the message names no client, it may be about an operation that has had no answer for this many seconds."""
 
+_QUOTED: Final = re.compile(
+    r""""[^"\n]*"|(?<!\w)'([^'\n]*)'(?!\w)|[`\u201c\u2018]([^`\u201d\u2019\n]*)[`\u201d\u2019]"""
+)
 _INSTANCE: Final = re.compile(r"\b(?:instance |Status\()(\d+)")
 
 
@@ -23,10 +30,13 @@ class Subject(NamedTuple):
     """The values that were written to this key. Without a key, the values that the message quotes."""
     instance: int | None = None
     """The Paxos instance that the message names."""
+    waiting: Event | None = None
+    """The call of the operation that failed, if it got no answer."""
 
 
 def subject_of(events: Sequence[Event], verdict: Event) -> Subject:
     """Return the subject of the failure that the verdict describes."""
+    verdict = msgspec.structs.replace(verdict, text=_in_double_quotes(verdict.text))
     message = verdict.text
     crash = next((each for each in reversed(events) if each.kind == "crash" and _names(message, each.src)), None)
     operation = None if crash is not None else _operation(events, verdict)
@@ -35,12 +45,27 @@ def subject_of(events: Sequence[Event], verdict: Event) -> Subject:
         writes = (each.body for each in events if each.kind == "call" and each.body["key"] == key)
         values = tuple(dict.fromkeys(body["value"] for body in writes if body.get("value")))
         answer = next((each for each in events if each.kind == "answer" and each.id == operation.id), None)
+        waiting = operation if answer is None else None
         disputed = _disputed(message, key, values)
         is_only_the_answer = answer is not None and disputed == (answer.body,)  # then the other values matter, too
-        return Subject(answer, key, values if is_only_the_answer or not disputed else disputed)
+        return Subject(answer, key, values if is_only_the_answer or not disputed else disputed, None, waiting)
     instance = _INSTANCE.search(message)
-    quoted = () if crash is not None else tuple(dict.fromkeys(re.findall(r'"([^"]*)"', message)))
+    quoted = () if crash is not None else _quoted(message)
     return Subject(crash, "", quoted, int(instance[1]) if instance else None)
+
+
+def _in_double_quotes(message: str) -> str:
+    """Replace all other quotes around values, such as those of `repr`. An apostrophe in a word is no quote."""
+    return _QUOTED.sub(lambda found: found[0] if found.lastindex is None else f'"{found[found.lastindex]}"', message)
+
+
+def _quoted(message: str) -> tuple[str, ...]:
+    """Return the values in quotes. If the message compares many, leave out those that are on both sides."""
+    values = tuple(dict.fromkeys(re.findall(r'"([^"]*)"', message)))
+    sides = re.split(r", (?:expected|but) ", message.partition("\n")[0], maxsplit=1)
+    if len(values) <= 2 or len(sides) < 2:
+        return values
+    return tuple(value for value in values if not all(f'"{value}"' in side for side in sides))
 
 
 def _disputed(message: str, key: str, values: Sequence[str]) -> tuple[str, ...]:
@@ -80,6 +105,13 @@ def _operation(events: Sequence[Event], verdict: Event) -> Event | None:
     answered = {event.id: event.t for event in events if event.kind == "answer"}
     named = [call for call in calls.values() if _names(verdict.text, call.src)] or [
         call for call in calls.values() if f'{call.method.capitalize()}("{call.body["key"]}"' in verdict.text
+    ]
+    named = named or [
+        call
+        for call in calls.values()
+        if call.id not in answered
+        and call.t <= verdict.t - LONG_WAIT
+        and _names(verdict.text, call.method.capitalize())
     ]
     late = [call for call in named if answered.get(call.id, verdict.t) >= verdict.t - LAST_MOMENT]
     return max(late, key=lambda call: (call.id in answered, answered.get(call.id, 0.0)), default=None)

@@ -1,16 +1,10 @@
-"""Describe an event in a few words. The fields of its message have names if the message is official."""
+"""Describe an event in a few words."""
 
-import types
-from collections import Counter
 from collections.abc import Iterator
-from functools import cache
-from typing import Any, Final, NamedTuple, Union, get_args, get_origin, get_type_hints
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from common import protocol
-from common.wire import Record, Reply, Request, reply_type
-from labs.course import Course, inherited_course
 from labs.support.text import visible
 from labs.traces.events import Event, Kind
 
@@ -23,21 +17,6 @@ MESSAGES: Final[tuple[Kind, ...]] = (*TO_CALLEE, *BACK)
 LINKS: Final[tuple[Kind, ...]] = ("cut", "join", "tap", "hold", "release")
 
 
-@cache
-def _requests(chosen: Course) -> dict[str, type[Request[Any]]]:
-    """Return the official requests by name. A name that several labs define is left out, because it is ambiguous."""
-    modules = [lab.load(lab.messages) for lab in chosen.main_labs]
-    own = {each for module in modules for each in _defined_in(module)}
-    counts = Counter(each.__name__ for each in own)
-    others = [each for module in (*chosen.load_modules(), protocol) for each in _defined_in(module)]
-    return {each.__name__: each for each in (*others, *own) if counts[each.__name__] < 2}
-
-
-def _defined_in(module: types.ModuleType) -> list[type[Request[Any]]]:
-    classes = (each for each in vars(module).values() if isinstance(each, type))
-    return [each for each in classes if issubclass(each, Request) and each is not Request]
-
-
 class NamedMessage(NamedTuple):
     """A message, or a record in a message, whose fields have names."""
 
@@ -46,34 +25,23 @@ class NamedMessage(NamedTuple):
     """The value of each field. The key is the field's name, or its position if the name is not known."""
 
 
+class NamedEvent(Event):
+    """An event of a message, with what `naming.named` has found out. It is never saved."""
+
+    content: Any = None
+    """The body, with a `NamedMessage` for each record that was recognised."""
+    below: bool = False
+    """Whether the message belongs to the layer below the lab, such as Paxos below a sharded store."""
+
+
 def content(event: Event) -> Any:
-    """Return an event's body as a `NamedMessage` if it is an official message, otherwise unchanged."""
-    request = _requests(inherited_course()).get(event.method) if event.dst else None
-    if request is not None:
-        return _named(event.body, request if event.kind in TO_CALLEE else reply_type(request))
-    match event.body:
-        case [str(name), *values] if event.kind in BACK and name.isidentifier():  # a reply that begins with its name
-            return NamedMessage(name, dict(enumerate(values)))
-    return event.body
+    """Return an event's body, with the names that are known."""
+    return event.content if isinstance(event, NamedEvent) else event.body
 
 
-def _named(body: Any, hint: Any) -> Any:
-    """Add the field names of this type to a body. A body that does not fit the type, or was cut, stays unchanged."""
-    if not isinstance(body, list):
-        return body
-    if get_origin(hint) in (Union, types.UnionType):
-        fitting = [each for each in get_args(hint) if body and body[0] == each.__name__]
-        return _named(body, fitting[0]) if fitting else body
-    if get_origin(hint) is list:
-        return [_named(each, get_args(hint)[0]) for each in body]
-    if not (isinstance(hint, type) and issubclass(hint, Record)):
-        return body
-    values = body[1:] if issubclass(hint, Reply) else body
-    hints = get_type_hints(hint)
-    if len(values) > len(hint.__struct_fields__) or (issubclass(hint, Reply) and body[:1] != [hint.__name__]):
-        return body
-    pairs = zip(hint.__struct_fields__, values, strict=False)
-    return NamedMessage(hint.__name__, {name: _named(value, hints[name]) for name, value in pairs})
+def is_below(event: Event) -> bool:
+    """Whether an event is about a message of the layer below the lab."""
+    return isinstance(event, NamedEvent) and event.below
 
 
 def scalars(value: Any, name: str | None = None) -> Iterator[tuple[str | None, Any]]:
@@ -131,6 +99,9 @@ def said(value: Any, name: str = "") -> str:
         case list():
             said_ = ", ".join(map(said, value))
             return f"{name}({said_})" if name else f"[{said_}]"
+        case dict():
+            said_ = ",".join(f"{said(key)}:{said(each)}" for key, each in value.items())
+            return f"{name}({{{said_}}})" if name else f"{{{said_}}}"
         case None if name:
             return name
     text = msgspec.json.encode(value).decode()

@@ -24,8 +24,8 @@ def test_the_cause_of_a_failure_can_be_found_by_going_back(mine: Path) -> None:
     done = lab("debug", TEST, "--seed", 1, "--submission", mine, typed=typed, status=0)
     _, failure, last, read, state, links, where = done.stdout.split(" s> ")
     assert 'ck-old: Get("a") is answered: "1"' in failure
-    assert 'pb-1 > ck-old: Value("1") arrives, the reply to Read("a")' in last
-    assert 'pb-1 > ck-old: Value("1") is sent' in read
+    assert 'pb-1 > ck-old: Value(value="1") arrives, the reply to Read(key="a")' in last
+    assert 'pb-1 > ck-old: Value(value="1") is sent' in read
     assert 'replica.view = View(viewnum=2, primary="pb-1", backup="pb-2")' in state
     assert "pb-1 cannot call vs: the links are cut" in links
     assert "in test_old_primary_serves_no_gets: await late_get(" in where

@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from labs.debugger.fields import ITEMS, LINES, fields_of
+from labs.debugger.fields import ITEMS, LINES, fields_of, fields_of_disk
 from labs.debugger.messages import Field, ServerLook
 from labs.debugger.session import differences
 
@@ -172,3 +172,9 @@ def test_differences_contain_new_changed_and_removed_fields() -> None:
     after = ServerLook("a", "echo", "running", [Field("x", "1"), Field("s", "2"), Field("s", "1"), Field("z", "3")])
     assert differences(before, after) == [("s", "1", "2"), ("s (2)", None, "1"), ("z", None, "3"), ("y", "2", None)]
     assert differences(before, before) == []
+
+
+def test_an_encoded_entry_of_a_log_is_decoded() -> None:
+    files = {"entry": msgspec.msgpack.encode([1, ["Put", "k"]]), "other": b"\x92\x01"}
+    ((_, value),) = fields_of_disk(files)
+    assert value == """{"entry": encoded [1, ["Put", "k"]], "other": b'\\x92\\x01'}"""

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import Any
 
+import msgspec
 import pytest
 
 from labs.debugger.divergence import nearest, owner, partings
@@ -133,3 +134,11 @@ def test_sometimes_all_later_choices_must_be_left_out_as_well() -> None:
 
 def test_a_run_that_fails_without_any_choice_has_no_nearest_run() -> None:
     assert nearest([], lambda kept, outcome_only: Recording(Outcome(1, "failed"))) is None
+
+
+def test_a_search_finds_what_is_encoded_in_a_message_even_if_the_line_is_cut() -> None:
+    entry = {"hex": msgspec.msgpack.encode(["x" * 150, ["Reconfigure", 2]]).hex()}
+    run = timeline([call(0.1, "request", "a", "b", 1, method="Accept", body=[entry])])
+    (event,) = run.moments[0].events
+    assert "Reconfigure" not in run.words(event)
+    assert run.mentions(event, "Reconfigure")

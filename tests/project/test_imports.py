@@ -143,7 +143,6 @@ def test_only_the_start_of_a_process_reads_the_course_from_the_environment() -> 
         "worker",
         "dask_cluster",
         "measuring",
-        "wording",
     }
 
 

@@ -425,7 +425,7 @@ def test_a_click_on_a_message_shows_it_with_its_past_and_future(opened: Open) ->
     assert page.evaluate("report.diagram.state.selected") == 4
     told = page.inner_text(".details")
     assert "pb-1 asks vs: Ping" in told
-    assert '["pb-1",1]' in told
+    assert 'Ping(me="pb-1", viewnum=1)' in told
     marks = page.evaluate("[...report.diagram.state.cone]")
     assert [number for number, mark in enumerate(marks) if mark == 1] == [1], (
         "the only earlier event of pb-1 is its start"
@@ -629,3 +629,23 @@ def test_a_command_can_be_copied(browser: Browser, tmp_path: Path) -> None:
     page.wait_for_selector("text=copied")
     assert page.evaluate("navigator.clipboard.readText()") == header.replay
     context.close()
+
+
+def test_the_layer_below_is_folded_and_its_entries_can_be_searched(opened: Open) -> None:
+    shapes = [
+        {"name": "Config", "fields": {"num": "int"}, "tag": "Config"},
+        {"name": "Agree", "fields": {"entry": "any"}, "reply": "any", "below": True},
+    ]
+    entry = {"hex": msgspec.msgpack.encode(["Config", 3]).hex()}
+    found = [Event(0.0, "start", "a", body=shapes), Event(0.0, "start", "b")]
+    for number, (method, body) in enumerate([("Agree", [entry]), ("Pull", [1])], 1):
+        found += [Event(number, "request", "a", "b", number, method, body)]
+        found += [Event(number + 0.5, "arrive", "a", "b", number, method)]
+    page = opened(Header(world="sim", package="lab"), found)
+    assert page.evaluate("report.diagram.painter.drawn.arrows") == 1
+    assert page.evaluate("report.diagram.painter.labelled.filter(([text]) => text === 'configuration 3').length") == 2
+    page.get_by_label("search messages and logs").fill("num=3")
+    assert page.locator(".found").text_content() == "1 match"
+    page.get_by_label("the layer below").check()
+    settle(page)
+    assert page.evaluate("report.diagram.painter.drawn.arrows") == 2

@@ -7,6 +7,7 @@ from echo_lab.roles import Echo, Lend, Relay
 from plays import play
 
 from labs.cluster.stuck import summary
+from labs.simulation.one_run import run
 from labs.simulation.sim_cluster import SimCluster
 
 
@@ -200,3 +201,15 @@ def test_an_operation_without_a_reply_is_reported() -> None:
         await cluster.until(lambda: False, 1.0, "nothing")
 
     assert 'ck-1: get "k", for 1.0 s' in play(scenario).stuck
+
+
+def test_the_report_begins_with_the_line_at_which_a_clerk_waits() -> None:
+    async def scenario(cluster: SimCluster) -> None:
+        await cluster.start("viewserver", "vs")
+        clerk = await cluster.clerk("ck", viewserver="vs")
+        cluster.spawn(clerk.get("k"))
+        await cluster.until(lambda: False, 1.0, "an answer")
+
+    first, where, *_ = summary(run(scenario, "lab1_pbservice", 1).stuck).splitlines()[1:]
+    assert first == "  ck has not answered Get, waiting at"
+    assert where.startswith("    pbservice/clerk.py:")

@@ -5,7 +5,8 @@ from typing import Any
 import pytest
 
 from labs.traces import story
-from labs.traces.events import Event, Header
+from labs.traces.events import HARNESS, Event, Header
+from labs.traces.shapes import Shape
 
 HEADER = Header(world="sim", package="lab1_pbservice")
 STALE = 'Get("a") by ck-2 gave "", expected "new"'
@@ -161,3 +162,52 @@ def test_a_long_story_is_cut() -> None:
     lines = run.told(STALE, 3.1).splitlines()
     assert len(lines) == story.LINES
     assert all(len(line) <= story.WIDTH + 11 for line in lines)
+
+
+@pytest.mark.parametrize("quotes", ['""', "''", "``", "\u201c\u201d"])
+def test_values_count_in_any_quotes(quotes: str) -> None:
+    run = Run("a", "b")
+    run.message(1.0, "a", "b", "Replicate", ["x"])
+    for number in range(30):
+        run.message(2.0 + number / 100, "a", "b", f"Other{number}", [])
+    assert 'Replicate("x")' in run.told(f"a's log doesn't match: b applied {'x'.join(quotes)}", 3.0)
+
+
+def sharded() -> Run:
+    """A run with shapes, in which the test lets a group leave, and the servers agree on much else."""
+    run = Run("pb-1", "pb-2")
+    run.events[0].body = [
+        Shape("Config", {"num": "int", "shards": ["list", "int"]}),
+        Shape("Tell", {"config": 0}, reply="any"),
+        Shape("Agree", {"seq": "int"}, reply="any", below=True),
+    ]
+    run.events += [Event(0.0, "start", name, text="clerk") for name in ("mck", "ck-2")]
+    run.operation(1, 1.0, "ck-1", "put", "1", "1", None)
+    run.message(1.001, "ck-1", "pb-1", "Write", ["1", "1"])
+    run.message(1.5, HARNESS, "mck", "Leave", [100])
+    run.message(1.6, "pb-1", "pb-2", "Tell", [[2, [0] * 10]])
+    for number in range(50):
+        run.message(2.0 + number / 100, "pb-1", "pb-2", "Agree", [number])
+    return run
+
+
+def test_the_story_has_the_changes_and_configurations_and_folds_the_layer_below() -> None:
+    run = sharded()
+    run.operation(2, 3.0, "ck-2", "get", "1", None, "")
+    run.message(3.001, "ck-2", "pb-2", "Read", ["1"])
+    told = run.told('Get("1") by ck-2 gave "", expected "1"', 3.1)
+    assert "the test → mck: Leave(100) → Done()" in told
+    assert "configuration 2 reaches pb-2: shards=[0 (10 times)]" in told
+    assert 'no message with "1" reached pb-2' in told
+    assert told.count("Agree") == 1
+    assert told.endswith("(the report has 50 calls of the layer below: Agree)")
+
+
+def test_the_story_shows_what_a_waiting_client_tries_and_its_links() -> None:
+    run = sharded()
+    run.events += [Event(2.9, "cut", "ck-2", "pb-1"), Event(3.0, "call", "ck-2", id=2, method="get", body={"key": "1"})]
+    for number in range(20):
+        run.message(3.0 + number / 2, "ck-2", "pb-2", "Where", [])
+    told = run.told("Get was not answered within 10 s", 13.0)
+    assert "links cut: ck-2 → pb-1" in told
+    assert "ck-2 → pb-2: Where(), 20 times" in told

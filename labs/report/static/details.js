@@ -17,9 +17,9 @@ export function details(trace, event, cone, go) {
   if (call) parts.push(journey(trace, call, event, go));
   const operation = trace.operations[trace.operation[event]];
   if (operation) parts.push(asked(trace, operation, event, go));
-  if (call && call.request !== event && trace.body[call.request] !== null) parts.push(body("the request", trace.body[call.request]));
-  if (trace.body[event] !== null) parts.push(body(call ? kind === "request" ? "the request" : "the reply" : "", trace.body[event]));
-  else if (kind === "return" && call?.replied >= 0 && trace.body[call.replied] !== null) parts.push(body("the reply", trace.body[call.replied]));
+  if (call && call.request !== event && trace.body[call.request] !== null) parts.push(body("the request", trace, call.request));
+  if (trace.body[event] !== null) parts.push(body(call ? kind === "request" ? "the request" : "the reply" : "", trace, event));
+  else if (kind === "return" && call?.replied >= 0 && trace.body[call.replied] !== null) parts.push(body("the reply", trace, call.replied));
   if (cone) {
     let before = 0, after = 0;
     for (const mark of cone) before += mark === 1, after += mark === 2;
@@ -48,9 +48,11 @@ function asked(trace, operation, event, go) {
       el("button", {type: "button", class: each === event ? "here" : "", onclick: () => go(each)}, said), ` ${trace.t[each].toFixed(4)} s`))));
 }
 
-function body(title, value) {
+function body(title, trace, event) {
+  const value = trace.body[event];
   let text = typeof value === "string" ? JSON.stringify(value) : JSON.stringify(value, null, 1);
   if (Array.isArray(value) && text.length < 400) text = JSON.stringify(value);
+  text = trace.said[event] || text;
   if (text.length > LONGEST) text = `${text.slice(0, LONGEST)}…`;
   return el("div", {class: "body"}, title ? el("h4", {}, title) : "", el("pre", {}, text));
 }

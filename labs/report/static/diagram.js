@@ -104,6 +104,7 @@ export class Diagram {
 
   /** Selects an event by its number. -1 clears the selection. */
   select(event, {centre = true} = {}) {
+    if (this.trace.isFolded(event)) this.fold(false);
     this.state.selected = event;
     this.state.cone = event >= 0 ? this.trace.cone(event) : null;
     if (event >= 0 && centre) this._into(event);
@@ -112,6 +113,14 @@ export class Diagram {
     this.list?.select(event);
     if (event >= 0 && centre) this.list?.centre(event);
     this.options.onSelect(event);
+  }
+
+  /** Leaves out the messages of the layer below the lab, or shows them. */
+  fold(folded) {
+    this.trace.folded = folded;
+    this._grown();
+    this._choices();
+    this._update();
   }
 
   /** Sets the colours: "light", "dark", or null for those of the page or the system. */
@@ -180,7 +189,7 @@ export class Diagram {
 
   /** Returns the times at which the visible messages were sent, in order. */
   _sent() {
-    const {rows} = this.painter, shown = this.trace.arrows.filter((each) => rows[each.from] && rows[each.to]);
+    const {rows} = this.painter, shown = this.trace.arrows.filter((each) => rows[each.from] && rows[each.to] && !this.trace.isFolded(each.first));
     return Float64Array.from(shown, (each) => this.trace.at(each.first, this.logical)).sort();
   }
 
@@ -240,10 +249,12 @@ export class Diagram {
       this._update();
     }});
     this.harnessChoice = el("label", {title: "show the calls that the test itself makes to servers; no fault affects them"}, this.harnessBox, " the test's own calls");
+    this.belowBox = el("input", {type: "checkbox", onchange: () => this.fold(!this.belowBox.checked)});
+    this.belowChoice = el("label", {title: "show the messages of the lab that this one builds on"}, this.belowBox, " the layer below");
     this.failureButton = button("to the failure", "go to the failure (g)", () => this.toFailure());
     return el("div", {class: "toolbar", role: "toolbar", "aria-label": "search, filters and view"},
       search, choose("server", "only this server"), choose("method", "only this method"), choose("group", "only this kind"), key, this.found,
-      el("span", {class: "gap"}), this.harnessChoice,
+      el("span", {class: "gap"}), this.belowChoice, this.harnessChoice,
       el("label", {title: "order events by cause and effect; distances then have no meaning (t)"}, this.timeChoice, " logical time"),
       this.failureButton, button("−", "zoom out (−)", () => this.zoom(1 / STEP)), button("+", "zoom in (+)", () => this.zoom(STEP)),
       button("all", "show the whole run (0)", () => this.fit()), button("?", "keys and signs (?)", () => this._showHelp()));
@@ -400,7 +411,7 @@ export class Diagram {
     const {selected, matches} = this.state, {trace} = this;
     let event = selected < 0 ? this._middle() : selected + by;
     const lane = trace.lane[selected];
-    while (event >= 0 && event < trace.length && ((sameLane && selected >= 0 && trace.lane[event] !== lane) || (matches && !matches[event]))) event += by;
+    while (event >= 0 && event < trace.length && ((sameLane && selected >= 0 && trace.lane[event] !== lane) || (matches ? !matches[event] : trace.isFolded(event)))) event += by;
     if (event >= 0 && event < trace.length) this.select(event);
   }
 
@@ -476,6 +487,8 @@ export class Diagram {
     fill("server", "all processes", trace.lanes.filter((lane) => !lane.isHarness).map((lane) => lane.name));
     fill("method", "all methods", [...trace.methods.keys()].sort());
     fill("group", "all kinds", Object.keys(GROUPS));
+    this.belowChoice.hidden = !trace.below.includes(true);
+    this.belowBox.checked = !trace.folded;
     this.harnessChoice.hidden = !trace.laneOf.has(HARNESS);
     this.failureButton.hidden = !trace.verdict || trace.verdict.status === "passed";
   }
@@ -587,7 +600,7 @@ export class Diagram {
     const {trace} = this, {matches, cone, selected} = this.state, events = [];
     for (let i = 0; i < trace.length; i++) {
       if (this._isHidden(i)) continue;
-      if (i === selected || (this.listed.has(groupOf(KINDS[trace.kind[i]])) && (!matches || matches[i]))) events.push(i);
+      if (i === selected || (this.listed.has(groupOf(KINDS[trace.kind[i]])) && (matches ? matches[i] : !trace.isFolded(i)))) events.push(i);
     }
     this.list.show(trace, events, cone);
   }
@@ -650,6 +663,7 @@ const LEGEND = [
   [(c, p) => arrow(c, p.request, [1.5, 4], "ring"), "a message whose arrival was not recorded"],
   [(c, p) => role(c, p.primary, [0], 6), "thick line: the server believes that it is the primary or leader"],
   [(c, p) => role(c, p.backup, [-2, 2], 1.6), "double line: the server believes that it is the backup"],
+  [(c, p) => flag(c, p.primary), "the process sends or gets this configuration for the first time"],
   [(c, p, patterns) => strip(c, p.cut, patterns.cut), "✂ cut links: the text names the other end"],
   [(c, p, patterns) => strip(c, p.cut, patterns.deaf), "∅ deaf: the server's socket file is deleted, so nobody can call it"],
   [(c, p, patterns) => strip(c, p.cut, patterns.held), "⋯ requests are held back"],
@@ -669,6 +683,12 @@ function role(c, colour, offsets, width) {
     c.lineTo(86, 22 + offset);
   }
   c.stroke();
+}
+
+function flag(c, colour) {
+  c.fillStyle = colour;
+  c.fillRect(30, 12, 2, 20);
+  c.fillText("c3", 36, 22);
 }
 
 function strip(c, colour, pattern) {

@@ -59,6 +59,13 @@ export class Trace {
     this.body = [];
     this.text = [];
     this.texts = [];
+    /** Each request and reply in words, with the names of its fields. Empty if they are not known. */
+    this.said = [];
+    /** Whether an event belongs to the layer below the lab, and whether the picture leaves out this layer. */
+    this.below = [];
+    this.folded = true;
+    /** The events at which a process first sees a configuration. */
+    this.configurations = [];
 
     this.lanes = [];
     this.laneOf = new Map();
@@ -86,7 +93,12 @@ export class Trace {
   append(events) {
     if (Array.isArray(events)) for (const event of events) this._add(event);
     else eachOf(events, (event) => this._add(event));
+    for (const [event, name, number] of events.configurations ?? []) this.configurations.push({event, lane: this.laneOf.get(name), number});
     this._open();
+  }
+
+  isFolded(event) {
+    return this.folded && this.below[event];
   }
 
   /** Returns an event's position on the axis. */
@@ -100,7 +112,7 @@ export class Trace {
 
   // --- building -----------------------------------------------------------------------------------------------------
 
-  _add({t, kind, src = "", dst = "", id = 0, method = "", body = null, text = ""}) {
+  _add({t, kind, src = "", dst = "", id = 0, method = "", body = null, text = "", said = "", below = false}) {
     const number = this.t.length, code = CODE[kind] ?? CODE.note;
     const from = src ? this._lane(src) : -1, to = dst ? this._lane(dst) : -1;
     const lane = NOWHERE.has(code) ? -1 : AT_DESTINATION.has(code) ? to : from;
@@ -110,7 +122,9 @@ export class Trace {
     this.dst.push(to);
     this.lane.push(lane);
     this.method.push(method);
-    this.body.push(body);
+    this.body.push(kind === "start" ? null : body);  // the shapes of the messages are not for people
+    this.said.push(said);
+    this.below.push(below);
     this.text.push(text);
     this.call.push(-1);
     this.operation.push(-1);
@@ -453,7 +467,7 @@ export class Trace {
   describe(event) {
     const kind = KINDS[this.kind[event]], src = this.lanes[this.src[event]]?.name ?? "";
     const dst = this.lanes[this.dst[event]]?.name ?? "", method = this.method[event], text = this.text[event];
-    const body = this.body[event] === null ? "" : ` ${brief(this.body[event])}`;
+    const body = this.body[event] === null ? "" : ` ${this.said[event] ? cut(this.said[event]) : brief(this.body[event])}`;
     switch (kind) {
       case "start": return `starts${text ? ` as ${text}` : ""}`;
       case "serve": return "listens";
@@ -467,7 +481,7 @@ export class Trace {
       case "tap": return text ? `tap on ${src || "all"} → ${dst}: ${text}` : `tap on ${src || "all"} → ${dst} removed`;
       case "hold": return `requests ${src} → ${dst} held`;
       case "release": return `requests ${src} → ${dst} released`;
-      case "request": return `asks ${dst}: ${method}${body}`;
+      case "request": return `asks ${dst}:${this.said[event] ? "" : ` ${method}`}${body}`;
       case "arrive": return `gets ${method} from ${src}`;
       case "reply": return `answers ${src}: ${method}${body || ` ${text}`}`;
       case "return": return `gets the reply of ${dst}: ${method}${body}`;
@@ -491,7 +505,7 @@ export class Trace {
     if (known !== undefined) return known;
     const body = this.body[event];
     const parts = [this.lanes[this.src[event]]?.name ?? "", this.lanes[this.dst[event]]?.name ?? "",
-      KINDS[this.kind[event]], this.method[event], this.text[event], body === null ? "" : JSON.stringify(body)];
+      KINDS[this.kind[event]], this.method[event], this.text[event], this.said[event], body === null ? "" : JSON.stringify(body)];
     return this.texts[event] = parts.join(" ").toLowerCase();
   }
 }
@@ -505,6 +519,7 @@ function eachOf(columns, each) {
     each({
       t: t / columns.scale, kind: columns.kinds[columns.kind[i]], src: names[columns.src[i]], dst: names[columns.dst[i]],
       id: columns.id[i], method: methods[columns.method[i]], body: bodies[columns.body[i]], text: texts[columns.text[i]],
+      said: columns.words?.[columns.said[i]], below: Boolean(columns.below?.[i]),
     });
   }
 }
@@ -585,6 +600,9 @@ export function quoted(value) {
 
 /** Writes a body on one line. */
 export function brief(body) {
-  const text = JSON.stringify(body);
+  return cut(JSON.stringify(body));
+}
+
+function cut(text) {
   return text.length > 200 ? `${text.slice(0, 200)}…` : text;
 }

@@ -71,12 +71,12 @@ export class Plan {
     this.at = at;
     this.from = from;
     this.until = until;
-    this.arrows = new Index(trace.arrows, (each) => at[each.first], (each) => at[each.last < 0 ? each.first : each.last]);
+    this.arrows = new Index(trace.arrows.filter((each) => !trace.isFolded(each.first)), (each) => at[each.first], (each) => at[each.last < 0 ? each.first : each.last]);
     this.operations = new Index(trace.operations, (each) => at[each.call], (each) => (each.answer < 0 ? end : at[each.answer]));
     this.bands = new Index(trace.bands, from, until);
     this.roles = new Index(trace.roles, from, until);
     const points = [];
-    for (let i = 0; i < trace.length; i++) if (POINTS.has(KINDS[trace.kind[i]])) points.push(i);
+    for (let i = 0; i < trace.length; i++) if (POINTS.has(KINDS[trace.kind[i]]) && !trace.isFolded(i)) points.push(i);
     this.points = new Index(points, (i) => at[i], (i) => at[i]);
   }
 }
@@ -172,6 +172,7 @@ export class Painter {
     this._bands();
     this._lines();
     this._roles();
+    this._configurations();
     this._arrows();
     this._operations();
     this._points();
@@ -313,6 +314,21 @@ export class Painter {
       }
       this.strips.push({left, right, top: y - 4, bottom: y + 24, band});
     });
+  }
+
+  /** Draws a flag where a process first sees a configuration. The flag has a label if there is room before the next. */
+  _configurations() {
+    const {context: c, plan, colours, view} = this, next = new Map();
+    c.fillStyle = colours.primary;
+    for (const {event, lane, number} of plan.trace.configurations.toReversed()) {
+      const row = this.rows[lane], x = this.x(plan.at[event]);
+      if (!row || this._isHidden(row) || x > this.width || next.get(lane) <= this.labels) continue;
+      const y = row.line - view.top, left = Math.max(x, this.labels), room = (next.get(lane) ?? this.width) - left - 8;
+      if (x >= this.labels) c.fillRect(x - 1, y - 20, 2, 20);
+      const text = [`configuration ${number}`, `c${number}`].find((each) => each.length * LETTER < room);
+      if (text) this.labelled.push([text, left + 4, y - 10, room, colours.primary, SANS]);
+      next.set(lane, left);
+    }
   }
 
   // --- messages -----------------------------------------------------------------------------------------------------

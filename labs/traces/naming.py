@@ -1,0 +1,183 @@
+"""Give the messages of a trace the names of their fields, and decode the MessagePack inside them."""
+
+import io
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from typing import Any, Final
+
+import msgpack
+import msgspec
+
+from common import protocol
+from labs.course import Course
+from labs.traces.bodies import plain
+from labs.traces.events import HARNESS, Event
+from labs.traces.shapes import Shape, checked, shapes_in
+from labs.traces.wording import NamedEvent, NamedMessage
+
+DEEPEST: Final = 20
+"""Values that are nested more deeply stay as they are."""
+MOST_STEPS: Final = 20_000
+"""Naming one message ends after this many steps. A solution chooses the shapes, so they could take forever."""
+FEWEST_FIELDS: Final = 3
+"""A record without a tag is recognised by the types of its fields only if it has this many, and one is a text."""
+_SIMPLE: Final = {"int": int, "str": str, "bool": bool, "none": type(None)}
+_ARRAYS: Final = (*range(0x90, 0xA0), 0xDC, 0xDD)
+_MAPS: Final = (*range(0x80, 0x90), 0xDE, 0xDF)
+
+
+def named(events: Iterable[Event], course: Course | None = None) -> Iterator[Event]:
+    """Yield the events, and each request and reply as a `NamedEvent`.
+
+    Traces of earlier releases have no shapes. They get those of `common.protocol`, and of the messages of `course`.
+    """
+    namer = None
+    clerks = {HARNESS}
+    for event in events:
+        if event.kind == "start":
+            if event.body is not None and (shapes := checked(event.body)):
+                namer = _Namer(shapes)
+            clerks.update([event.src] * event.text.endswith("clerk"))
+            yield msgspec.structs.replace(event, body=None)
+        elif event.dst and event.method and not isinstance(event, NamedEvent):
+            namer = namer or _Namer(shapes_in([protocol, *(course.load_modules() if course else ())]))
+            below = event.method in namer.below and event.src not in clerks
+            yield NamedEvent(**msgspec.structs.asdict(event), content=namer.content(event), below=below)
+        else:
+            yield event
+
+
+class _Misfit(Exception):
+    """A value does not have the expected type."""
+
+
+class _Namer:
+    """Matches bodies with shapes."""
+
+    def __init__(self, shapes: list[Shape]) -> None:
+        self._shapes = shapes
+        self._requests: dict[str, list[int]] = {}
+        for place, shape in enumerate(shapes):
+            if shape.reply is not None:
+                self._requests.setdefault(shape.name, []).append(place)
+        self.below = {name for name, places in self._requests.items() if all(shapes[at].below for at in places)}
+        self._known: dict[tuple[str, str, bytes], Any] = {}
+        self._steps = 0
+
+    def content(self, event: Event) -> Any:
+        """Return the body of a message, with all names that are certain."""
+        if event.body is None:
+            return None
+        key = event.kind, event.method, msgspec.json.encode(event.body)
+        if key not in self._known:
+            self._steps = 0
+            places = self._requests.get(event.method, [])
+            types = places if event.kind == "request" else [self._shapes[at].reply for at in places]
+            found = self._one_of(event.body, types, 0)
+            self._known[key] = self._without_type(event) if found is None else found
+        return self._known[key]
+
+    def _without_type(self, event: Event) -> Any:
+        match event.body:
+            case [str(name), *values] if (
+                event.kind == "reply" and name.isidentifier()
+            ):  # a `Reply` begins with its name
+                return NamedMessage(name, {at: self._any(each, 0, False) for at, each in enumerate(values)})
+            case list(values):
+                return [self._any(each, 0, False) for each in values]
+        return self._any(event.body, 0, False)
+
+    def _one_of(self, value: Any, types: Iterable[Any], depth: int) -> Any:
+        """Return the value with names. Return None if no type fits, or if several fit that have different names."""
+        found = []
+        for each in types:
+            with suppress(_Misfit):
+                found.append(self._as(value, each, depth))
+        return found[0] if found and all(each == found[0] for each in found) else None
+
+    def _as(self, value: Any, type_: Any, depth: int) -> Any:
+        self._steps += 1
+        if depth > DEEPEST or self._steps > MOST_STEPS:
+            raise _Misfit
+        if _is_cut(value):
+            return value
+        match type_, value:
+            case "any", _:
+                return self._any(value, depth + 1, False)
+            case str(), _ if type(value) is _SIMPLE.get(type_):
+                return value
+            case int(), list() if 0 <= type_ < len(self._shapes):
+                return self._record(value, self._shapes[type_], depth + 1)
+            case ["list", item], list():
+                return [self._as(each, item, depth + 1) for each in value]
+            case ["tuple", *items], list() if len(value) <= len(items):
+                return [self._as(each, item, depth + 1) for each, item in zip(value, items, strict=False)]
+            case ["dict", _, item], dict():
+                return {key: each if key == "…" else self._as(each, item, depth + 1) for key, each in value.items()}
+            case ["or", *types], _:
+                for each in types:
+                    with suppress(_Misfit):
+                        return self._as(value, each, depth + 1)
+        raise _Misfit
+
+    def _record(self, values: list[Any], shape: Shape, depth: int) -> NamedMessage:
+        if shape.tag is not None:
+            if values[:1] != [shape.tag]:
+                raise _Misfit
+            values = values[1:]
+        if len(values) > len(shape.fields):
+            raise _Misfit
+        pairs = zip(shape.fields.items(), values, strict=False)
+        return NamedMessage(shape.name, {name: self._as(value, type_, depth) for (name, type_), value in pairs})
+
+    def _any(self, value: Any, depth: int, was_encoded: bool) -> Any:
+        """Name a value of unknown type. Records are recognised by their tag, or in decoded bytes by their fields."""
+        match value:
+            case _ if depth > DEEPEST or self._steps > MOST_STEPS:
+                return value
+            case {"hex": str(digits)} if len(value) == 1:
+                decoded = decoded_bytes(digits)
+                return value if decoded is None else self._any(decoded, depth + 1, True)
+            case dict():
+                return {key: self._any(each, depth + 1, was_encoded) for key, each in value.items()}
+            case [first, *_]:
+                places = [at for at, shape in enumerate(self._shapes) if isinstance(first, str) and shape.tag == first]
+                if not places and was_encoded and len(value) >= FEWEST_FIELDS and str in map(type, value):
+                    places = [at for at, shape in enumerate(self._shapes) if len(shape.fields) == len(value)]
+                return self._one_of(value, places, depth) or [self._any(each, depth + 1, was_encoded) for each in value]
+        return value
+
+
+def _is_cut(value: Any) -> bool:
+    """Whether this is a note in the place of values that the trace has left out."""
+    return isinstance(value, str) and value.startswith("… (")
+
+
+def decoded_bytes(digits: str) -> Any:
+    """Decode an array or a map of MessagePack from hex digits, which may be cut at "…". None for other bytes."""
+    kept, is_cut, _ = digits.partition("…")
+    with suppress(ValueError, TypeError, msgpack.UnpackException, RecursionError):
+        data = bytes.fromhex(kept[: len(kept) // 2 * 2])
+        unpacker = msgpack.Unpacker(io.BytesIO(data), strict_map_key=False)
+        if data and data[0] in (*_ARRAYS, *_MAPS):
+            value, is_whole = _beginning(unpacker, data)
+            if (not is_whole) if is_cut else (is_whole and unpacker.tell() == len(data)):
+                return plain(value)
+    return None
+
+
+def _beginning(unpacker: msgpack.Unpacker, data: bytes) -> tuple[Any, bool]:
+    """Read the next value as far as the data goes. Also return whether it is complete."""
+    try:
+        first = data[unpacker.tell()]
+        if first not in _ARRAYS and first not in _MAPS:
+            return unpacker.unpack(), True
+        length = unpacker.read_array_header() if first in _ARRAYS else 2 * unpacker.read_map_header()
+    except (IndexError, msgpack.OutOfData):
+        return "… (cut)", False
+    items: list[Any] = []
+    is_whole = True
+    while is_whole and len(items) < length:
+        item, is_whole = _beginning(unpacker, data)
+        items.append(item)
+    return items if first in _ARRAYS else dict(zip(items[::2], [*items[1::2], "… (cut)"], strict=False)), is_whole
