@@ -26,6 +26,8 @@ TESTS: Final = "old_primary_serves_no_gets or get_after_put or basic_fail"
 LIMIT: Final = 300_000
 """The maximum size of a screenshot, in bytes."""
 SIZE: Final = (1280, 860)
+TALL: Final = (1280, 1100)
+"""There is room for the story and all lanes below it."""
 MANY: Final = 100_000
 
 
@@ -111,8 +113,8 @@ def main() -> None:
         real, simulated, many = failing_run(folder, "process"), failing_run(folder, "sim"), made_up_run(folder)
         with chromium() as browser:
             picture(browser, "report-overview.png", simulated)
-            picture(browser, "report-failure.png", real, prepare=the_failure)
-            picture(browser, "report-message-dark.png", simulated, "dark", prepare=the_message)
+            picture(browser, "report-failure.png", real, size=TALL, prepare=the_failure)
+            picture(browser, "report-message-dark.png", simulated, "dark", TALL, the_message)
             picture(browser, "report-phone.png", simulated, "dark", (390, 1100), the_failure)
             picture(browser, "report-many.jpeg", many, prepare=whole_run)
 

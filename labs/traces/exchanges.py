@@ -209,9 +209,8 @@ def _brief(message: Event, most: int, subject: Subject) -> str:
 def shortened(value: Any, most: int, wanted: Sequence[str] = ()) -> str:
     """Write a value in about `most` characters.
 
-    Parts with a `wanted` text come first, and so do fields that may mean yes or no, such as `false` or "ErrWrongGroup".
-    So does a number in the first named field, which is often an instance or a term. The other parts follow in order, as
-    long as they fit.
+    Parts with a `wanted` text come first, then telling fields, and then a number in the first named field, which is
+    often an instance or a term. The other parts follow in order, as long as they fit.
     """
     text = _compact(value)
     parts: list[tuple[str, Any]]
@@ -227,7 +226,7 @@ def shortened(value: Any, most: int, wanted: Sequence[str] = ()) -> str:
         case _:
             return text if len(text) <= MOST_SAID else f"{text[:MOST_SAID]}…"
     first = [at for at, (label, each) in enumerate(parts) if any(said(text) in label + said(each) for text in wanted)]
-    first += [at for at, (_, each) in enumerate(parts) if isinstance(value, NamedMessage) and _is_verdict(each)]
+    first += [at for at, (_, each) in enumerate(parts) if isinstance(value, NamedMessage) and _is_telling(each)]
     first += [0] if isinstance(value, NamedMessage) and parts and parts[0][0] and type(parts[0][1]) is int else []
     room = most - len(form[0])
     kept: dict[int, str] = {}
@@ -249,5 +248,7 @@ def _compact(value: Any) -> str:
     return re.sub(r"(?<=[\[ ])(\d+)(?:, \1\b){4,}", lambda run: f"{run[1]} ({run[0].count(',') + 1} times)", text)
 
 
-def _is_verdict(value: Any) -> bool:
-    return isinstance(value, bool) or (isinstance(value, str) and value.isidentifier() and len(value) <= MOST_REPLIED)
+def _is_telling(value: Any) -> bool:
+    """Whether a field may mean yes or no, such as `false` or "ErrWrongGroup", or is a table that came empty."""
+    is_word = isinstance(value, str) and value.isidentifier() and len(value) <= MOST_REPLIED
+    return is_word or isinstance(value, bool) or value == {}

@@ -173,6 +173,12 @@ def test_values_count_in_any_quotes(quotes: str) -> None:
     assert 'Replicate("x")' in run.told(f"a's log doesn't match: b applied {'x'.join(quotes)}", 3.0)
 
 
+def test_a_shortened_request_keeps_an_empty_table() -> None:
+    run = Run("pb-1", "pb-2")
+    run.message(1.0, "pb-1", "pb-2", "Transfer", [2, {"k": "D"}, list(range(30)), {}])
+    assert ", {}) → Done()" in run.told('gave "D", expected ""', 2.0)
+
+
 def sharded() -> Run:
     """A run with shapes, in which the test lets a group leave, and the servers agree on much else."""
     run = Run("pb-1", "pb-2")
