@@ -25,6 +25,13 @@ course_option = click.option(
     callback=lambda _context, _option, path: choose(path) if path else None,
     help=f"For staff: a course.toml, or the folder of your own lab. You can also set {VARIABLE}.",
 )
+language_option = click.option(
+    "--language",
+    type=click.Choice(["python", "go"]),
+    default="python",
+    show_default=True,
+    help="That of the skeletons.",
+)
 STEPS = "Stop a search after this many steps. Without this option it continues until it has a result."
 
 
@@ -141,7 +148,8 @@ def test(watch: bool, seconds: float | None, **options: Any) -> int:
 @lab.command()
 @click.argument("name", metavar="LAB")
 @click.argument("folder", type=FOLDER, metavar="DIR")
-def new(course: Course, name: str, folder: Path) -> int:
+@language_option
+def new(course: Course, name: str, folder: Path, language: Any) -> int:
     """Make a starting point for a lab: the assignment and a skeleton.
 
     \b
@@ -151,7 +159,7 @@ def new(course: Course, name: str, folder: Path) -> int:
     from labs import starter
     from labs.support.paths import command
 
-    package = starter.new(course, name, folder)
+    package = starter.new(course, name, folder, language)
     click.echo(
         f"Created {package}. Start with {package / 'README.md'}. Then run {command()} test {name} --submission {folder}"
     )
@@ -184,6 +192,7 @@ def new_lab_(folder: Path) -> int:
 @click.option("--seconds", type=click.FloatRange(min=0, min_open=True), help="Their time limit in seconds.")
 @click.option("--reference", multiple=True, metavar="LAB", help="Include the solution of this lab, for the next one.")
 @click.option("--compiled", is_flag=True, help="Include it without its source code.")
+@language_option
 def handout_(
     course: Course,
     folder: Path,
@@ -193,6 +202,7 @@ def handout_(
     seconds: float | None,
     reference: tuple[str, ...],
     compiled: bool,
+    language: Any,
 ) -> int:
     """Make or update a repository for students.
 
@@ -201,6 +211,7 @@ def handout_(
     \b
     lab handout course                              a folder to publish for students
     lab handout course --reference lab2 --compiled  for lab 3, with a lab 2 that works
+    lab handout course --language go                with skeletons in Go
     lab handout course --github --lab lab1          with .github/workflows/classroom.yml
     lab handout staff --gradescope --lab lab1       staff/autograder.zip, to upload to Gradescope
     """
@@ -209,15 +220,24 @@ def handout_(
 
     if gradescope and github:
         raise BadUsage("choose either --gradescope, which is for staff, or --github, which is for students")
+    if reference and language == "go":
+        raise BadUsage("the reference solutions are in Python, so a lab in Go cannot build on them")
     if compiled and (gradescope or not reference):
         raise BadUsage("--compiled is for a --reference in a repository for students")
     if gradescope:
-        click.echo(f"{autograders.gradescope(course, folder, lab, seconds, reference)} is ready for Gradescope")
+        click.echo(
+            f"{autograders.gradescope(course, folder, lab, seconds, reference, language)} is ready for Gradescope"
+        )
         return PASSED
     if not github and (lab or seconds):
         raise BadUsage("--lab and --seconds need --gradescope or --github")
     changes = handout(
-        course, folder, reference, compiled, autograders.github(course, lab, seconds, reference) if github else ""
+        course,
+        folder,
+        reference,
+        compiled,
+        autograders.github(course, lab, seconds, reference, language) if github else "",
+        language,
     )
     changes.show()
     solved = [*(f"{each.name} (a tutorial)" for each in course.labs if each.tutorial), *reference]

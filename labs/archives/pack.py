@@ -1,6 +1,7 @@
 """`lab pack`: make the archive that a student hands in, and read it back with the grader's code."""
 
 import ast
+import os
 import shutil
 import stat
 import time
@@ -11,8 +12,9 @@ from tempfile import TemporaryDirectory
 
 from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused, apart
-from labs.course import Course
+from labs.course import Course, go
 from labs.course.submission import check_offered, commands, packages
+from labs.processes.building import BuildFailed, built, source_names
 from labs.support.paths import short
 from labs.support.usage import FAILED, PASSED, BadUsage
 
@@ -31,10 +33,7 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
         for path in submission.iterdir()
         if not unpacking.LEFT_OUT.search(path.name) and path.resolve() != out.resolve()
     }
-    # We cannot know which files a program in another language needs.
-    parts, warnings = (
-        (names, []) if suite.package in commands(course, submission) else _needed(course, submission, suite.package)
-    )
+    parts, warnings = _parts(course, submission, suite.package, names)
     with TemporaryDirectory() as scratch:
         archive = Path(scratch, out.name)
         files = (item for item in _files(submission, parts) if (submission / item.name).resolve() != out.resolve())
@@ -45,14 +44,33 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
             raise BadUsage(" ".join([*warnings, f"Nothing was packed. The grader would say: {error}"])) from None
         out.parent.mkdir(parents=True, exist_ok=True)
         Path(shutil.copyfile(archive, out.with_name(f".{out.name}.new"))).replace(out)
-    print(f"Packed from {submission}: {', '.join(sorted(parts))}")
-    if others := sorted(name for name in names - parts if not name.startswith(".")):
+    print(f"Packed from {submission}: {', '.join(sorted({os.path.dirname(part) or part for part in parts}))}")
+    if others := sorted(
+        name for name in names - {part.partition("/")[0] for part in parts} if not name.startswith(".")
+    ):
         print(f"Not packed, because {suite.package} does not import them: {', '.join(others)}")
     for warning in warnings:
         print(f"Warning: {warning}")
     advice = "Check the warnings before you hand it in." if warnings else "Hand in this file."
     print(f"The grader can read {out} ({out.stat().st_size:,} bytes). No tests were run. {advice}")
     return FAILED if warnings else PASSED
+
+
+def _parts(course: Course, submission: Path, package: str, names: set[str]) -> tuple[set[str], list[str]]:
+    """Return the files and folders to pack, and warnings. `names` is all that the submission has at its top."""
+    command = commands(course, submission).get(package)
+    if command is None:
+        return _needed(course, submission, package)
+    try:
+        built(command, announce=print)
+    except BuildFailed as error:
+        warnings = [f"{package} would get no points, because {error}"]
+    else:
+        warnings = []
+    if command.kit:
+        return {*map(str, go.own_files(command.kit, submission))}, warnings
+    # We cannot know which files a program in another language needs.
+    return ({*map(str, source_names(command))} if command.build else names), warnings
 
 
 def _files(submission: Path, parts: Iterable[str]) -> Iterator[unpacking.Item]:

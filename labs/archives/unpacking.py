@@ -21,7 +21,7 @@ from typing import IO, Final, NamedTuple, NoReturn
 
 from common import platforms
 from labs.archives.apart import SubmissionRefused, is_fault_of_machine
-from labs.course import Course
+from labs.course import Course, go
 from labs.course.submission import FILE
 from labs.starter.update import HARNESS, LIST
 from labs.support.text import readable, shown_part
@@ -42,7 +42,7 @@ OTHER_ENDINGS: Final = (".rar", ".7z", ".tar.zst")
 """Archives that cannot be unpacked here. They are recognised so that students get a clear message."""
 LEFT_OUT: Final = re.compile(
     r"(^|/)(\.git|\.hg|\.venv|venv|__pycache__|\.mypy_cache|\.idea|__MACOSX|\.DS_Store|\._[^/]*"
-    r"|runs/(latest|\d{8}-\d{6}-\w{4}))(/|$)"
+    r"|\.builds|runs/(latest|\d{8}-\d{6}-\w{4}))(/|$)"
 )
 """Paths that are not part of a student's work."""
 EVERY_PART: Final = ("",)
@@ -392,6 +392,8 @@ def _labs_in(course: Course, tree: Path) -> list[tuple[Path, str]]:
     found = {file.parent: name for file in roles if (name := _own_package(course, file))}
     found |= {file.parents[1]: "" for file in roles if file.parent.name in course.packages}
     found |= {file.parent: "" for file in tree.rglob(FILE)}
+    above = {folder for file in tree.rglob("*.go") for folder in file.parents if folder.is_relative_to(tree)}
+    found |= {folder: "" for folder in above if go.is_root(folder)}
     found = {folder: name for folder, name in found.items() if not (folder / LIST).is_file()}  # official solutions
     ranked = sorted((len(folder.parts), name != "", folder, name) for folder, name in found.items())
     nearest = [each[2:] for each in ranked if each[:2] == ranked[0][:2]]

@@ -297,6 +297,12 @@ class Links(Recording):
         finally:
             self._change(src, dst, tap=tap)
 
+    def _link_from(self, name: str) -> None:
+        """Give a server its links to the others, before its code runs."""
+        for other in self.names:
+            if other != name:
+                self._relink(name, other)
+
     def _relink_all(self, name: str) -> None:
         for other in self.names:
             if other != name:

@@ -3,9 +3,11 @@
 A lab is either a Python package with a `roles.py`, or a command in any language, named in `lab.toml`:
 
     [lab1_pbservice]
-    command = ["node", "main.mjs"]
+    build = ["make"]
+    command = ["./server"]
 
-The servers of a command are started in the submission's folder, as `COMMAND… ROLE NAME NET ARGUMENTS`.
+The servers of a command are started in the submission's folder, as `COMMAND… ROLE NAME NET ARGUMENTS`. If there is a
+`build`, it runs first, in a copy. Solutions for the Go kit (`go`) need no `lab.toml`.
 docs/students/process-contract.md describes what they have to do.
 
 This module only finds and describes a submission. Its code is imported by `common/main.py` in real processes, and by
@@ -22,7 +24,7 @@ from typing import Annotated, Any, Final, NamedTuple
 
 import msgspec
 
-from labs.course import Course, built_in
+from labs.course import Course, built_in, go
 from labs.course.manifest import Lab, course_hint
 from labs.support import paths
 from labs.support.usage import BadUsage
@@ -30,6 +32,8 @@ from labs.support.usage import BadUsage
 FILE: Final = "lab.toml"
 WITHHELD: Final = "LAB_WITHHELD"
 """The environment variable that names the packages which a keeper may import only from the submission."""
+INTERPRETERS: Final = ("bun", "deno", "dotnet", "elixir", "erl", "go", "java", "node", "python3", "ruby")
+"""If a machine lacks one of these, or a compiler, that is no mistake of the submission."""
 LARGEST: Final = 8 * 2**10
 """The maximum length of a `lab.toml`. `tomllib` can take quadratic time: half a minute for a key of 64 KiB."""
 
@@ -40,6 +44,15 @@ class SubmissionCommand(NamedTuple):
     words: tuple[str, ...]
     folder: Path
     """The folder in which the command runs. Relative paths in the command start here."""
+    build: tuple[str, ...] = ()
+    """The command that makes the servers from their source, if any. See `labs.processes.building`."""
+    kit: tuple[Lab, ...] = ()
+    """If the Go kit builds the servers: their lab, and the labs that it builds on."""
+
+    def missing_program(self) -> str:
+        """Return the name of a compiler or an interpreter that this machine lacks, or "" if it lacks none."""
+        needed = [name for name in (*self.build[:1], self.words[0]) if "/" not in name]
+        return next((name for name in needed if shutil.which(name) is None), "")
 
     def line(self, role: str, name: str, net: Path, arguments: dict[str, Any]) -> list[str]:
         """Return the command line of one server."""
@@ -56,6 +69,7 @@ class _Section(msgspec.Struct, forbid_unknown_fields=True):
     """The section of one lab in `lab.toml`."""
 
     command: Annotated[list[_Word], msgspec.Meta(min_length=1)]
+    build: list[_Word] = []
 
 
 def packages(course: Course, folder: Path) -> list[str]:
@@ -89,6 +103,15 @@ def submission_around(course: Course, folder: Path) -> Path | None:
 
 def commands(course: Course, folder: Path) -> dict[str, SubmissionCommand]:
     """Return the labs that a submission starts with a command. Raises `BadUsage` if its `lab.toml` is invalid."""
+    found = {package: _command(course, folder, package, section) for package, section in _sections(folder).items()}
+    for package in course.packages:
+        labs = course.used_labs(package)
+        if package not in found and go.offers(labs[0], folder) and not _is_python(course, folder, package):
+            found[package] = SubmissionCommand(go.COMMAND, folder.absolute(), go.build_words(False), tuple(labs))
+    return found
+
+
+def _sections(folder: Path) -> dict[str, Any]:
     file = folder / FILE
     try:
         if file.exists() and not file.is_file():  # a pipe or a device may never end
@@ -96,14 +119,13 @@ def commands(course: Course, folder: Path) -> dict[str, SubmissionCommand]:
         text = file.read_text(encoding="utf-8-sig")
         if len(text) > LARGEST:
             raise ValueError(f"it has more than {LARGEST:,} characters")
-        sections = tomllib.loads(text)
+        return tomllib.loads(text)
     except FileNotFoundError:
         return {}
     except RecursionError:
         raise BadUsage(f"cannot read {file}: it has too many nested brackets") from None
     except (OSError, ValueError) as error:
         raise BadUsage(f"cannot read {file}: {error}") from None
-    return {package: _command(course, folder, package, section) for package, section in sections.items()}
 
 
 def _command(course: Course, folder: Path, package: str, section: object) -> SubmissionCommand:
@@ -111,21 +133,25 @@ def _command(course: Course, folder: Path, package: str, section: object) -> Sub
     if package not in course.packages:
         raise BadUsage(f"{where}: this is not a lab package. Choose one of {', '.join(course.packages)}.")
     try:
-        words = msgspec.convert(section, _Section).command
+        read = msgspec.convert(section, _Section)
     except msgspec.ValidationError as error:
         raise BadUsage(f'{where}: {error}. Write a list of words, as in command = ["node", "main.mjs"].') from None
     if _is_python(course, folder, package):
         raise BadUsage(f"{where}: there is a command, but also a {package}/roles.py. Remove one of them.")
-    # Search for the program in the same way as when a server starts: a path is relative to the submission, and a name
-    # is searched in PATH.
-    if "/" in words[0] and not _is_inside(Path(words[0]), folder):
-        raise BadUsage(
-            f"{where}: the program {words[0]!r} is outside of the submission: put it inside, or name it without a path"
-        )
-    if shutil.which(folder / words[0] if "/" in words[0] else words[0]) is None:
-        place = f"in {folder}" if "/" in words[0] else "on this machine"
-        raise BadUsage(f"{where}: there is no program {words[0]!r} {place} that can be run")
-    return SubmissionCommand(tuple(words), folder.absolute())
+    # Search for programs in the same way as when they start: a path is relative to the submission, and a name is
+    # searched in PATH.
+    for program in (*read.build[:1], read.command[0]):
+        if "/" in program and not _is_inside(Path(program), folder):
+            raise BadUsage(
+                f"{where}: the program {program!r} is outside of the submission: put it inside, or name it without a "
+                "path"
+            )
+    first = (read.build or read.command)[0]
+    if "/" in first and shutil.which(folder / first) is None:
+        raise BadUsage(f"{where}: there is no program {first!r} in {folder} that can be run")
+    if "/" not in first and not read.build and first not in INTERPRETERS and shutil.which(first) is None:
+        raise BadUsage(f"{where}: there is no program {first!r} on this machine that can be run")
+    return SubmissionCommand(tuple(read.command), folder.absolute(), tuple(read.build))
 
 
 def _is_inside(path: Path, folder: Path) -> bool:
@@ -143,9 +169,10 @@ def check_offered(course: Course, folder: Path, package: str, world: str) -> Non
             f"{package} is not in the submission {folder}, which has only {', '.join(packages(course, folder))}"
         )
     if command is not None and world != "process":
-        raise BadUsage(
-            f"the simulation runs Python only, and {package} in {folder} is a command ({command}): use --world process"
-        )
+        what = "written in Go" if command.kit else f"a command ({command})"
+        raise BadUsage(f"the simulation runs Python only, and {package} in {folder} is {what}: use --world process")
+    if command is not None and (program := command.missing_program()):
+        raise BadUsage(f"{package} in {folder} needs the program {program!r}, which this machine lacks. Install it")
 
 
 def _is_python(course: Course, folder: Path, package: str) -> bool:

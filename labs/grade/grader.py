@@ -20,12 +20,12 @@ from rich.console import Console
 
 from labs.archives import unpacking
 from labs.course import Course
-from labs.course.submission import packages
+from labs.course.submission import FILE, packages
 from labs.course.version import version
 from labs.grade import budget, local, result_files, scale
 from labs.grade.facts import Results, Tested, Work
 from labs.grade.grades import Effort, Grade, is_hidden
-from labs.grade.job import GradingJob, GradingResult, Running
+from labs.grade.job import GradingJob, GradingResult, Running, missing_program
 from labs.grade.journal import GradingStarted, GradingTime, Journal, LimitsChosen, now
 from labs.grade.progress import ProgressTable
 from labs.grade.rules import Ledger, Run, Stage, to_run
@@ -38,6 +38,7 @@ from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
 from labs.scoring.results import Attempt
 from labs.support import space
+from labs.support.text import visible
 from labs.support.usage import BadUsage
 
 WIDTH: Final = 120
@@ -143,6 +144,7 @@ class Grader:
         if self._hidden and self._plan.cluster:
             raise BadUsage("other machines do not have the tests of --tests: grade without --cluster")
         runs = [run for stage in Stage for run in self._due(stage)]
+        self._check_programs(runs)
         tests: Counter[str] = Counter()
         for run in runs:
             tests[run.team[0].id] += len(run.tests)
@@ -159,6 +161,17 @@ class Grader:
         for grade in without_files:
             self._show(grade)
         return [self._measure(shared)] if runs else []
+
+    def _check_programs(self, runs: list[Run]) -> None:
+        """Raise `BadUsage` if this machine lacks a compiler. That must not cost anybody points."""
+        for run in [] if self._plan.cluster else runs:
+            folder = self.folder(run.team[0])
+            if program := missing_program(self._journal.course, folder, run.tests):
+                raise BadUsage(
+                    f"{visible(run.team[0].id)} needs the program {program!r}, which this machine lacks. No test has "
+                    "run. Install it, and run the same command again. If the name is a mistake, correct it in "
+                    f"{folder / FILE}"
+                )
 
     def _due(self, stage: Stage) -> list[Run]:
         """Return the runs of a stage.

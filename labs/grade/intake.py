@@ -18,7 +18,7 @@ from typing import Final
 
 from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused, apart
-from labs.course import Course
+from labs.course import Course, go
 from labs.course.submission import FILE
 from labs.grade import matching
 from labs.grade.downloads import Download
@@ -152,8 +152,10 @@ def _is_submission(course: Course, folder: Path) -> bool:
     submission.
     """
     packages = course.packages
-    if not any(isfile(folder / sign) for sign in (*SIGNS, *(f"{package}/roles.py" for package in packages))):
-        return False
+    signs = (*SIGNS, *(f"{package}/roles.py" for package in packages))
+    if not any(isfile(folder / sign) for sign in signs):
+        others = (path for path in folder.iterdir() if path.name != "src" and not _is_ignored(path.name))
+        return go.is_root(folder) and not any(go.is_root(path) or unpacking.is_archive(path) for path in others)
     others = (path for path in folder.iterdir() if path.name not in {*PARTS, *packages} and not _is_ignored(path.name))
     return not any(map(_has_lab, others))
 
@@ -166,7 +168,7 @@ def _has_lab(path: Path) -> bool:
 
 
 def _may_be_lab(name: str) -> bool:
-    endings = (*unpacking.ENDINGS, *unpacking.OTHER_ENDINGS)
+    endings = (*unpacking.ENDINGS, *unpacking.OTHER_ENDINGS, ".go")
     return name.rpartition("/")[2] in (FILE, "roles.py") or name.lower().endswith(endings)
 
 

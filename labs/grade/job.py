@@ -17,9 +17,9 @@ import msgspec
 from msgspec.structs import replace
 
 from labs.course import Course
-from labs.course.submission import packages
+from labs.course.submission import commands, packages
 from labs.grade.grades import Outcome, TestGrade, points, test_grades
-from labs.processes import files, leftovers, logs, system
+from labs.processes import building, files, leftovers, logs, system
 from labs.runner.options import TestOptions
 from labs.sandbox.layers import FOUND, Findings, Layer, Name
 from labs.sandbox.limits import Limits
@@ -89,6 +89,16 @@ def told(run: Path) -> list[Attempt]:
         return []
 
 
+def missing_program(course: Course, folder: Path, tests: Iterable[Attempt]) -> str:
+    """Return a compiler or an interpreter that these tests of a submission need and this machine lacks, or ""."""
+    try:
+        offered = commands(course, folder)
+    except BadUsage:  # its grade will show this error
+        return ""
+    needed = {suite.package for name in {test.suite for test in tests} if (suite := course.suite_named(name))}
+    return max((offered[package].missing_program() for package in needed & offered.keys()), default="")
+
+
 def _parts(run: Path) -> list[Path]:
     """Return the folder of a run, and the folders in which it was continued after crashes."""
     return [run, *sorted(run.glob(f"{CONTINUED}-*/"))]
@@ -131,7 +141,9 @@ class Running:
         offered = packages(self._course, self._folder)
         missing = [suite for suite in self._course.suites if suite.package not in offered]
         self._absent = {suite.name: f"{suite.package} is not in the submission" for suite in missing}
-        if self._open_tests():
+        if program := missing_program(self._course, self._folder, self.job.tests):
+            self._failed = f"the machine that graded it lacks the program {program!r}"
+        elif self._open_tests():
             self._start()
 
     def _open_tests(self) -> list[str]:
@@ -227,6 +239,7 @@ class Running:
             workers=workers if workers > 1 else 0,
             submission=self._folder,
             out=self._part,
+            builds=self._out.parent / building.FOLDER,
             patience=job.patience,
             sandbox=job.limits is not None,
             limits=None if job.limits is None else str(job.limits),

@@ -20,6 +20,7 @@ from labs.handout.course_files import add_course, place
 from labs.handout.guides import add_guides
 from labs.runner.discovery import check_tests
 from labs.runner.selection import load_course
+from labs.starter import Language
 from labs.starter.update import LIST, Changes, apply, write_list
 from labs.support import paths
 from labs.support.files import all_files, copy, copy_all
@@ -43,7 +44,12 @@ STAFF: Final = ("labs/benchmark", "labs/checking.py", "labs/handout", "labs/mist
 
 
 def handout(
-    course: Course, folder: Path, references: Sequence[str] = (), compiled: bool = False, workflow: str = ""
+    course: Course,
+    folder: Path,
+    references: Sequence[str] = (),
+    compiled: bool = False,
+    workflow: str = "",
+    language: Language = "python",
 ) -> Changes:
     """Make a repository for students in `folder`, or update the one that is already there.
 
@@ -59,7 +65,7 @@ def handout(
             raise BadUsage(f"the solution of {lab.name} is inside {folder}. Move it out before you publish this folder")
     with TemporaryDirectory() as scratch:
         fresh = Path(scratch)
-        build(course, fresh, references, compiled, grading=bool(workflow))
+        build(course, fresh, references, compiled, grading=bool(workflow), language=language)
         if workflow:
             (fresh / WORKFLOW).parent.mkdir(parents=True)
             (fresh / WORKFLOW).write_text(workflow)
@@ -68,12 +74,17 @@ def handout(
 
 
 def build(
-    course: Course, folder: Path, references: Sequence[str] = (), compiled: bool = False, grading: bool = False
+    course: Course,
+    folder: Path,
+    references: Sequence[str] = (),
+    compiled: bool = False,
+    grading: bool = False,
+    language: Language = "python",
 ) -> None:
     """Write all files for students into `folder`. If `grading` is true, add `lab grade`, for an autograder."""
     load_course(course)  # staff should find a mistake in their tests before their students do
     check_tests(course, (file for suite in course.suites for file in suite.files if file.is_file()), strict=True)
-    add_course(course, folder, references, compiled)
+    add_course(course, folder, references, compiled, language)
     copy_all(_harness(course, STAFF if grading else (*STAFF, "labs/grade")), folder)
     add_guides(project_folder(), folder)
     (folder / "lab").chmod(0o755)
@@ -86,7 +97,7 @@ def build(
     first = (course.main_labs or course.labs)[0]
     rows = "\n".join(_row(lab, folder) for lab in sorted(course.labs, key=lambda lab: not lab.tutorial))
     blanks = {"@LABS@": rows, "@LAB@": first.name, "@SUITE@": first.suites[0].name, "@MESSAGES@": _messages(first)}
-    (folder / "README.md").write_text(filled(HERE / "student.md", blanks))
+    (folder / "README.md").write_text(filled(HERE / ("student-go.md" if language == "go" else "student.md"), blanks))
 
 
 def given_code(course: Course) -> list[str]:

@@ -14,6 +14,7 @@ import click
 
 from labs.course import Course
 from labs.handout import HERE, build, filled
+from labs.starter import Language
 from labs.support.files import all_files
 from labs.support.usage import BadUsage
 
@@ -24,11 +25,22 @@ GRADESCOPE_MOST_SECONDS: Final = 2340.0
 OVERTIME: Final = 40.0
 """`run_autograder` stops a `lab grade` that exceeds its time limit by this many seconds."""
 GITHUB_SECONDS: Final = 3000.0
+SETUP_GO: Final = """\
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+"""
 ZIP: Final = "autograder.zip"
 
 
 def gradescope(
-    course: Course, folder: Path, labs: Sequence[str], seconds: float | None, references: Sequence[str] = ()
+    course: Course,
+    folder: Path,
+    labs: Sequence[str],
+    seconds: float | None,
+    references: Sequence[str] = (),
+    language: Language = "python",
 ) -> Path:
     """Make `autograder.zip` in `folder`: Gradescope's two scripts, and the project as students have it.
 
@@ -41,11 +53,12 @@ def gradescope(
         raise BadUsage(f"there is already an {ZIP} in {folder}. Remove it, or choose another folder")
     with TemporaryDirectory() as scratch:
         project = Path(scratch, "project")
-        build(course, project, references, grading=True)
+        build(course, project, references, grading=True, language=language)
         seconds = _fit_gradescope(seconds or GRADESCOPE_SECONDS)
         told = {
             "@OPTIONS@": _options(labs, references),
             "@SECONDS@": f"{seconds:g}",
+            "@LANGUAGE@": language,
             "@DEADLINE@": str(math.ceil(seconds + OVERTIME)),
         }
         folder.mkdir(parents=True, exist_ok=True)
@@ -58,7 +71,13 @@ def gradescope(
     return file
 
 
-def github(course: Course, labs: Sequence[str], seconds: float | None, references: Sequence[str] = ()) -> str:
+def github(
+    course: Course,
+    labs: Sequence[str],
+    seconds: float | None,
+    references: Sequence[str] = (),
+    language: Language = "python",
+) -> str:
     """Return the workflow for a repository for students. Raises `BadUsage`."""
     _check(course, labs)
     seconds = seconds or GITHUB_SECONDS
@@ -66,6 +85,7 @@ def github(course: Course, labs: Sequence[str], seconds: float | None, reference
         "@OPTIONS@": _options(labs, references),
         "@SECONDS@": f"{seconds:g}",
         "@MINUTES@": f"{min(seconds / 60 + 10, 360):.0f}",  # GitHub allows six hours
+        "# @GO@\n": SETUP_GO * (language == "go"),
         "@PYTHON@": f"{sys.version_info.major}.{sys.version_info.minor}",  # a compiled reference needs this version
     }
     return filled(HERE / "github" / "classroom.yml", told)

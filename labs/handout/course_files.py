@@ -19,6 +19,7 @@ from labs.handout.guides import for_handout
 from labs.runner.discovery import graded_items
 from labs.runner.selection import course_tests
 from labs.scoring.results import rounded
+from labs.starter import Language
 from labs.support.files import copy, copy_all, matching
 from labs.support.usage import BadUsage
 
@@ -30,7 +31,7 @@ if sys.version_info[:2] != ({0}, {1}):
 """
 
 
-def add_course(course: Course, folder: Path, references: Sequence[str], compiled: bool) -> None:
+def add_course(course: Course, folder: Path, references: Sequence[str], compiled: bool, language: Language) -> None:
     """Add the course's settings and labs, and the solutions of the labs in `references`. Raises `BadUsage`."""
     needed = dict.fromkeys(each for lab in course.labs for each in course.used_labs(lab.package))
     useful = sorted({name for lab in needed for name in lab.builds_on})
@@ -45,10 +46,11 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
             _add_tutorial(lab, start, folder / place(lab))
             continue
         copy_all(start, folder / place(lab) / "start" / lab.package)  # for `lab new`
+        copy_all(matching(lab.folder / "go"), folder / place(lab) / "go")
         if lab.name in references:
             _add_solution(course, lab, folder / lab.package, compiled)
         else:
-            copy_all(start, folder / "mine" / lab.package)
+            copy_all(starter.files_for(course, lab, language), folder / "mine")
         _state_points(course, lab, [folder / home / lab.package for home in (f"{place(lab)}/start", "mine", ".")])
     for page in (page for top in ("mine", "tests", "examples") for page in folder.glob(f"{top}/**/*.md")):
         page.write_bytes(

@@ -24,6 +24,7 @@ from labs.live.scripts import ScriptFailed
 from labs.live.session_commands import experiments, help_, until_answered, wait
 from labs.live.terminal import ask
 from labs.processes import leftovers
+from labs.processes.building import built
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import Keepers
 from labs.prompt.loop import show
@@ -70,6 +71,7 @@ def run(options: UpOptions) -> int:
     if options.submission is not None:
         check_offered(options.course, options.submission, package, "process")
         program = commands(options.course, options.submission).get(package)
+        program = program and built(program, announce=show)
     if options.script is not None and not options.script.is_file():
         raise BadUsage(f"there is no script {options.script}")
     run = Run.begin(None if options.out is None else str(options.out))

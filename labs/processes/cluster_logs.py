@@ -24,7 +24,8 @@ MAX_TAIL: Final = 65_536
 MAX_LINE: Final = 1000
 """The maximum length of each line. Only the end of a longer line is shown."""
 _ERROR: Final = re.compile(
-    r"^(?:Traceback \(most recent call last\)|common\.mistakes\.Mistake|Current thread .*|\w+ cannot be imported):?",
+    r"^(?:Traceback \(most recent call last\)|common\.mistakes\.Mistake|Current thread .*|\w+ cannot be imported"
+    r"|panic: |fatal error: |WARNING: DATA RACE):?",
     re.MULTILINE,
 )
 """Matches the beginning of an error message in the log of a stopped server."""

@@ -1,11 +1,12 @@
 """The interface through which the runner starts servers. `labs.sandbox` has the other implementation."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from labs.course import Course
 from labs.course.submission import SubmissionCommand, lent_labs
+from labs.processes.building import execute_plainly
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import Keepers, ServerStarter
 
@@ -36,6 +37,10 @@ class Launcher:
             return ServerStarter(package, run, folders, command=command, withheld=set(course.packages) - set(lent))
 
         self.keepers = Keepers(run, starter)
+
+    def execute_build(self, words: Sequence[str], folder: Path, environment: Mapping[str, str]) -> tuple[int, str]:
+        """Run the build of a submission, as `building.Execute` describes."""
+        return execute_plainly(words, folder, environment)
 
     def original_paths(self, text: str) -> str:
         """If servers run copies of the user's files, replace the paths of these copies in `text`."""

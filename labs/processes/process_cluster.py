@@ -273,6 +273,7 @@ class ProcessCluster(Cluster):
         await self.prepare()  # after this, nothing waits between the next check and the start
         self.record("start", name, text=server.role)
         self._check_not_over(name)
+        self._link_from(name)
         server.process = process = await self._keeper.start(
             server.role, name, server.arguments, self.net, self._logs.files[name]
         )

@@ -34,7 +34,8 @@ class GradedItem:
         """Return the command that repeats a run."""
         file = shlex.quote(short(self.file))
         where = f"{file}::{self.name}" if self.is_own() else f"{self.suite.name} -k {self.name}"
-        return f"{command()} test {where} --world {world} {_again(options, seed, 'sandbox', 'limits', 'reference')}"
+        again = _again(options, seed, "sandbox", "limits", "reference", "race")
+        return f"{command()} test {where} --world {world} {again}"
 
     def debug(self, options: TestOptions, seed: int) -> str:
         """Return the command that steps through a run. Empty for a user's own test, which `lab debug` cannot find."""

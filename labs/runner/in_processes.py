@@ -14,7 +14,8 @@ from common.snapshot import Snapshot
 from labs import linearizability
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, stuck
 from labs.cluster.grading import Inconclusive, NoStart, play
-from labs.course.submission import commands, module_path
+from labs.course.submission import SubmissionCommand, commands, module_path
+from labs.processes.building import BuildFailed, NotBuilt, built
 from labs.processes.busyness import Watch, wait_for_ports, wait_for_tcp_memory
 from labs.processes.interruption import run
 from labs.processes.launcher import Launcher
@@ -79,6 +80,9 @@ class ProcessRunner:
         """How many more bytes of files this runner may keep."""
         self._turns = turns
         self._launcher = launcher
+        self._programs: dict[str, SubmissionCommand | None] = {}
+        """The command of each lab so far, or None if the lab is in Python."""
+        self._not_built: NotBuilt | None = None
         if options.show_output:
             os.environ[STAMP_OUTPUT] = "1"
 
@@ -91,6 +95,14 @@ class ProcessRunner:
 
     def run(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
         """Run the test once. With `--until-confident`, repeat it until it is clear whether it passes reliably."""
+        try:
+            self._build(item.suite.package)
+        except (BuildFailed, NotBuilt) as error:
+            failure = Failure(str(error), seed, item.replay(self.options, "process", seed), str(folder))
+            if isinstance(error, NotBuilt):
+                return WorldReport("inconclusive", 1, [], failure, undecided=1)
+            failure.cause = "not loaded"
+            return WorldReport("failed", 1, [seed], failure)
         report = self._conclusively(item, seed, folder)
         if not self.options.until_confident:
             return report
@@ -103,6 +115,21 @@ class ProcessRunner:
                     break
                 report.add(self._conclusively(item, seed + report.runs, folder / str(report.runs + 1)))
         return report
+
+    def _build(self, package: str) -> None:
+        """Find the command of a lab, and build it if necessary. Raises `BuildFailed` and `NotBuilt`."""
+        if self._not_built:
+            raise self._not_built
+        options, launcher = self.options, self._launcher
+        if package not in self._programs:
+            command = commands(options.course, options.submission).get(package) if options.submission else None
+            try:
+                self._programs[package] = command and built(
+                    command, options.builds, options.race, launcher.execute_build, launcher.keepers.run
+                )
+            except NotBuilt as error:  # it may have taken long
+                self._not_built = error
+                raise
 
     def _conclusively(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
         """Run the test once. If it fails on a busy machine, repeat it `PROOF` times, while no other test runs."""
@@ -164,9 +191,7 @@ class ProcessRunner:
     async def _live(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
         """Run the test in a new cluster, and record it. If it does not pass, write the reason into `failure`."""
         package = item.suite.package
-        program = (
-            commands(self.options.course, self.options.submission).get(package) if self.options.submission else None
-        )
+        program = self._programs[package]
         keeper = self._launcher.keepers.get(
             package, module_path(self.options.course, self.options.submission, package), program
         )

@@ -161,6 +161,14 @@ class TestOptions:
         metavar="NAME=SIZE,...",
         help="Limits for servers in the sandbox, such as memory=1GiB,processes=100. Also files, disk, output.",
     )
+    race: bool = _option(
+        "--race",
+        default=False,
+        is_flag=True,
+        help="Build a solution in Go with the race detector. A race fails the test.",
+    )
+    builds: Path | None = _option("--builds", type=FOLDER, metavar="DIR", hidden=True)
+    """The folder for builds. In grading, each submission has its own."""
     reference: str | None = _option(
         "--reference",
         type=_BaseLabs(),
@@ -212,6 +220,8 @@ class TestOptions:
             raise BadUsage("--coverage is for the simulation: add --world sim")
         if self.sandbox and self.world != "process":
             raise BadUsage("--sandbox works only with real processes: use --world process")
+        if self.race and self.sandbox:
+            raise BadUsage("the race detector needs more memory than the sandbox gives: leave out --sandbox")
         if self.limits is not None and not self.sandbox:
             raise BadUsage("--limits works only in the sandbox: add --sandbox")
         if self.reference is not None and self.world != "process":

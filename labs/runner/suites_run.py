@@ -15,8 +15,9 @@ import pytest
 from labs.course import Course
 from labs.course.manifest import MANIFEST, Suite
 from labs.course.submission import FILE as LAB_TOML
-from labs.course.submission import check_offered, module_path, packages
+from labs.course.submission import check_offered, commands, module_path, packages
 from labs.processes import quota
+from labs.processes.building import BuildFailed, built
 from labs.runner.discovery import check_tests, items_called, read_tests, remark
 from labs.runner.display import Reporter, Simplify, Terminal
 from labs.runner.options import OWN_CODE, TestOptions
@@ -38,6 +39,7 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     suites, files = _find(options)
     _check_outputs(options)
     expected = _list(options, files)
+    _build_ahead(options, suites)
     workers = _workers(options, len(expected))
     prompt = _prompt(options, len(expected))
     if in_editor():  # it would stop at its breakpoints in each run of the search
@@ -70,6 +72,17 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     if reporter.interrupted:
         return INTERRUPTED
     return FAILED if reporter.problems else _status(results, code)
+
+
+def _build_ahead(options: TestOptions, suites: list[Suite]) -> None:
+    """Build what the tests need, and tell the user. Each test reports a build that fails. Raises `BadUsage`."""
+    offered = commands(options.course, options.submission) if options.submission else {}
+    needed = [offered[package] for package in dict.fromkeys(suite.package for suite in suites) if package in offered]
+    if options.race and not any(each.kit for each in needed):
+        raise BadUsage(f"--race is for solutions with the Go kit. Otherwise, add it to `build` in {LAB_TOML}")
+    for each in [] if options.sandbox else needed:
+        with suppress(BuildFailed):
+            built(each, options.builds, options.race, announce=partial(print, file=sys.stderr))
 
 
 def _whole_labs(course: Course, files: list[str]) -> set[str]:

@@ -60,6 +60,8 @@ class SandboxSettings(msgspec.Struct, frozen=True):
     """The files with the official messages of the lab. The servers get copies."""
     builds_on: tuple[str, ...] = ()
     """The packages of other labs that the lab imports."""
+    builds: bool = False
+    """Whether the process is a build, and no server."""
 
 
 class Unconfined(Exception):
@@ -92,7 +94,9 @@ def start(plan: SandboxSettings, place: Place, body: Callable[[], NoReturn]) -> 
 
     The child has its own session, and dies with this process. Raises `Unconfined`.
     """
-    if "calls" in plan.layers:  # all children inherit the parsed table of calls, and those with the id 1 the filter
+    if (
+        "calls" in plan.layers and not plan.builds
+    ):  # all children inherit the parsed table of calls, and those with the id 1 the filter
         seccomp.program("links" in plan.layers, 1)
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     keeper = os.getpid()
@@ -145,14 +149,14 @@ def _live(
         with contextlib.suppress(OSError):
             kernel.prctl(kernel.PR_SET_THP_DISABLE, 1)  # a part of a large page would keep all of it in memory
         if "landlock" in plan.layers:
-            landlock.restrict([*plan.readable, *PROC], [str(place.folder)], DEVICES, PACKAGES)
+            landlock.restrict([*plan.readable, *PROC], [str(place.folder)], DEVICES, PACKAGES, plan.builds)
         _limit(plan.limits, place.user)
         _become_nobody(plan, place.user)
         os.environ.update(HOME=str(place.folder), TMPDIR=str(place.folder))
         if "processes" not in plan.layers:
             system.become_subreaper()  # adopt orphans, so that the keeper inherits them when we die
         system.die_with_parent(0 if "processes" in plan.layers else parent)  # a parent outside the namespace has pid 0
-        listener = seccomp.install(ask="links" in plan.layers) if "calls" in plan.layers else None
+        listener = _filter_calls(plan)
         # If the keeper has died, these calls fail, and the new process ends.
         keeper.send(f"{CONFINED}{'' if listener is None else listener}".encode())
         if not keeper.recv(2):
@@ -171,6 +175,15 @@ def _live(
     finally:
         sys.stderr.flush()
         os._exit(1)
+
+
+def _filter_calls(plan: SandboxSettings) -> int | None:
+    """Apply the layers "calls" and "links". Return the listener, if there is one."""
+    if "calls" in plan.layers and plan.builds:
+        seccomp.load(seccomp.program_for_builds())
+    elif "calls" in plan.layers:
+        return seccomp.install(ask="links" in plan.layers)
+    return None
 
 
 def _die_first() -> None:

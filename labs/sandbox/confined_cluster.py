@@ -43,6 +43,7 @@ class ConfinedServer(Server):
         """The address in each of its link files."""
         self.taps: set[links.Endpoint] = set()
         """The addresses of the taps on its links."""
+        self.has_folder = False
         self.meter = Meter()
         """The latest measurement of its resources."""
 
@@ -80,6 +81,7 @@ class ConfinedCluster(ProcessCluster):
         self._servers[name].linked.clear()
         # Servers can delay this, so the keeper must not do it: it has to be able to pause them.
         (self.net / name).mkdir(0o700, exist_ok=True)
+        self._servers[name].has_folder = True
         await super()._launch(name)
 
     def _ended(self, name: str, process: ServerProcess) -> None:
@@ -154,7 +156,7 @@ class ConfinedCluster(ProcessCluster):
         `src` can change this file. That does no harm, because its gate allows only the connections to its own taps.
         """
         server = self._servers.get(src)
-        if server is None or server.process is None:  # its links are written when it has started
+        if server is None or not server.has_folder:  # its links are written just before it starts
             return
         target = self._target(src, dst)
         if target == server.linked.get(dst):

@@ -1,13 +1,25 @@
 """The runner's way into the sandbox."""
 
+import os
+import subprocess
+import sys
+from collections.abc import Mapping, Sequence
 from functools import partial
+from pathlib import Path
+from tempfile import gettempdir
+
+import msgspec
 
 from labs.course import Course
+from labs.processes.building import NOT_FOUND, NotBuilt
 from labs.processes.launcher import Launcher
 from labs.processes.servers import Keepers
+from labs.sandbox import confined_build
 from labs.sandbox.confined_cluster import ConfinedCluster
 from labs.sandbox.confined_starter import ConfinedStarter
-from labs.sandbox.plan import Sandbox, original_paths
+from labs.sandbox.plan import Sandbox, harmless, original_paths
+from labs.support.paths import python_path
+from labs.support.text import printable
 
 
 class ConfinedLauncher(Launcher):
@@ -23,5 +35,37 @@ class ConfinedLauncher(Launcher):
         self.shares_ports = not sandbox.has("network")
         self.shares_disk = sandbox.disk is None
 
+    def execute_build(self, words: Sequence[str], folder: Path, environment: Mapping[str, str]) -> tuple[int, str]:
+        installation = _go_installation() if words[0] == "go" else None
+        if installation is not None:
+            words, environment = (
+                [str(installation / "bin/go"), *words[1:]],
+                {**environment, "GOROOT": str(installation)},
+            )
+        settings = msgspec.json.encode(self.sandbox.plan_for_build(words[0], installation))
+        ours = {"LAB_RUN": self.keepers.run, "PYTHONPATH": python_path(), "TMPDIR": gettempdir()}
+        done = subprocess.run(
+            [sys.executable, "-P", "-m", confined_build.__name__, settings, folder, *words],
+            env={**harmless(os.environ), **environment, **ours, "PYTHONUTF8": "1"},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            check=False,
+        )
+        output = (done.stdout + done.stderr).decode(errors="replace")
+        if done.returncode not in (0, 1, NOT_FOUND) or done.stderr:
+            raise NotBuilt(f"this machine could not carry out the build:\n{printable(output.strip())}")
+        return done.returncode, output
+
     def original_paths(self, text: str) -> str:
         return original_paths(text)
+
+
+def _go_installation() -> Path:
+    """Return the folder in which Go is installed. The `go` in PATH may be a link or a script. Raises `NotBuilt`."""
+    environment = {**os.environ, "GOTOOLCHAIN": "local"}
+    found = subprocess.run(
+        ["go", "env", "GOROOT"], cwd="/", env=environment, capture_output=True, text=True, check=False
+    )
+    if found.returncode or not found.stdout.strip():
+        raise NotBuilt(f"`go env GOROOT` does not work on this machine: {found.stderr.strip()}")
+    return Path(found.stdout.strip()).resolve()

@@ -45,12 +45,16 @@ def _all_rights(version: int) -> int:
 
 
 def restrict(
-    readable: Iterable[str], writable: Iterable[str], devices: Iterable[str] = (), listable: Iterable[str] = ()
+    readable: Iterable[str],
+    writable: Iterable[str],
+    devices: Iterable[str] = (),
+    listable: Iterable[str] = (),
+    builds: bool = False,
 ) -> None:
     """Let this process read only the paths in `readable` and `writable`, and change only those in `writable`.
 
     It cannot run the programs in `writable`, nor delete or move folders there. A deleted folder keeps its disk space as
-    long as a file below it is open, and the harness cannot measure this space.
+    long as a file below it is open, and the harness cannot measure this space. Only `builds` may do this.
 
     `devices` can be read and written, but not created. In `listable` folders, the process can see the names of all
     files. Missing files are ignored. The process must have `PR_SET_NO_NEW_PRIVS`. If the kernel supports it, the
@@ -66,7 +70,9 @@ def restrict(
         for path in readable:
             _allow(ruleset, path, READ & rights)
         for path in writable:
-            _allow(ruleset, path, rights & ~(EXECUTE | REMOVE_DIR | MAKE_CHAR | MAKE_BLOCK | IOCTL_DEV))
+            _allow(
+                ruleset, path, rights & ~(MAKE_CHAR | MAKE_BLOCK | IOCTL_DEV | (0 if builds else EXECUTE | REMOVE_DIR))
+            )
         for path in devices:
             _allow(ruleset, path, READ_FILE | WRITE_FILE)
         for path in listable:

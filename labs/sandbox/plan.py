@@ -171,13 +171,26 @@ class Sandbox(msgspec.Struct, frozen=True):
         lent = [lab.solution / lab.package for lab in lent_labs(course, package, folders, self.lends)] if labs else []
         solutions = [str(folder) for folder in lent if folder.is_dir()]
         messages = [str(file) for lab in reversed(labs) if (file := lab.file(lab.messages))]
+        paths = self._readable(None if command is None else _program(command.words[0]))
+        return SandboxSettings(self._active, self.limits, paths, solutions, messages, course.borrows(package))
+
+    def plan_for_build(self, program: str, installation: Path | None) -> SandboxSettings:
+        """Return the settings for a build. It may read all of the compiler's `installation`, if that is known."""
+        needed = [installation] if installation else _program(program)
+        return SandboxSettings(self._active, self.limits, self._readable(needed), [], builds=True)
+
+    @property
+    def _active(self) -> list[Name]:
+        return [layer.name for layer in self.layers if layer.works]
+
+    def _readable(self, program: list[Path] | None) -> list[str]:
+        """Return the files and folders that a process may read: a server in Python, or a program with these files."""
         paths = list(readable(self.other_labs))
         java = (folder for pattern in JAVA_SETTINGS for folder in Path("/etc").glob(pattern))
-        for path in [] if command is None else _without_ours([*_program(command), *java], self.other_labs):
+        for path in [] if program is None else _without_ours([*program, *java], self.other_labs):
             if not any(path.is_relative_to(each) for each in paths):
                 paths.append(path)
-        layers = [layer.name for layer in self.layers if layer.works]
-        return SandboxSettings(layers, self.limits, [*map(str, paths)], solutions, messages, course.borrows(package))
+        return [*map(str, paths)]
 
     def has(self, name: Name) -> bool:
         """Whether a layer is active."""
@@ -267,13 +280,13 @@ def _without(path: Path, hidden: list[Path]) -> Iterator[Path]:
             yield from _without(part, hidden)
 
 
-def _program(command: SubmissionCommand) -> list[Path]:
-    """Return the files of the command's program. Files in the submission are left out, because they are copied with it.
+def _program(name: str) -> list[Path]:
+    """Return the files of a command's program. Files in the submission are left out, because they are copied with it.
 
     If the program is in a folder `bin`, its libraries are in other folders next to `bin`. Only folders with the usual
     names are returned, because private files of the user may also be there.
     """
-    found = None if "/" in command.words[0] else shutil.which(command.words[0])
+    found = None if "/" in name else shutil.which(name)
     if found is None:
         return []
     program = Path(found).resolve()

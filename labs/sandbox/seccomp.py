@@ -70,6 +70,10 @@ NUMBER_AT, ARCHITECTURE_AT, ARGUMENTS_AT = 0, 4, 16
 NOT_FOR_THREADS: Final = 0xFE82F000
 """The flags of `clone` that no usual thread needs. They create namespaces, for example. With CLONE_VFORK, a thread
 could wait in the kernel for as long as it likes, and keep a signal that should pause the server."""
+FOR_PROCESSES: Final = 0x00004000
+"""The flag CLONE_VFORK, with which most programs start others."""
+LOCKS: Final = (6, 7, 37, 38)
+"""The commands of `fcntl` that lock a file."""
 THREAD: Final = 0x00010000 | 0x00000400
 """These flags of `clone` create a thread, not a process, and let it share the table of open files. With a table of its
 own, a thread could hide files from us."""
@@ -266,6 +270,20 @@ def program(ask: bool, process: int) -> bytes:
         last = step(RETURN, ASK) if ask and name in ASKED else ALLOWED
         steps.append(on(number, *conditions.get(name, ()), last))
     return b"".join([*steps, refuse(errno.ENOSYS)])
+
+
+def program_for_builds() -> bytes:
+    """Return the filter for a build. It may start processes, but has no sockets. Its signals and locks do nothing."""
+    conditions = {
+        name: each for name, each in _conditions(0).items() if name not in ("fork", "vfork", "mmap", "madvise")
+    }
+    conditions |= {name: [NOTHING] for name in ("kill", "tgkill", "flock")}
+    conditions |= {"clone": without(0, NOT_FOR_THREADS & ~FOR_PROCESSES), "socket": [refuse(errno.EACCES)]}
+    conditions["fcntl"] = [*(each for lock in LOCKS for each in _if_equal(1, lock, [NOTHING])), *conditions["fcntl"]]
+    calls = (
+        on(number, *conditions.get(name, ()), ALLOWED) for name, number in system_calls.allowed_for_builds().items()
+    )
+    return b"".join([*begin(), *calls, refuse(errno.ENOSYS)])
 
 
 def load(code: bytes, flags: int = 0) -> int:

@@ -53,6 +53,12 @@ the process itself:
     uname 63 160, getrandom 318 278
 """
 """The name of each call, and its numbers on x86_64 and on aarch64. Some calls exist only on x86_64."""
+FOR_BUILDS: Final = """
+    chmod 90 -, fchmod 91 52, fchmodat 268 53, umask 95 166, utimensat 280 88, flock 73 32, statfs 137 43,
+    fstatfs 138 44, truncate 76 45, symlink 88 -, symlinkat 266 36, link 86 -, linkat 265 37, mremap 25 216,
+    setpgid 109 154, getpriority 140 141
+"""
+"""The calls that a build may make in addition."""
 ONLY_OURS: Final = "capset 126 91, seccomp 317 277"
 """The harness needs these calls to confine a server. The server itself may not make them."""
 MACHINES: Final = ("x86_64", "aarch64")
@@ -61,6 +67,11 @@ MACHINES: Final = ("x86_64", "aarch64")
 def allowed() -> dict[str, int]:
     """Return the number of each allowed call on this machine. Raises `OSError` if we do not know its architecture."""
     return _numbers(ALLOWED)
+
+
+def allowed_for_builds() -> dict[str, int]:
+    """Like `allowed`, for a build."""
+    return allowed() | _numbers(FOR_BUILDS)
 
 
 def number_of(name: str) -> int:

@@ -310,7 +310,7 @@ class Network:
         link = self.links.get((src.name, dst))
         if link is None:
             check_name(dst)
-        if link is None or not link.up or src.handlers is None:  # a process gets its links when it serves
+        if link is None or not link.up:
             self.fail(call, "there is no link")
             return call
         if link.tap is not None:

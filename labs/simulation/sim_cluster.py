@@ -143,6 +143,7 @@ class SimCluster(Cluster):
         self._mark(name, "start", role)
         await asyncio.sleep(START_SECONDS)
         self.network.set_link(name, name, self.link(name, name))
+        self._link_from(name)
         main = process.run(process.context.run(self._roles[role], process.host, **msgspec.msgpack.decode(arguments)))
         await asyncio.wait([main, process.serving], return_when=asyncio.FIRST_COMPLETED)
         self.check()

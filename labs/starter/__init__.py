@@ -7,15 +7,21 @@ It consists of what the lab's manifest names: the skeleton, the assignment, and 
 import ast
 from collections.abc import Iterable
 from pathlib import Path
+from typing import Literal
 
-from labs.course import Course
+from labs.course import Course, go
 from labs.course.manifest import MANIFEST, Lab
 from labs.support.files import copy_all, matching
 from labs.support.usage import BadUsage
 
+Language = Literal["python", "go"]
 
-def new(course: Course, lab: str, folder: Path) -> Path:
-    """Create the package of a lab in `folder`, as a starting point. Return its folder. Raises `BadUsage`."""
+
+def new(course: Course, lab: str, folder: Path, language: Language = "python") -> Path:
+    """Create the package of a lab in `folder`, as a starting point. Return its folder, with the assignment.
+
+    Raises `BadUsage`.
+    """
     packages = {each.name: each.package for each in course.labs}
     found = course.lab_of(packages.get(lab, lab))
     if found is None:
@@ -23,8 +29,26 @@ def new(course: Course, lab: str, folder: Path) -> Path:
     target = folder / found.package
     if target.exists():
         raise BadUsage(f"there is already a {found.package} in {folder}. Remove it, or choose another folder")
-    copy_all(starting_files(course, found), target)
+    files = files_for(course, found, language)
+    copy_all({name: file for name, file in files.items() if not (folder / name).exists()}, folder)
     return target
+
+
+def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:
+    """Return the source of each file from which a student starts, by its path in the submission. Raises `BadUsage`."""
+    if language == "python":
+        return {lab.package / name: file for name, file in starting_files(course, lab).items()}
+    if not has_go(lab):
+        raise BadUsage(
+            f"{lab.name} has no skeleton in Go. Leave out --language, or see docs/students/process-contract.md"
+        )
+    texts = {name: file for name, file in starting_files(course, lab).items() if name.suffix != ".py"}
+    return {lab.package / name: file for name, file in texts.items()} | go.skeleton(course.used_labs(lab.package))
+
+
+def has_go(lab: Lab) -> bool:
+    """Whether students can write a lab with the Go kit."""
+    return (lab.folder / "go").is_dir()
 
 
 def starting_files(course: Course, lab: Lab) -> dict[Path, Path]:

@@ -27,6 +27,7 @@ HARNESS: Final = (
 """Files and folders that are always replaced. All other files are replaced only if the student has not changed them."""
 BEFORE: Final = "runs/before-update"
 """The folder with the files from before the last update. To undo the update, pass this folder to `lab update`."""
+CODE: Final = (".py", ".go")
 MOST_SHOWN: Final = 12
 CLONE: Final = ("git", "clone", "--quiet", "--config", "core.autocrlf=false")
 """Clones a handout without changing its line ends, even if it has no `.gitattributes`."""
@@ -134,7 +135,7 @@ def _is_own(name: str, repository: Path, handed_out: dict[str, str]) -> bool:
             return True
     files = [repository / name]
     if _owner(name) != name:
-        files = [file for file in all_files(repository / _owner(name)) if file.suffix == ".py"]
+        files = [file for file in all_files(repository / _owner(name)) if file.suffix in CODE]
     return any(
         file.is_file() and _digest(file) != handed_out.get(file.relative_to(repository).as_posix()) for file in files
     )
@@ -142,7 +143,7 @@ def _is_own(name: str, repository: Path, handed_out: dict[str, str]) -> bool:
 
 def _owner(name: str) -> str:
     """Return the lab's folder if the file is part of a student's code. Otherwise, return the name of the file."""
-    return "/".join(name.split("/")[:2]) if name.startswith("mine/") and name.endswith(".py") else name
+    return "/".join(name.split("/")[:2]) if name.startswith("mine/") and name.endswith(CODE) else name
 
 
 def _save(repository: Path, names: Iterable[str], saved: Path) -> None:

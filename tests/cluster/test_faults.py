@@ -220,14 +220,14 @@ def test_who_can_call_whom(play):
     play(scenario)
 
 
-def test_a_server_has_links_only_when_it_serves(play):
+def test_a_server_has_its_links_before_its_code_runs(play):
     async def scenario(cluster):
         await cluster.start("echo", "b")
         await cluster.start("eager", "a", to="b")
         await cluster.until(lambda: "reached a" in cluster.log("a"), SOON, "a to call itself")
         await strike(cluster, "restart a")
         await cluster.until(lambda: cluster.log("a").count("reached a") == 2, SOON, "a to call itself again")
-        assert cluster.log("a").count("missed b") == 2
+        assert cluster.log("a").count("reached b") == 2
 
     play(scenario)
 

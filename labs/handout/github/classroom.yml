@@ -17,6 +17,7 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "@PYTHON@"
+# @GO@
       - id: lab
         # The output contains names that the student has chosen. GitHub must not take them for commands.
         run: |

@@ -25,5 +25,13 @@ if ! node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)' 2>/de
     tar -xzf "$root/node.tar.gz" -C /usr/local --strip-components=1 --no-same-owner "$name/bin/node"
     rm -f "$root/node.tar.gz"
 fi
+language=@LANGUAGE@
+if [ $language = go ]; then # the package golang-go of Ubuntu 22.04 is too old
+    if apt-get install -y golang-1.22-go; then
+        ln -sf /usr/lib/go-1.22/bin/go /usr/local/bin/go
+    else
+        apt-get install -y golang-go
+    fi
+fi
 chmod -R a+rX "$root/source"
 "$root/source/project/lab" doctor # makes .venv, so that no submission waits for it

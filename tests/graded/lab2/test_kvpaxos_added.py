@@ -229,8 +229,8 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     service.part("02", "1")
     await service.put(at[0], "a", "2")
     await cluster.kill("kv-2")
-    await cluster.restart("kv-2")
     service.part("12", "0")
+    await cluster.restart("kv-2")
     get = cluster.spawn(at[1].get("a"))
     if await cluster.finishes(get, 2 * A_WHILE):
         expect_equal(

@@ -345,9 +345,9 @@ async def test_lost_memory(cluster: Cluster) -> None:
     replicas.part("02", "1")
     await replicas.answer_all(0, count=3)
     await cluster.kill("rsm-2")
+    replicas.part("12", "0")
     await cluster.restart("rsm-2")
     replicas.killed.add("rsm-2")
-    replicas.part("12", "0")
     waiting = cluster.spawn(replicas.submit(1, "waiting"))
     await cluster.finishes(waiting, 2 * A_WHILE)
     for name in replicas.names:
