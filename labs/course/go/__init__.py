@@ -1,0 +1,216 @@
+"""Submissions in Go: which files are built, and how. docs/students/go.md is the guide.
+
+A submission has its packages in `src/`, as in the original course, or beside a `go.mod`, as in our skeleton. It is
+never built in place. A copy gets the official `kit/`, and its imports of `net`, `net/rpc` and `encoding/gob` lead to
+the kit's stand-ins.
+
+A lab can be written in Go if there is a folder `go/` beside its manifest, with:
+
+* `start/`, the packages of the skeleton;
+* `roles/PACKAGE.go` for each package that the tests start. These files join `kit/main`. If a submission lacks the
+  package, or the function that a line `//lab:needs FUNCTION` names, the file is left out, and only its roles fail.
+"""
+
+import json
+import os
+import posixpath
+import re
+from collections.abc import Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from labs.course.go.imports import rewrite
+from labs.course.manifest import Lab
+from labs.support.usage import BadUsage
+
+COMMAND: Final[tuple[str, ...]] = ("./lab-server",)
+BUILD_ENVIRONMENT: Final = {
+    "GO111MODULE": "on",
+    "GOENV": "off",
+    "GOFLAGS": "-buildvcs=false",
+    "GOPROXY": "off",
+    "GOSUMDB": "off",
+    "GOTOOLCHAIN": "local",
+    "GOWORK": "off",
+    # Only the race detector uses a C compiler. Some builds of Go would look for one under the name that built them.
+    "CGO_ENABLED": "1",
+    "CC": "cc",
+}
+LARGEST: Final = 16 * 2**20
+"""The most bytes of source that are read from a submission."""
+
+_HERE: Final = Path(__file__).parent
+_MODULE: Final = "labs"
+_GO_MOD: Final = Path("go.mod")
+_KIT: Final = Path("kit")
+_STAND_INS: Final = {"net": "net", "net/rpc": "rpc", "encoding/gob": "gob"}
+_STANDARD: Final = re.compile(
+    "(archive|bufio|bytes|cmp|compress|container|context|crypto|database|debug|embed|encoding|errors|expvar|flag|fmt|go"
+    "|hash|html|image|index|io|iter|log|maps|math|mime|net|os|path|plugin|reflect|regexp|runtime|slices|sort|strconv"
+    "|strings|structs|sync|syscall|testing|text|time|unicode|unique|unsafe|weak)(/.*)?"
+)
+"""The standard library. It wins over a folder of the submission with the same name."""
+
+
+def build_words(race: bool) -> tuple[str, ...]:
+    """Return the command that builds `COMMAND`, in a folder with `sources`."""
+    return ("go", "build", *["-race"] * race, "-tags=netgo,osusergo", "-o", COMMAND[0], "./kit/main")
+
+
+def is_root(folder: Path) -> bool:
+    """Whether this folder is the top of a Go submission."""
+    return _is_file(folder, _GO_MOD) or any(_go_files(folder, each) for each in _entries(folder, Path("src")))
+
+
+def offers(lab: Lab, folder: Path) -> bool:
+    """Whether the submission has this lab in Go."""
+    return _base(lab, folder) is not None
+
+
+def own_files(labs: Sequence[Lab], folder: Path) -> list[Path]:
+    """Return the submission's files that `labs[0]` needs, relative to `folder`. It builds on the other labs."""
+    return sorted(_Copy(labs, folder).own)
+
+
+def sources(labs: Sequence[Lab], folder: Path) -> dict[Path, bytes]:
+    """Return all files of the copy that is built for `labs[0]`. Raises `BadUsage`."""
+    return _Copy(labs, folder).files
+
+
+def skeleton(labs: Sequence[Lab]) -> dict[Path, Path]:
+    """Return the source of each file of a new submission, by its path in the submission."""
+    files = {file.relative_to(_HERE): file for file in (_HERE / _GO_MOD, _HERE / _KIT / "kit.go")}
+    files |= {file.relative_to(_HERE): file for file in (_HERE / _KIT / "internal").rglob("*.go")}
+    for start in (lab.folder / "go" / "start" for lab in labs):
+        files |= {file.relative_to(start): file for file in start.rglob("*.go")}
+    return dict(sorted(files.items()))
+
+
+class _Copy:
+    """The kit, the lab's roles, and the packages of a submission that these import, directly or not."""
+
+    def __init__(self, labs: Sequence[Lab], folder: Path) -> None:
+        base = _base(labs[0], folder)
+        if base is None:
+            names = " or ".join(role.stem for role in _roles(labs[0])) or "for it"
+            raise BadUsage(f"{folder} does not have {labs[0].name} in Go: there is no package {names}.")
+        self.files: dict[Path, bytes] = {}
+        self.own: dict[Path, bytes] = {}
+        """The files that were read from the submission, unchanged."""
+        self._labs, self._folder, self._base = labs, folder, base
+        self._room = LARGEST
+        self._packages: list[Path] = []
+        self._add_kit()
+        self._add_roles()
+        for package in self._packages:  # the list grows meanwhile
+            for file in _go_files(folder, package):
+                self._add(file, self._read(file))
+        self.files[_GO_MOD] = f"module {_MODULE}\n\ngo 1.{self._language_version()}\n".encode()
+
+    def _add_kit(self) -> None:
+        for file in sorted((_HERE / _KIT).rglob("*.go")):
+            path = file.relative_to(_HERE)
+            self.files[path] = rewrite(path, file.read_bytes(), str)
+
+    def _add_roles(self) -> None:
+        lacking = []
+        for role in _roles(self._labs[0]):
+            source, package = role.read_bytes(), self._base / role.stem
+            code = b"\n".join(map(self._read, _go_files(self._folder, package)))
+            needs = re.search(rb"^//lab:needs (\w+)", source, re.MULTILINE)
+            if not code:
+                lacking.append(f"It lacks the package {package}.")
+            elif needs and not re.search(rb"^func %b\(" % needs[1], code, re.MULTILINE):
+                lacking.append(f"Its package {package} lacks the function {needs[1].decode()} of our skeleton.")
+            else:
+                self._add(_KIT / "main" / role.name, source)
+        text = json.dumps(" ".join(lacking))
+        self.files[_KIT / "main" / "lacking.go"] = f"package main\n\nfunc init() {{ lacking = {text} }}\n".encode()
+
+    def _add(self, file: Path, source: bytes) -> None:
+        self.files[file] = rewrite(file, source, partial(self._import, file))
+
+    def _import(self, file: Path, path: str) -> str:
+        """Return the path in the copy for an import of `file`, and note the package that it needs."""
+        if path in _STAND_INS:
+            return f"{_MODULE}/kit/standins/{_STAND_INS[path]}"
+        if _STANDARD.fullmatch(path):
+            return path
+        if path == "C":
+            raise BadUsage(f"{file} imports C. Use only Go and its standard library.")
+        for package in self._candidates(file, path):
+            if package.is_relative_to(_KIT):
+                return f"{_MODULE}/{package.as_posix()}"
+            if package in self._packages or _go_files(self._folder, package):
+                self._packages += [package] * (package not in self._packages)
+                return f"{_MODULE}/{package.as_posix()}"
+        name = posixpath.basename(path)
+        for lab in self._labs[1:]:
+            if any(role.stem == name for role in _roles(lab)):
+                raise BadUsage(
+                    f"{file} imports {name}, but {self._folder} has no package {self._base / name}. "
+                    f"{self._labs[0].name} builds on {lab.name}: put your {name} there."
+                )
+        return path  # the compiler reports it
+
+    def _candidates(self, file: Path, path: str) -> list[Path]:
+        """Return the folders that an import may mean. It may begin with the name of any module or repository."""
+        if path.startswith("."):
+            path = posixpath.normpath(posixpath.join(file.parent.as_posix(), path))
+        parts = path.split("/")
+        if len(path) > 500 or not all(re.fullmatch(r"\w[\w.~+-]*", part) for part in parts):
+            return []
+        return [top.joinpath(*parts[skipped:]) for skipped in range(len(parts)) for top in (self._base, Path())]
+
+    def _language_version(self) -> int:
+        """Return the N of "go 1.N" for the copy.
+
+        The submission's own number matters, because loop variables changed in 1.22. A higher one would only make an
+        older compiler refuse. Without a `go.mod`, Go itself assumes 1.21.
+        """
+        files = [file for file in dict.fromkeys((self._base / _GO_MOD, _GO_MOD)) if _is_file(self._folder, file)]
+        found = re.search(rb"^go[ \t]+1\.(\d{1,3})", b"\n".join(map(self._read, files)), re.MULTILINE)
+        return min(max(int(found[1]), 19), 22) if found else 21
+
+    def _read(self, file: Path) -> bytes:
+        if file not in self.own:
+            try:
+                with (self._folder / file).open("rb") as stream:
+                    self.own[file] = stream.read(self._room + 1)
+            except OSError as error:
+                raise BadUsage(f"cannot read {self._folder / file}: {error.strerror}") from None
+            self._room -= len(self.own[file])
+            if self._room < 0:
+                raise BadUsage(f"{self._folder} has more than {LARGEST >> 20} MiB of Go. Remove generated files.")
+        return self.own[file]
+
+
+def _roles(lab: Lab) -> list[Path]:
+    return sorted((lab.folder / "go" / "roles").glob("*.go"))
+
+
+def _base(lab: Lab, folder: Path) -> Path | None:
+    """Return the folder of the submission that contains the lab's packages, or None if there is none."""
+    bases = [Path()] * _is_file(folder, _GO_MOD) + [Path("src")]
+    return next((base for base in bases for role in _roles(lab) if _go_files(folder, base / role.stem)), None)
+
+
+def _go_files(folder: Path, package: Path) -> list[Path]:
+    """Return the files of a package that `go build` looks at."""
+    files = [file for file in _entries(folder, package) if re.fullmatch(r"[^._].*(?<!_test)\.go", file.name)]
+    return [file for file in files if _is_file(folder, file)]
+
+
+def _entries(folder: Path, inner: Path) -> list[Path]:
+    """Return the content of `folder / inner`, relative to `folder`. It is empty if a link leads there."""
+    if any(os.path.islink(folder / each) for each in (inner, *inner.parents[:-1])):
+        return []
+    try:
+        return [inner / name for name in sorted(os.listdir(folder / inner))]
+    except OSError:
+        return []
+
+
+def _is_file(folder: Path, file: Path) -> bool:
+    return os.path.isfile(folder / file) and not os.path.islink(folder / file)

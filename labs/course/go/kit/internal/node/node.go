@@ -1,0 +1,84 @@
+// Package node makes this process a server of the labs, as docs/students/process-contract.md describes it.
+package node
+
+import (
+	"errors"
+	"fmt"
+	"math/rand"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"time"
+)
+
+var (
+	// Name is the name under which others reach this server.
+	Name string
+	// Lives is the number of servers with this name that ran before.
+	Lives int
+
+	folder string // has this server's socket file and links
+)
+
+func init() {
+	// Before Go 1.20, all processes would draw the same "random" numbers, and so choose the same client IDs.
+	rand.Seed(time.Now().UnixNano() ^ int64(os.Getpid())<<16)
+}
+
+// Open makes this process the server name in a network folder. It can then call other servers.
+func Open(name, network string) error {
+	Name, folder = name, filepath.Join(network, name)
+	if _, err := os.Stat(filepath.Join(folder, "disk")); err == nil {
+		return errors.New("this server was given a disk, but the Go kit has no disks")
+	}
+	if err := os.MkdirAll(folder, 0o777); err != nil {
+		return err
+	}
+	go freeMemory()
+	counter := filepath.Join(folder, ".lives")
+	text, _ := os.ReadFile(counter) // at the first start, there is no such file
+	Lives, _ = strconv.Atoi(strings.TrimSpace(string(text)))
+	return os.WriteFile(counter, []byte(fmt.Sprintln(Lives+1)), 0o666)
+}
+
+// Serve writes the socket file, and then answers requests. It returns only if that fails.
+func Serve() error {
+	host := os.Getenv("LAB_ADDRESS")
+	if host == "" {
+		host = "127.0.0.1"
+	}
+	listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err != nil {
+		return err
+	}
+	// Write the file under another name first, so that nobody can read a half-written file.
+	draft := filepath.Join(folder, fmt.Sprintf(".%s.%d", Name, os.Getpid()))
+	if err := os.WriteFile(draft, []byte(fmt.Sprintln(host, listener.Addr().(*net.TCPAddr).Port)), 0o666); err != nil {
+		return err
+	}
+	if err := os.Rename(draft, filepath.Join(folder, Name)); err != nil {
+		return err
+	}
+	for {
+		socket, err := listener.Accept()
+		if err != nil {
+			return err
+		}
+		go serveConnection(socket)
+	}
+}
+
+// freeMemory returns garbage to the system. The tests of memory measure the whole process, and an idle Go program
+// would keep its garbage for minutes.
+func freeMemory() {
+	var stats runtime.MemStats
+	for range time.Tick(500 * time.Millisecond) {
+		if runtime.ReadMemStats(&stats); stats.HeapSys-stats.HeapReleased > 4<<20 {
+			debug.FreeOSMemory()
+		}
+	}
+}

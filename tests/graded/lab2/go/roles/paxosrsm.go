@@ -1,0 +1,30 @@
+package main
+
+//lab:needs Make
+
+import (
+	"sync"
+
+	"labs/paxosrsm"
+)
+
+func init() {
+	role("rsm", func(args struct{ Peers []string }) {
+		// The state machine of the tests is a list of strings.
+		var mu sync.Mutex
+		var list []string
+		rsm := paxosrsm.Make(args.Peers, indexIn(args.Peers), func(op any) any {
+			mu.Lock()
+			defer mu.Unlock()
+			list = append(list, op.(string))
+			return len(list) - 1
+		})
+		handle("Submit", func(op string) record { return record{"Place", rsm.Submit(op)} })
+		handle("GetApplied", func() record {
+			mu.Lock()
+			defer mu.Unlock()
+			return record{"Applied", list}
+		})
+		serveInstances("Paxos")
+	})
+}
