@@ -103,8 +103,8 @@ class DebugSession:
         """
         outcome = self.timeline.outcome
         verdict = linearizability.check(outcome.operations)
-        if outcome.status == "failed" and verdict.ok is False and verdict.explanation in outcome.message:
-            answer = verdict.operations[0]
+        answer = verdict.operations[0] if outcome.status == "failed" and verdict.ok is False else None
+        if answer and (verdict.explanation in outcome.message or f" by {answer.client} " in outcome.message):
             place = self.timeline.forward(
                 0,
                 lambda event: (

@@ -22,7 +22,7 @@ from labs.support.html import render
 from labs.support.paths import LABS, command, short
 from labs.traces import events, story
 from labs.traces.events import Event, Header
-from labs.traces.naming import named
+from labs.traces.naming import named_run
 
 MODULES: Final = ("dom", "model", "painter", "list", "details", "diagram", "report")
 """The modules of the script. Each comes after the modules that it imports."""
@@ -93,7 +93,7 @@ def _sections(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[S
             room -= size
             try:
                 header, found = events.read(scene.trace)
-                found = list(named(found, course))
+                found = named_run(found, course)
                 section.data, section.story = pack(header, found), story.tell(header, found)
                 section.parting = found[-1].body.get("parting", "") if section.story else ""
             except (events.Unreadable, OSError) as error:

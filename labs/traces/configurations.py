@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
 from labs.traces.events import HARNESS, Event
-from labs.traces.wording import NamedMessage, content
+from labs.traces.wording import NamedMessage, content, records
 
 NAMES: Final = ("Config", "Configuration")
 
@@ -40,10 +40,6 @@ def sightings(events: Sequence[Event]) -> Iterator[Sighting]:
 
 
 def _inside(value: Any) -> Iterator[tuple[int, NamedMessage]]:
-    if isinstance(value, NamedMessage):
-        if value.name in NAMES and type(number := next(iter(value.fields.values()), None)) is int:
-            yield number, value
-        value = value.fields
-    if isinstance(value, list | dict):
-        for each in value.values() if isinstance(value, dict) else value:
-            yield from _inside(each)
+    for record in records(value):
+        if record.name in NAMES and type(number := next(iter(record.fields.values()), None)) is int:
+            yield number, record

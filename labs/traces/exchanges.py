@@ -9,6 +9,7 @@ from typing import Any, Final
 import msgspec
 
 from labs.traces.events import HARNESS, Event
+from labs.traces.naming import kept_bytes
 from labs.traces.subject import Subject
 from labs.traces.wording import NamedMessage, content, said
 
@@ -127,7 +128,7 @@ def _strings(body: Any) -> Iterator[str | bytes]:
         case str():
             yield body
         case {"hex": str(digits)} if len(body) == 1:
-            yield bytes.fromhex(digits.partition("…")[0][: len(digits.partition("…")[0]) // 2 * 2])
+            yield kept_bytes(digits) or digits
         case dict():
             for name, value in body.items():
                 yield name

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from common import protocol
 from labs.traces.events import HARNESS, Event, Kind
-from labs.traces.wording import LINKS, MESSAGES, content, scalars
+from labs.traces.wording import LINKS, MESSAGES, content, records, scalars
 
 KINDS: Final[dict[str, tuple[Kind, ...]]] = {
     "message": MESSAGES,
@@ -89,7 +89,7 @@ class Selection:
         wish = self.wish
         said = list(scalars(content(event)))
         is_official = not event.dst or hasattr(protocol, event.method)
-        words = [value for _, value in said] + [event.text]
+        words = [*(value for _, value in said), *(each.name for each in records(content(event))), event.text]
         return all(
             _says(said, name, wanted, is_official)
             for each, name in FIELDS.items()

@@ -13,7 +13,7 @@ from labs.course import Course
 from labs.traces.bodies import plain
 from labs.traces.events import HARNESS, Event
 from labs.traces.shapes import Shape, checked, shapes_in
-from labs.traces.wording import NamedEvent, NamedMessage
+from labs.traces.wording import NamedEvent, NamedMessage, is_below
 
 DEEPEST: Final = 20
 """Values that are nested more deeply stay as they are."""
@@ -45,6 +45,26 @@ def named(events: Iterable[Event], course: Course | None = None) -> Iterator[Eve
             yield NamedEvent(**msgspec.structs.asdict(event), content=namer.content(event), below=below)
         else:
             yield event
+
+
+def named_run(events: Iterable[Event], course: Course | None = None) -> list[Event]:
+    """Return all events of a run with their names. This also finds the layer below in a trace without shapes.
+
+    There, a request belongs to that layer if servers of several roles send it, each only to others of its own role.
+    """
+    found = list(named(events, course))
+    if any(map(is_below, found)):
+        return found
+    roles = {event.src: event.text for event in found if event.kind == "start"}
+    ways: dict[str, set[tuple[str | None, str | None]]] = {}
+    for event in found:
+        if event.kind == "request":
+            ways.setdefault(event.method, set()).add((roles.get(event.src), roles.get(event.dst)))
+    below = {method for method, pairs in ways.items() if len(pairs) > 1 and all(src == dst for src, dst in pairs)}
+    return [
+        msgspec.structs.replace(event, below=True) if isinstance(event, NamedEvent) and event.method in below else event
+        for event in found
+    ]
 
 
 class _Misfit(Exception):
@@ -79,9 +99,8 @@ class _Namer:
 
     def _without_type(self, event: Event) -> Any:
         match event.body:
-            case [str(name), *values] if (
-                event.kind == "reply" and name.isidentifier()
-            ):  # a `Reply` begins with its name
+            # A `Reply` begins with its name, and so does a request with a tag.
+            case [str(name), *values] if name.isidentifier() if event.kind == "reply" else name == event.method:
                 return NamedMessage(name, {at: self._any(each, 0, False) for at, each in enumerate(values)})
             case list(values):
                 return [self._any(each, 0, False) for each in values]
@@ -153,11 +172,19 @@ def _is_cut(value: Any) -> bool:
     return isinstance(value, str) and value.startswith("… (")
 
 
+def kept_bytes(digits: str) -> bytes:
+    """Return the bytes of hex digits, which may be cut at "…". Empty for other text: any map can have the key "hex"."""
+    kept = digits.partition("…")[0]
+    try:
+        return bytes.fromhex(kept[: len(kept) // 2 * 2])
+    except ValueError:
+        return b""
+
+
 def decoded_bytes(digits: str) -> Any:
     """Decode an array or a map of MessagePack from hex digits, which may be cut at "…". None for other bytes."""
-    kept, is_cut, _ = digits.partition("…")
+    data, is_cut = kept_bytes(digits), "…" in digits
     with suppress(ValueError, TypeError, msgpack.UnpackException, RecursionError):
-        data = bytes.fromhex(kept[: len(kept) // 2 * 2])
         unpacker = msgpack.Unpacker(io.BytesIO(data), strict_map_key=False)
         if data and data[0] in (*_ARRAYS, *_MAPS):
             value, is_whole = _beginning(unpacker, data)

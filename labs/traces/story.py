@@ -20,7 +20,7 @@ from labs.support.text import visible
 from labs.traces.configurations import Sighting, sightings
 from labs.traces.events import HARNESS, Event, Header
 from labs.traces.exchanges import MOST_SAID, Exchange, carried, describe, exchanges_of, merged, numbers, shortened
-from labs.traces.naming import named
+from labs.traces.naming import named_run
 from labs.traces.recorder import LEFT_OUT
 from labs.traces.subject import Subject, subject_of
 from labs.traces.wording import NamedMessage, content, is_below, said, scalars
@@ -31,6 +31,8 @@ WIDTH: Final = 84
 """Longer lines are wrapped once."""
 SHORT: Final = 0.1
 """Links that are cut for fewer seconds than this are left out, and so are servers that are paused."""
+WAVE: Final = 0.5
+"""Servers that get a configuration within this many seconds of the first of them share a line."""
 SILENCE: Final = 5.0
 """If the servers send nothing new for this many seconds before the end, the story says so."""
 ROUTINE: Final = 8
@@ -58,7 +60,7 @@ def tell(header: Header, events: Sequence[Event]) -> list[str]:
     verdict = events[-1] if events and events[-1].kind == "verdict" else None
     if verdict is None or not verdict.text or not header.complete:
         return []
-    events = list(named(events))
+    events = named_run(events)
     subject = subject_of(events, verdict)
     end = subject.answer.t if subject.answer is not None else verdict.t
     before = [event for event in events if event.t <= end]
@@ -149,19 +151,21 @@ def _folded(events: Iterable[Event]) -> list[str]:
 
 
 def _configurations(events: Sequence[Event]) -> Iterator[Line]:
-    """Yield a line for each configuration that has reached servers. Servers that have made it are left out."""
+    """Yield a line whenever a configuration reaches servers. Servers that have made it are left out."""
     servers = _servers(events)
-    reached: dict[int, list[Sighting]] = {}
+    waves: dict[tuple[int, float], list[Sighting]] = {}
+    began: dict[int, float] = {}
     for each in sightings(events):
         if each.is_received and each.process in servers:
-            reached.setdefault(each.number, []).append(each)
-    for number, found in reached.items():
+            if events[each.event].t > began.get(each.number, -math.inf) + WAVE:
+                began[each.number] = events[each.event].t
+            waves.setdefault((each.number, began[each.number]), []).append(each)
+    for (number, time), found in waves.items():
         names = sorted({each.process for each in found})
         who = " ".join(names) if len(names) <= 3 else f"{len(names)} servers"
         fields = [*found[0].configuration.fields.items()][1:2]
         what = "".join(f": {name}={shortened(value, MOST_SAID)}" for name, value in fields)
-        weight = 4 if number > max(reached) - CHANGES else 2
-        yield Line(events[found[0].event].t, weight, f"configuration {number} reaches {who}{what}")
+        yield Line(time, 4 if number > max(began) - CHANGES else 2, f"configuration {number} reaches {who}{what}")
 
 
 def _weight(exchange: Exchange, subject: Subject, asks_again: bool, is_client: bool) -> int:
@@ -265,7 +269,9 @@ def _faults(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
         elif event.kind == "disk fault":
             yield Line(event.t, 4, f"the disk of {event.src}: {event.text}")
         elif event.kind in ("cut", "join") and event.src in callers and event.dst in servers:
-            links.setdefault((event.t, event.kind), []).append((event.src, event.dst))
+            time, kind = next(reversed(links), (-math.inf, ""))
+            is_together = kind == event.kind and event.t < time + SHORT  # real links change one after the other
+            links.setdefault((time if is_together else event.t, event.kind), []).append((event.src, event.dst))
         if event.kind == "start":
             started.add(event.src)
     for (time, kind), pairs in links.items():

@@ -60,6 +60,16 @@ def scalars(value: Any, name: str | None = None) -> Iterator[tuple[str | None, A
             yield name, value
 
 
+def records(value: Any) -> Iterator[NamedMessage]:
+    """Yield each record with a name in a body."""
+    if isinstance(value, NamedMessage):
+        yield value
+        value = value.fields
+    if isinstance(value, list | dict):
+        for each in value.values() if isinstance(value, dict) else value:
+            yield from records(each)
+
+
 # --- lines -----------------------------------------------------------------------------------------------------------
 
 

@@ -83,7 +83,12 @@ def test_messagepack_inside_bytes_is_decoded_as_far_as_it_was_kept(entry: bytes,
 
 @pytest.mark.parametrize(
     ("wish", "found"),
-    [(TraceFilter(key="k"), True), (TraceFilter(key="v"), False), (TraceFilter(config=7), True)],
+    [
+        (TraceFilter(key="k"), True),
+        (TraceFilter(key="v"), False),
+        (TraceFilter(config=7), True),
+        (TraceFilter(values=("Change",)), True),
+    ],
 )
 def test_a_search_uses_the_named_field_or_else_all_fields(wish: TraceFilter, found: bool) -> None:
     events = named([Event(0.0, "start", "a", body=SHAPES), *call(Agree(1, encode(Change("k", "v", 7))))])

@@ -3,6 +3,8 @@
 from typing import Any
 
 import pytest
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
 
 from labs.traces import story
 from labs.traces.events import HARNESS, Event, Header
@@ -217,3 +219,50 @@ def test_the_story_shows_what_a_waiting_client_tries_and_its_links() -> None:
     told = run.told("Get was not answered within 10 s", 13.0)
     assert "links cut: ck-2 → pb-1" in told
     assert "ck-2 → pb-2: Where(), 20 times" in told
+
+
+def test_servers_that_get_a_configuration_late_have_a_line_of_their_own():
+    run = sharded()
+    run.message(2.8, "pb-2", "pb-1", "Tell", [[2, [0] * 10]])
+    run.events = [event for event in run.events if event.id != 3]
+    run.events.append(Event(0.0, "start", "pb-3", text="pbserver"))
+    run.message(1.6, "pb-2", "pb-3", "Tell", [[2, [0] * 10]])
+    told = run.told("it failed", 3.1)
+    assert "1.6010  configuration 2 reaches pb-3:" in told
+    assert "2.8010  configuration 2 reaches pb-1:" in told
+
+
+def test_links_that_change_one_after_the_other_share_a_line():
+    run = Run("pb-1", "pb-2", "pb-3")
+    run.events += [Event(1.0, "cut", "pb-1", "pb-2"), Event(1.001, "cut", "pb-1", "pb-3")]
+    assert "links cut: pb-1 → pb-2 pb-3" in run.told("it failed", 2.0)
+
+
+def test_without_shapes_the_layer_below_is_found_by_its_traffic():
+    run = Run("kv-1", "kv-2")
+    run.events += [Event(0.0, "start", name, text="master") for name in ("sm-1", "sm-2")]
+    run.message(1.0, "sm-1", "sm-2", "Agree", [1])
+    run.message(1.1, "kv-1", "kv-2", "Agree", [2])
+    run.message(1.2, "kv-1", "kv-2", "Pull", ["Pull", 7])
+    run.message(1.3, "kv-1", "sm-1", "Ask", [])
+    told = run.told("it failed", 2.0)
+    assert "kv-1 → kv-2: Pull(7)" in told
+    assert "kv-1 → sm-1: Ask()" in told
+    assert told.endswith("(the report has 2 calls of the layer below: Agree)")
+
+
+TEXTS = st.sampled_from(["hex", "0x1f", "91a161", "93…", "…", "", "a", "new", "Config", "… (cut)"])
+BODIES = st.recursive(
+    st.none() | st.booleans() | st.integers(-1, 2**63) | TEXTS,
+    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(TEXTS, inner, max_size=2),
+)
+
+
+@settings(derandomize=True, database=None, deadline=None, max_examples=100)
+@given(BODIES, BODIES)
+@example([{"hex": "0x1f"}], None)
+def test_any_message_can_be_told(request_body, reply_body):
+    run = lost_write(1.004)
+    run.message(2.5, "pb-2", "pb-1", "Own", request_body)
+    run.events[-2].body = reply_body
+    assert 'ck-2 gets ""' in run.told(STALE, 3.1)
