@@ -36,7 +36,10 @@ func CallWithin(timeout time.Duration, server, method string, args, reply any) b
 
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	err := node.Call(ctx, server, method, args, reply)
+	plain, err := wire.Flatten(args)
+	if err == nil {
+		err = node.Call(ctx, server, method, plain, reply)
+	}
 	if err != nil && !errors.Is(err, node.ErrNoReply) {
 		panic(fmt.Sprintf("%s to %s: %v", method, server, err))
 	}

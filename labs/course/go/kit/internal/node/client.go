@@ -39,18 +39,15 @@ var (
 	connections = map[string]*connection{}
 )
 
-// Call sends args to a method of a server, and stores the result in reply, unless that is nil. It gives up when ctx ends.
+// Call sends the plain value args to a method of a server, and stores the result in reply, unless that is nil. It gives
+// up when ctx ends.
 func Call(ctx context.Context, server, method string, args, reply any) error {
-	plain, err := wire.Flatten(args)
-	if err != nil {
-		return err
-	}
 	c := use(server)
 	if c == nil {
 		return ErrNoReply
 	}
 	defer c.users.Done()
-	result, err := c.ask(ctx, method, plain)
+	result, err := c.ask(ctx, method, args)
 	if err != nil || reply == nil {
 		return err
 	}

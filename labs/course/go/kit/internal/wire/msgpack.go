@@ -54,29 +54,27 @@ func appendValue(out []byte, value any) []byte {
 		}
 		return binary.BigEndian.AppendUint64(append(out, 0xd3), uint64(value))
 	case uint64:
-		if value < 128 {
-			return append(out, byte(value))
-		} else if value <= math.MaxUint32 {
-			return binary.BigEndian.AppendUint32(append(out, 0xce), uint32(value))
+		if value > math.MaxUint32 {
+			return binary.BigEndian.AppendUint64(append(out, 0xcf), value)
 		}
-		return binary.BigEndian.AppendUint64(append(out, 0xcf), value)
+		return uintCodes.append(out, value)
 	case float64:
 		return binary.BigEndian.AppendUint64(append(out, 0xcb), math.Float64bits(value))
 	case string:
 		if !utf8.ValidString(value) { // a Go string may hold any bytes, but a MessagePack string may not
 			return appendValue(out, []byte(value))
 		}
-		return append(appendLength(out, len(value), 0xa0, 32, 0xdb), value...)
+		return append(strCodes.append(out, uint64(len(value))), value...)
 	case []byte:
-		return append(appendLength(out, len(value), 0, 0, 0xc6), value...)
+		return append(binCodes.append(out, uint64(len(value))), value...)
 	case []any:
-		out = appendLength(out, len(value), 0x90, 16, 0xdd)
+		out = arrayCodes.append(out, uint64(len(value)))
 		for _, item := range value {
 			out = appendValue(out, item)
 		}
 		return out
 	case Map:
-		out = appendLength(out, len(value), 0x80, 16, 0xdf)
+		out = mapCodes.append(out, uint64(len(value)))
 		for _, entry := range value {
 			out = appendValue(appendValue(out, entry.Key), entry.Value)
 		}
@@ -85,12 +83,28 @@ func appendValue(out []byte, value any) []byte {
 	panic(fmt.Sprintf("%T is not a plain value", value))
 }
 
-// appendLength adds a length below limit to the code short. Other lengths follow the code long, in four bytes.
-func appendLength(out []byte, length int, short byte, limit int, long byte) []byte {
-	if length < limit {
-		return append(out, short+byte(length))
+// codes are the first bytes of a type. A number or length below limit is added to small. Others follow the code for
+// one, two or four bytes.
+type codes struct{ small, limit, one, two, four byte }
+
+var (
+	uintCodes  = codes{0x00, 128, 0xcc, 0xcd, 0xce}
+	strCodes   = codes{0xa0, 32, 0xd9, 0xda, 0xdb}
+	binCodes   = codes{one: 0xc4, two: 0xc5, four: 0xc6}
+	arrayCodes = codes{small: 0x90, limit: 16, two: 0xdc, four: 0xdd}
+	mapCodes   = codes{small: 0x80, limit: 16, two: 0xde, four: 0xdf}
+)
+
+func (c codes) append(out []byte, number uint64) []byte {
+	switch {
+	case number < uint64(c.limit):
+		return append(out, c.small+byte(number))
+	case number <= math.MaxUint8 && c.one != 0:
+		return append(out, c.one, byte(number))
+	case number <= math.MaxUint16:
+		return binary.BigEndian.AppendUint16(append(out, c.two), uint16(number))
 	}
-	return binary.BigEndian.AppendUint32(append(out, long), uint32(length))
+	return binary.BigEndian.AppendUint32(append(out, c.four), uint32(number))
 }
 
 // ReadFrame reads one array, and returns its parts as plain values.

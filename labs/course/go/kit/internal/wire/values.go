@@ -141,7 +141,7 @@ func flattenStruct(v reflect.Value, depth int) Map {
 		field, value := v.Type().Field(i), v.Field(i)
 		switch kind := value.Kind(); {
 		case !field.IsExported() || kind == reflect.Chan || kind == reflect.Func:
-		case (kind == reflect.Pointer || kind == reflect.Map) && value.IsNil():
+		case (kind == reflect.Pointer || kind == reflect.Map || encodesItself(value)) && value.IsZero():
 			fields = append(fields, Entry{field.Name, nil})
 		default:
 			fields = append(fields, Entry{field.Name, flatten(value, depth+1)})
@@ -151,6 +151,11 @@ func flattenStruct(v reflect.Value, depth int) Map {
 		fail("type %v has no exported fields. Begin their names with capital letters", v.Type())
 	}
 	return fields
+}
+
+func encodesItself(v reflect.Value) bool {
+	marshal, _ := ownEncoding(v)
+	return marshal != nil
 }
 
 // ownEncoding returns the methods of a struct that encodes itself, such as time.Time or big.Int. Otherwise it returns nil.

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"labs/kit/internal/node"
+	"labs/kit/internal/wire"
 	"labs/kit/standins/net"
 )
 
@@ -68,6 +69,10 @@ func (c *Client) Close() error {
 
 // Call waits for the reply. As in net/rpc, there is no timeout, unless the connection has a deadline.
 func (c *Client) Call(method string, args, reply any) error {
+	return (<-c.Go(method, args, reply, nil).Done).Error
+}
+
+func (c *Client) send(method string, plain, reply any) error {
 	ctx := c.ctx
 	if ctx.Err() != nil {
 		return ErrShutdown
@@ -77,7 +82,7 @@ func (c *Client) Call(method string, args, reply any) error {
 		ctx, cancel = context.WithDeadline(ctx, c.link.Deadline)
 		defer cancel()
 	}
-	return node.Call(ctx, c.link.Server, method, args, reply)
+	return node.Call(ctx, c.link.Server, method, plain, reply)
 }
 
 // A Call is a call that runs in the background.
@@ -94,8 +99,11 @@ func (c *Client) Go(method string, args, reply any, done chan *Call) *Call {
 		done = make(chan *Call, 1)
 	}
 	call := &Call{ServiceMethod: method, Args: args, Reply: reply, Done: done}
+	plain, err := wire.Flatten(args) // now, because the caller may change args afterwards
 	go func() {
-		call.Error = c.Call(method, args, reply)
+		if call.Error = err; err == nil {
+			call.Error = c.send(method, plain, reply)
+		}
 		done <- call
 	}()
 	return call

@@ -1,0 +1,153 @@
+"""The Go kit and the skeleton, with a real compiler. Without Go these tests are skipped. In CI, they fail."""
+
+import os
+import shutil
+import subprocess
+import uuid
+from contextlib import asynccontextmanager, closing
+from pathlib import Path
+
+import pytest
+
+from common.host import CallFailed, CallRefused
+from common.protocol import Decided, DoneUpTo, GetView, Max, Start, Status
+from labs.course import go, read_course
+from labs.course.submission import commands
+from labs.processes.building import BuildFailed, built
+from labs.processes.process_cluster import ProcessCluster
+from labs.processes.servers import ServerStarter
+from labs.testing import ServerStopped
+
+HERE = Path(__file__).parent
+COURSE = read_course("")
+PACKAGE = "lab2_kvpaxos"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def compiler():
+    if not shutil.which("go"):
+        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)("Go is not installed")
+
+
+@pytest.fixture(scope="module")
+def toy(compiler, tmp_path_factory):
+    return built(commands(COURSE, HERE / "toy")[PACKAGE], tmp_path_factory.mktemp("builds"))
+
+
+@pytest.fixture
+def mine(tmp_path):
+    """The untouched skeleton of all labs."""
+    for name, file in go.skeleton(COURSE.labs).items():
+        (tmp_path / "mine" / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(file, tmp_path / "mine" / name)
+    return tmp_path / "mine"
+
+
+@asynccontextmanager
+async def peers(command, folder):
+    with closing(ServerStarter(PACKAGE, f"test-{uuid.uuid4().hex}", command=command)) as starter:
+        async with ProcessCluster(PACKAGE, starter, folder=folder) as cluster:
+            for name in "ab":
+                await cluster.start("paxos", name, peers=["a", "b"])
+            yield cluster
+
+
+async def tell(cluster, value, seq=0):
+    """Let a send a value to b. Return how the call went."""
+    await cluster.call("a", Start(seq, value))
+    return (await cluster.call("a", Status(seq))).value
+
+
+async def last_words(cluster, value):
+    with pytest.raises((CallFailed, ServerStopped)):
+        await cluster.call("a", Start(0, value))
+    with pytest.raises(ServerStopped) as stopped:
+        await cluster.until(lambda: False, 10, "the end of a")
+    return str(stopped.value)
+
+
+def run(folder, *words):
+    environment = os.environ | go.BUILD_ENVIRONMENT
+    done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, errors="replace")
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def test_values_arrive_as_with_gob(mine):
+    shutil.copy(HERE / "wire_test.go", mine / "kit/internal/wire")
+    assert run(mine, "go", "test", "-vet=off", "./kit/internal/wire").startswith("ok")
+
+
+def test_the_skeleton_is_an_ordinary_module(mine):
+    assert not run(mine, "gofmt", "-l", ".", HERE, Path(go.__file__).parent, *(HERE.parent / "graded").glob("*/go"))
+    run(mine, "go", "vet", "-tags=netgo", "./...")
+
+
+@pytest.mark.parametrize(
+    ("package", "role", "arguments", "todo"),
+    [
+        ("lab1_pbservice", "pbserver", '{"viewserver": "vs"}', "pbservice/server.go"),
+        ("lab3_shardkv", "shardkv", '{"gid": 1, "masters": [], "servers": ["a"]}', "shardkv/server.go"),
+    ],
+)
+def test_the_skeleton_says_what_to_write(mine, tmp_path, package, role, arguments, todo):
+    command = built(commands(COURSE, mine)[package], tmp_path / "builds")
+    words = [*command.words, role, "a", tmp_path / "net", arguments]
+    done = subprocess.run(words, cwd=command.folder, capture_output=True, text=True, timeout=60)
+    assert f"is still to be written: {todo}" in done.stderr
+
+
+def test_a_compiler_error_names_the_students_line(mine, tmp_path):
+    (mine / "paxos/more.go").write_text('package paxos\n\nimport "net/rpc"\n\nvar _ = rpc.NewServer(missing)\n')
+    with pytest.raises(BuildFailed, match=r"\npaxos/more.go:5:23: "):
+        built(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
+
+
+@pytest.mark.anyio
+async def test_calls_follow_the_links(toy, tmp_path):
+    async with peers(toy, tmp_path) as cluster:
+        assert await tell(cluster, "é\0") == "told"
+        assert await cluster.call("b", Status(0)) == Decided("é\0")
+        cluster.cut("a", "b")
+        assert await tell(cluster, "x") == "dial"
+        cluster.heal()
+        cluster.pause("b")
+        assert await tell(cluster, "hurry") == "no reply"
+        assert (await cluster.call("a", Max())).seq == 0
+        await cluster.kill("b")
+        await cluster.restart("b")
+        assert (await cluster.call("b", Max())).seq == 1, "b knows that it has restarted"
+        assert await tell(cluster, "x") == "told"
+        cluster.hold("a", "b")
+        lost = cluster.spawn(tell(cluster, "x"))
+        await cluster.until(lambda: bool(cluster.held("a", "b")), 10, "the request")
+        cluster.drop("a", "b", cluster.held("a", "b")[0].number)
+        assert (await lost).startswith("network: ")
+        with pytest.raises(CallRefused, match="has no method GetView"):
+            await cluster.call("a", GetView())
+
+
+@pytest.mark.anyio
+async def test_an_idle_server_returns_freed_memory(toy, tmp_path):
+    async with peers(toy, tmp_path) as cluster:
+        before = cluster.memory("b")
+        await tell(cluster, "x" * 20_000_000)
+        await cluster.call("b", DoneUpTo(0))
+        await cluster.until(lambda: cluster.memory("b") < before + 10_000_000, 10, "less memory")
+
+
+@pytest.mark.anyio
+async def test_a_panic_names_the_students_line(toy, tmp_path):
+    line = (HERE / "toy/src/paxos/paxos.go").read_text().split("\n").index('\t\tpanic("as asked")') + 1
+    async with peers(toy, tmp_path) as cluster:
+        assert f"src/paxos/paxos.go:{line} " in await last_words(cluster, "panic")
+        assert "/src/paxos" not in cluster.log("a").replace("labs/src/paxos", "")
+
+
+@pytest.mark.slow
+@pytest.mark.anyio
+async def test_a_race_ends_the_server(tmp_path):
+    command = built(commands(COURSE, HERE / "toy")[PACKAGE], tmp_path / "builds", race=True)
+    async with peers(command, tmp_path) as cluster:
+        await last_words(cluster, "race")
+        assert "DATA RACE" in cluster.log("a")
