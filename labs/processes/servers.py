@@ -127,7 +127,7 @@ class ServerStarter:
         """The command that starts a server, or None if the lab is a Python package."""
         self.run = run
         """The run's id. Every process that the keeper starts has it in its environment as LAB_RUN."""
-        self._folders = [folder.absolute() for folder in folders]
+        self._folders = [folder.absolute() for folder in ([command.folder] if command else folders)]
         self._import_limit = import_limit
         self._process: subprocess.Popen[bytes] | None = None
         self._output = ""
