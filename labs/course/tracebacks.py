@@ -60,15 +60,26 @@ def own_traceback(error: BaseException) -> str:
     return own_lines("".join(traceback.format_exception(error)))
 
 
+ERROR: Final = re.compile(
+    r"^(?:Traceback \(most recent call last\)|common\.mistakes\.Mistake|Current thread .*|\w+ cannot be imported"
+    r"|panic: |fatal error: |WARNING: DATA RACE):?",
+    re.MULTILINE,
+)
+"""Matches the beginning of an error message in the log of a stopped server."""
 _FRAME: Final = re.compile(r'^([ |]*)File "(.+)", line \d+,? in .+\n?(?:\1  .*\n?)*', re.MULTILINE)
+_GO_FRAME: Final = re.compile(r"^.+\n[ \t]+(\S.*\.(?:go|s)):\d+(?: .*)?(?:\n|\Z)", re.MULTILINE)
+_GO_FOREIGN: Final = re.compile(r"/|kit/")
+"""The Go kit gives the files of a submission relative paths. Those of Go itself are absolute."""
 
 
 def own_lines(text: str) -> str:
-    """Remove the lines about code of Python or the harness from a printed traceback.
+    """Remove the lines about code of Python, Go or the harness from a printed traceback.
 
     If there are no other lines, keep all.
     """
     text = encodable(text)
+    if any(not _GO_FOREIGN.match(frame[1]) for frame in _GO_FRAME.finditer(text)):
+        return _GO_FRAME.sub(lambda frame: "" if _GO_FOREIGN.match(frame[1]) else frame[0], text)
     if not any(is_own_code(frame[2]) for frame in _FRAME.finditer(text)):
         return text
     return _FRAME.sub(lambda frame: frame[0] if is_own_code(frame[2]) else "", text)

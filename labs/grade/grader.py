@@ -30,6 +30,8 @@ from labs.grade.journal import GradingStarted, GradingTime, Journal, LimitsChose
 from labs.grade.progress import ProgressTable
 from labs.grade.rules import Ledger, Run, Stage, to_run
 from labs.grade.submissions import files_of
+from labs.processes import building
+from labs.processes.files import remove_tree
 from labs.runner.display import Terminal
 from labs.runner.in_processes import PROOF
 from labs.runner.options import lab_names
@@ -333,6 +335,8 @@ class Grader:
         if came.outcome == "broken" and entry.id not in self._failed_once:
             self._failed_once.add(entry.id)
             return True
+        # A program has megabytes, and a class has hundreds of them.
+        remove_tree(self._out / result_files.RUNS / entry.folder / building.FOLDER)
         tests, repeated = came.tests, self._stage is Stage.UNCLEAR
         if repeated and self._hidden:  # the servers of the hidden tests may have left a message for these
             tests = [

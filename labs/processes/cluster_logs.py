@@ -1,7 +1,6 @@
 """The logs of a cluster's servers: mark events in them, copy them to the trace, and quote them in messages."""
 
 import asyncio
-import re
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
@@ -10,7 +9,7 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from labs.cluster import Cluster
-from labs.course.tracebacks import own_lines
+from labs.course.tracebacks import ERROR, own_lines
 from labs.processes import logs
 from labs.traces.bodies import MOST, cut_text
 from labs.traces.events import Event
@@ -23,12 +22,6 @@ MAX_TAIL: Final = 65_536
 """The maximum total size of these lines, in bytes."""
 MAX_LINE: Final = 1000
 """The maximum length of each line. Only the end of a longer line is shown."""
-_ERROR: Final = re.compile(
-    r"^(?:Traceback \(most recent call last\)|common\.mistakes\.Mistake|Current thread .*|\w+ cannot be imported"
-    r"|panic: |fatal error: |WARNING: DATA RACE):?",
-    re.MULTILINE,
-)
-"""Matches the beginning of an error message in the log of a stopped server."""
 
 
 class ClusterLogs:
@@ -86,5 +79,5 @@ class ClusterLogs:
     def last_error(self, name: str, role: str) -> str:
         """Return the error that a server has printed since its last start, or else the end of its log."""
         life = logs.ending(self.files[name], MAX_TAIL).rpartition(f": start as {role}\n")[2]
-        error = _ERROR.search(life)
+        error = ERROR.search(life)
         return own_lines(life[error.start() :]).strip() if error else self.tail(name)

@@ -4,6 +4,7 @@
 
 * `confined_launcher`: The interface to the runner. Each `confined_` module extends a class of `labs.processes`.
 * `confined_build`: Builds a submission in a compiled language.
+* `go_toolchain`: Finds Go, and compiles its library once for all builds.
 * `layers`: The layers, and which of them this machine supports.
 * `plan`: The sandbox of one run: the active layers, and the files that servers may read.
 * `cell`: What all servers of a submission share: a group of users, and a compiled copy of the code.

@@ -32,6 +32,8 @@ NO_VERDICT: Final = 126
 """The exit status if the machine could not carry out the build."""
 DISK_FACTOR: Final = 4
 """A build may write this many times as much as the servers, because compilers keep large caches."""
+FIRST_HOME: Final = "LAB_FIRST_HOME"
+"""This variable may name a folder. The build's home then begins with a copy of its `.cache`."""
 LOOK_EVERY: Final = 0.2
 MOST_OUTPUT: Final = 9000
 """How many bytes of the output are shown. The first errors matter most."""
@@ -58,7 +60,10 @@ def main() -> NoReturn:
 def _build(cell: Cell, source: Path, words: list[str]) -> int:
     home, log = cell.make_folder(cell.home / "build"), cell.home / "log"
     code, owner = shutil.copytree(source, home / "code"), home.stat()
-    for path in (code, *code.rglob("*")):
+    if first := os.environ.pop(FIRST_HOME, ""):
+        with suppress(OSError):  # the compiler makes again what is missing
+            shutil.copytree(Path(first, ".cache"), home / ".cache")
+    for path in home.rglob("*"):
         os.chown(path, owner.st_uid, owner.st_gid)
     status, why = _watch(cell.start(home, log, lambda: _become(words, code)).pid, home, cell.plan.limits)
     system.kill_children(lambda _: True)

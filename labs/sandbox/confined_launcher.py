@@ -14,7 +14,7 @@ from labs.course import Course
 from labs.processes.building import NOT_FOUND, NotBuilt
 from labs.processes.launcher import Launcher
 from labs.processes.servers import Keepers
-from labs.sandbox import confined_build
+from labs.sandbox import confined_build, go_toolchain
 from labs.sandbox.confined_cluster import ConfinedCluster
 from labs.sandbox.confined_starter import ConfinedStarter
 from labs.sandbox.plan import Sandbox, harmless, original_paths
@@ -36,12 +36,13 @@ class ConfinedLauncher(Launcher):
         self.shares_disk = sandbox.disk is None
 
     def execute_build(self, words: Sequence[str], folder: Path, environment: Mapping[str, str]) -> tuple[int, str]:
-        installation = _go_installation() if words[0] == "go" else None
-        if installation is not None:
-            words, environment = (
-                [str(installation / "bin/go"), *words[1:]],
-                {**environment, "GOROOT": str(installation)},
-            )
+        installation = None
+        if words[0] == "go":
+            installation = go_toolchain.installation()
+            words = [str(installation / "bin/go"), *words[1:]]
+            environment = {**environment, "GOROOT": str(installation)}
+            if home := go_toolchain.home_with_library(words, {**harmless(os.environ), **environment}):
+                environment = {**environment, confined_build.FIRST_HOME: str(home)}
         settings = msgspec.json.encode(self.sandbox.plan_for_build(words[0], installation))
         ours = {"LAB_RUN": self.keepers.run, "PYTHONPATH": python_path(), "TMPDIR": gettempdir()}
         done = subprocess.run(
@@ -58,14 +59,3 @@ class ConfinedLauncher(Launcher):
 
     def original_paths(self, text: str) -> str:
         return original_paths(text)
-
-
-def _go_installation() -> Path:
-    """Return the folder in which Go is installed. The `go` in PATH may be a link or a script. Raises `NotBuilt`."""
-    environment = {**os.environ, "GOTOOLCHAIN": "local"}
-    found = subprocess.run(
-        ["go", "env", "GOROOT"], cwd="/", env=environment, capture_output=True, text=True, check=False
-    )
-    if found.returncode or not found.stdout.strip():
-        raise NotBuilt(f"`go env GOROOT` does not work on this machine: {found.stderr.strip()}")
-    return Path(found.stdout.strip()).resolve()

@@ -16,6 +16,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
+from labs.course.tracebacks import ERROR
 from labs.support.text import visible
 from labs.traces.configurations import Sighting, sightings
 from labs.traces.events import HARNESS, Event, Header
@@ -294,8 +295,13 @@ def _pairs(pairs: Sequence[tuple[str, str]]) -> str:
 def _logs(events: Sequence[Event]) -> Iterator[Line]:
     """Yield the log lines of the servers. The last line of each server that still runs weighs more."""
     crashed = {(event.src, event.t) for event in events if event.kind == "crash"}
+    errors: dict[str, float] = {}  # the failure's message has the last words of a server that has crashed
+    for event in events:
+        if event.kind == "log" and ERROR.match(event.text) and any(src == event.src for src, _ in crashed):
+            errors[event.src] = event.t
     ended = {event.src: event.kind != "start" for event in events if event.kind in ("start", "kill", "crash")}
     logs = [event for event in events if event.kind == "log" and (event.src, event.t) not in crashed]
+    logs = [event for event in logs if event.t < errors.get(event.src, math.inf)]
     last = {event.src: event for event in logs if not ended.get(event.src)}
     for event in logs:
         yield Line(event.t, 4 if last.get(event.src) is event else 2, f"{event.src} writes: {event.text}")

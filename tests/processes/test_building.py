@@ -1,6 +1,7 @@
 """The build step of `lab.toml`, with the rights of the user and in the sandbox. The "compiler" is a shell."""
 
 import json
+import shutil
 import zipfile
 from pathlib import Path
 
@@ -9,6 +10,7 @@ import pytest
 from labs.archives.pack import pack
 from labs.course import read_course
 from labs.course.submission import commands
+from labs.course.tracebacks import own_lines
 from labs.processes import building
 from labs.processes.building import BuildFailed, NotBuilt, built, execute_plainly
 from labs.sandbox.confined_launcher import ConfinedLauncher
@@ -96,3 +98,20 @@ def test_a_missing_compiler_stops_the_grading():
     done = lab("grade", "class", "--lab", "counter", "--out", "grades", folder=Path.cwd(), status=2)
     assert "ann needs the program 'no-such-compiler', which this machine lacks" in done.stderr
     assert not Path("grades/grades.csv").exists()
+
+
+def test_a_go_panic_keeps_only_the_lines_of_the_submission():
+    own = "panic: no map\n\ngoroutine 5 [running]:\nlabs/paxos.(*Paxos).Start(...)\n\tpaxos/paxos.go:35\n"
+    kit = (
+        "main.init.2()\n\tkit/main/paxos.go:18 +0x27\nreflect.call({0x54})\n\t/go/src/reflect/value.go:584 +0x8c5"
+    )
+    assert own_lines(own + kit) == own
+    assert own_lines(kit) == kit
+
+
+@pytest.mark.skipif(not shutil.which("go"), reason="Go is not installed")
+def test_a_go_skeleton_is_built_and_run_in_the_sandbox():
+    lab("new", "lab1", "mine", "--language", "go", folder=Path.cwd())
+    test = "viewservice::test_first_primary"
+    done = lab("test", test, "--submission", "mine", "--sandbox", "--no-trace", folder=Path.cwd(), status=1)
+    assert "is still to be written: viewservice/server.go" in done.stdout

@@ -266,3 +266,13 @@ def test_any_message_can_be_told(request_body, reply_body):
     run.message(2.5, "pb-2", "pb-1", "Own", request_body)
     run.events[-2].body = reply_body
     assert 'ck-2 gets ""' in run.told(STALE, 3.1)
+
+
+def test_the_story_does_not_repeat_a_panic():
+    run = Run("pb-1")
+    lines = ["view 1", "panic: no map", "goroutine 5 [running]:"]
+    run.events += [Event(1.0 + at / 1000, "log", "pb-1", text=line) for at, line in enumerate(lines)]
+    run.events.append(Event(1.1, "crash", "pb-1", text="exit status 2"))
+    told = run.told("pb-1 ended by itself", 1.2)
+    assert "view 1" in told
+    assert "goroutine" not in told
