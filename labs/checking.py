@@ -14,7 +14,7 @@ from labs.support.usage import FAILED, PASSED, BadUsage
 
 def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
     """Return the commands in order. The tests come last, because their last line is the most interesting one."""
-    tests = f"pytest -q -n {workers} --dist worksteal --world both --seeds {seeds} tests"
+    tests = f"pytest -q -rfEs -n {workers} --dist worksteal --world both --seeds {seeds} tests"
     examples = [lab.tests for lab in built_in() if lab.optional and lab.tests.is_relative_to(root() / "examples")]
     mutants = ["tests.mutants", "--exit-zero", "--results", time.strftime("runs/mutants-%Y%m%d-%H%M%S.jsonl")]
     return {

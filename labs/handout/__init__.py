@@ -95,7 +95,8 @@ def build(
     _adapt_setup(course, folder)
     _adapt_tools(folder / "pyproject.toml")
     first = (course.main_labs or course.labs)[0]
-    rows = "\n".join(_row(lab, folder) for lab in sorted(course.labs, key=lambda lab: not lab.tutorial))
+    offered = [lab for lab in course.labs if starter.language_of(lab, language)]
+    rows = "\n".join(_row(lab, folder) for lab in sorted(offered, key=lambda lab: not lab.tutorial))
     blanks = {"@LABS@": rows, "@LAB@": first.name, "@SUITE@": first.suites[0].name, "@MESSAGES@": _messages(first)}
     (folder / "README.md").write_text(filled(HERE / ("student-go.md" if language == "go" else "student.md"), blanks))
 

@@ -49,8 +49,8 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
         copy_all(matching(lab.folder / "go"), folder / place(lab) / "go")
         if lab.name in references:
             _add_solution(course, lab, folder / lab.package, compiled)
-        else:
-            copy_all(starter.files_for(course, lab, language), folder / "mine")
+        elif chosen := starter.language_of(lab, language):
+            copy_all(starter.files_for(course, lab, chosen), folder / "mine")
         _state_points(course, lab, [folder / home / lab.package for home in (f"{place(lab)}/start", "mine", ".")])
     for page in (page for top in ("mine", "tests", "examples") for page in folder.glob(f"{top}/**/*.md")):
         page.write_bytes(

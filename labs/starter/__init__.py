@@ -46,6 +46,13 @@ def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:
     return {lab.package / name: file for name, file in texts.items()} | go.skeleton(course.used_labs(lab.package))
 
 
+def language_of(lab: Lab, wish: Language) -> Language | None:
+    """Return the language of a lab in a course. Without Go, it stays in Python, or is not offered if it is optional."""
+    if wish == "python" or has_go(lab):
+        return wish
+    return None if lab.optional and not lab.tutorial else "python"
+
+
 def has_go(lab: Lab) -> bool:
     """Whether students can write a lab with the Go kit."""
     return (lab.folder / "go").is_dir()
