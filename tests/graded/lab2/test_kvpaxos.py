@@ -308,13 +308,16 @@ async def test_holes(cluster: Cluster) -> None:
 async def test_many_clients_changing_partitions(cluster: Cluster) -> None:
     """Many clients, changing partitions.
 
-    For twenty seconds (five in the simulation), each of ten clerks appends to its own key and reads it, while messages
-    get lost and the partition changes several times a second. Catches: mistakes that show only rarely, such as Appends
-    that are lost, or executed again by another server.
+    One Put comes first. Then for twenty seconds (five in the simulation), each of ten clerks appends to its own key and
+    reads it, while messages get lost and the partition changes several times a second. Catches: mistakes that show only
+    rarely, such as Appends that are lost, or executed again by another server.
     """
     service = await Service.start(cluster, 5)
-    service.tap(UNRELIABLE)
     clerks = [await service.clerk(f"ck-{client}") for client in range(10)]
+    # A right solution may answer nothing during the partitions, and then sleep in a long back-off. This Put shows that
+    # the service works, so that it does not get the short time limit of a service that has never answered.
+    await service.put(clerks[0], "first", "1")
+    service.tap(UNRELIABLE)
     seconds, pause = (5.0, 0.01) if cluster.world == "sim" else (20.0, 0.05)
     end = cluster.now() + seconds
 

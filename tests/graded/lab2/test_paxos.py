@@ -206,15 +206,16 @@ async def test_frees_forgotten_memory(cluster: Cluster) -> None:
 async def test_max_after_done(cluster: Cluster) -> None:
     """Paxos Max() after Done()s.
 
-    Instances 0 to 10 are decided. All peers call Done(10), and propose in instance 10 again. Two seconds later, Max()
-    must still be 10. Catches: a Max() that ignores the instances for which Done() was called.
+    Instances 0 to 10 are decided. All peers call Done(10), and propose in instance 10 again at the same time. Two
+    seconds later, Max() must still be 10. Catches: a Max() that ignores the instances for which Done() was called.
     """
     peers = await Peers.start(cluster, 3)
     for seq in range(11):
         await peers.propose(0, seq, "y")
         await peers.until_decided(seq)
     await peers.finish_everywhere(10)
-    await peers.propose_everywhere(10, "z")
+    # As in the course, no agreement may end before the last Start. One call after the other would be too slow for that.
+    await cluster.gather(*(peers.propose(number, 10, "z") for number in range(3)))
     await cluster.sleep(2 * A_WHILE)
     for number in range(3):
         expect_equal(
