@@ -28,9 +28,7 @@ course_option = click.option(
 language_option = click.option(
     "--language",
     type=click.Choice(["python", "go"]),
-    default="python",
-    show_default=True,
-    help="That of the skeletons.",
+    help="That of the skeletons. By default, that of the code in DIR, or else that of the course.",
 )
 STEPS = "Stop a search after this many steps. Without this option it continues until it has a result."
 
@@ -159,7 +157,7 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
     from labs import starter
     from labs.support.paths import command
 
-    package = starter.new(course, name, folder, language)
+    package = starter.new(course, name, folder, language or starter.usual_language(course, folder))
     click.echo(
         f"Created {package}. Start with {package / 'README.md'}. Then run {command()} test {name} --submission {folder}"
     )
@@ -216,8 +214,10 @@ def handout_(
     lab handout staff --gradescope --lab lab1       staff/autograder.zip, to upload to Gradescope
     """
     from labs.handout import autograders, given_code, handout
+    from labs.starter import usual_language
     from labs.starter.update import version_of
 
+    language = language or usual_language(course, folder / "mine")
     if gradescope and github:
         raise BadUsage("choose either --gradescope, which is for staff, or --github, which is for students")
     if reference and language == "go":

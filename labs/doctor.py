@@ -17,6 +17,8 @@ from typing import Final
 import psutil
 
 from common import platforms
+from labs.course import go
+from labs.course.submission import own_code
 from labs.processes import busyness, quota
 from labs.sandbox import layers
 
@@ -24,7 +26,7 @@ PRESSURE_SECONDS: Final = 0.2
 """Seconds for which the load is measured."""
 RUNTIMES: Final = {"node": "--version", "go": "version"}
 """Programs for servers in other languages, with the argument that makes each print its version."""
-NEEDED: Final = ("Python", "Memory", "Open files")
+NEEDED: Final = ("Python", "Memory", "Open files", "Go")
 """The findings that matter for every lab. The other findings concern the speed, the sandbox, or other languages."""
 ENOUGH_FILES: Final = 4096
 """The number of open files that a run with several workers may need."""
@@ -52,6 +54,7 @@ def examine() -> list[Finding]:
         _files(),
         _uvloop(),
         _runtimes(),
+        *_go(),
         *_sandbox(),
         _timers(),
         _pressure(),
@@ -112,6 +115,14 @@ def _runtimes() -> Finding:
     missing = [program for program in RUNTIMES if shutil.which(program) is None]
     follows = f"submissions whose lab.toml needs {' or '.join(missing)} cannot be run" if missing else ""
     return Finding("Other languages", ", ".join(found) or "none", not missing, follows)
+
+
+def _go() -> list[Finding]:
+    """Check the compiler, if the student's code is in Go."""
+    if (mine := own_code()) is None or not go.is_root(mine):
+        return []
+    missing = go.missing_compiler()
+    return [Finding("Go", _version("go", "version") or "not installed", not missing, missing and f"install {missing}")]
 
 
 def _version(program: str, question: str) -> str:

@@ -45,9 +45,10 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
         out.parent.mkdir(parents=True, exist_ok=True)
         Path(shutil.copyfile(archive, out.with_name(f".{out.name}.new"))).replace(out)
     print(f"Packed from {submission}: {', '.join(sorted({os.path.dirname(part) or part for part in parts}))}")
-    if others := sorted(
-        name for name in names - {part.partition("/")[0] for part in parts} if not name.startswith(".")
-    ):
+    unused = names - {part.partition("/")[0] for part in parts}
+    if go.is_root(submission):  # the grader has its own kit, and the package's folder has only the assignment
+        unused -= {"kit", *course.packages}
+    if others := sorted(name for name in unused if not name.startswith(".")):
         print(f"Not packed, because {suite.package} does not import them: {', '.join(others)}")
     for warning in warnings:
         print(f"Warning: {warning}")
@@ -74,7 +75,10 @@ def _parts(course: Course, submission: Path, package: str, names: set[str]) -> t
 
 
 def _files(submission: Path, parts: Iterable[str]) -> Iterator[unpacking.Item]:
-    return unpacking.items(submission, tuple(f"{part}/" for part in parts))
+    """Return the files in these parts. A part is a file or a folder, at any depth."""
+    wanted = tuple(f"{part}/" for part in parts)
+    tops = tuple({f"{part.partition('/')[0]}/" for part in wanted})
+    return (item for item in unpacking.items(submission, tops) if f"{item.name}/".startswith(wanted))
 
 
 def _needed(course: Course, submission: Path, package: str) -> tuple[set[str], list[str]]:

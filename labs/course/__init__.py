@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from types import ModuleType
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, Literal
 
 import msgspec
 
@@ -42,6 +42,8 @@ class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
     essential: bool = True
     points: dict[str, Annotated[float, msgspec.Meta(ge=0, le=1e6)]] = {}
     checkpoints: dict[str, Annotated[tuple[str, ...], msgspec.Meta(min_length=1)]] = {}
+    language: Literal["python", "go"] = "python"
+    """That of the skeletons and autograders."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -51,6 +51,8 @@ class SubmissionCommand(NamedTuple):
 
     def missing_program(self) -> str:
         """Return the name of a compiler or an interpreter that this machine lacks, or "" if it lacks none."""
+        if self.kit:
+            return go.missing_compiler()
         needed = [name for name in (*self.build[:1], self.words[0]) if "/" not in name]
         return next((name for name in needed if shutil.which(name) is None), "")
 
@@ -83,7 +85,7 @@ def packages(course: Course, folder: Path) -> list[str]:
     if not found:
         raise BadUsage(
             f"there is no lab in {folder}. It needs a package ({', '.join(course.packages)}) with a roles.py, "
-            f"or a {FILE} that names a command for one.{course_hint(folder)}"
+            f"its packages in Go with a go.mod, or a {FILE} that names a command for one.{course_hint(folder)}"
         )
     return found
 

@@ -169,10 +169,10 @@ class Grader:
         for run in [] if self._plan.cluster else runs:
             folder = self.folder(run.team[0])
             if program := missing_program(self._journal.course, folder, run.tests):
+                typo = f" If the name is a mistake, correct it in {folder / FILE}" * (folder / FILE).exists()
                 raise BadUsage(
                     f"{visible(run.team[0].id)} needs the program {program!r}, which this machine lacks. No test has "
-                    "run. Install it, and run the same command again. If the name is a mistake, correct it in "
-                    f"{folder / FILE}"
+                    f"run. Install it, and run the same command again.{typo}"
                 )
 
     def _due(self, stage: Stage) -> list[Run]:

@@ -28,7 +28,7 @@ GITHUB_SECONDS: Final = 3000.0
 SETUP_GO: Final = """\
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.22" # as on Gradescope
           cache: false
 """
 ZIP: Final = "autograder.zip"

@@ -53,7 +53,7 @@ class Runner:
         else:
             with nullcontext() if self._turns is None else self._turns.taken(False):
                 report = self.simulation.run(item, seeds, folder)
-        if report.failure is not None and report.status == "failed" and report.failure.cause != "no start":
+        if report.failure and report.status == "failed" and report.failure.cause not in ("no start", "not loaded"):
             report.failure.catches = item.grade.hint
         if (failure := report.failure) and (NO_PROMPT in failure.message or "bdb.BdbQuit" in failure.message):
             failure.replay = item.replay(

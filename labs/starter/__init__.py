@@ -46,6 +46,11 @@ def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:
     return {lab.package / name: file for name, file in texts.items()} | go.skeleton(course.used_labs(lab.package))
 
 
+def usual_language(course: Course, folder: Path) -> Language:
+    """Return the language for a new skeleton in a submission, which need not exist yet."""
+    return "go" if go.is_root(folder) else course.settings.language
+
+
 def language_of(lab: Lab, wish: Language) -> Language | None:
     """Return the language of a lab in a course. Without Go, it stays in Python, or is not offered if it is optional."""
     if wish == "python" or has_go(lab):

@@ -7,6 +7,7 @@ import yaml
 
 from labs import starter
 from labs.course import go, read_course
+from labs.course.submission import commands
 from labs.handout import autograders, handout
 from labs.support.usage import BadUsage
 
@@ -46,3 +47,20 @@ def test_githubs_autograder_installs_go_only_for_go(language):
 def test_gradescopes_autograder_installs_go(tmp_path):
     with zipfile.ZipFile(autograders.gradescope(COURSE, tmp_path, ["lab1"], None, language="go")) as archive:
         assert "\nlanguage=go\n" in archive.read("setup.sh").decode()
+
+
+def test_the_language_of_a_course_or_of_existing_code_is_kept(tmp_path):
+    (tmp_path / "course.toml").write_text('language = "go"')
+    assert starter.usual_language(read_course(str(tmp_path)), tmp_path / "mine") == "go"
+    assert starter.usual_language(COURSE, tmp_path / "mine") == "python"
+    starter.new(COURSE, "lab1", tmp_path / "mine", "go")
+    assert starter.usual_language(COURSE, tmp_path / "mine") == "go"
+
+
+@pytest.mark.parametrize(("version", "missing"), [("1.18.5", "go 1.19 or newer"), ("1.19", ""), ("1.26rc1", "")])
+def test_an_old_go_counts_as_missing(tmp_path, monkeypatch, version, missing):
+    (tmp_path / "go").write_text(f"#!/bin/sh\necho go version go{version} linux/amd64")
+    (tmp_path / "go").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    starter.new(COURSE, "lab1", tmp_path / "mine", "go")
+    assert commands(COURSE, tmp_path / "mine")["lab1_pbservice"].missing_program() == missing

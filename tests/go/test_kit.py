@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import uuid
+import zipfile
 from contextlib import asynccontextmanager, closing
 from pathlib import Path
 
@@ -11,8 +12,10 @@ import pytest
 
 from common.host import CallFailed, CallRefused
 from common.protocol import Decided, DoneUpTo, GetView, Max, Start, Status
+from labs.archives.pack import pack
 from labs.course import go, read_course
 from labs.course.submission import commands
+from labs.processes import building
 from labs.processes.building import BuildFailed, built
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
@@ -151,3 +154,10 @@ async def test_a_race_ends_the_server(tmp_path):
     async with peers(command, tmp_path) as cluster:
         await last_words(cluster, "race")
         assert "DATA RACE" in cluster.log("a")
+
+
+def test_a_packed_lab_has_all_its_packages_and_no_others(mine, tmp_path, monkeypatch):
+    monkeypatch.setattr(building, "runs_folder", lambda: tmp_path / "runs")
+    assert pack(COURSE, "lab2", mine, tmp_path / "lab2.zip") == 0
+    with zipfile.ZipFile(tmp_path / "lab2.zip") as archive:
+        assert {name.partition("/")[0] for name in archive.namelist()} == {"go.mod", "paxos", "paxosrsm", "kvpaxos"}

@@ -102,9 +102,7 @@ def test_a_missing_compiler_stops_the_grading():
 
 def test_a_go_panic_keeps_only_the_lines_of_the_submission():
     own = "panic: no map\n\ngoroutine 5 [running]:\nlabs/paxos.(*Paxos).Start(...)\n\tpaxos/paxos.go:35\n"
-    kit = (
-        "main.init.2()\n\tkit/main/paxos.go:18 +0x27\nreflect.call({0x54})\n\t/go/src/reflect/value.go:584 +0x8c5"
-    )
+    kit = "main.init.2()\n\tkit/main/paxos.go:18 +0x27\nreflect.call({0x54})\n\t/go/src/reflect/value.go:584 +0x8c5"
     assert own_lines(own + kit) == own
     assert own_lines(kit) == kit
 
@@ -115,3 +113,12 @@ def test_a_go_skeleton_is_built_and_run_in_the_sandbox():
     test = "viewservice::test_first_primary"
     done = lab("test", test, "--submission", "mine", "--sandbox", "--no-trace", folder=Path.cwd(), status=1)
     assert "is still to be written: viewservice/server.go" in done.stdout
+
+
+def test_source_in_folders_is_packed():
+    submission(MAKES)
+    Path("mine/src/deep").mkdir(parents=True)
+    Path("mine/src/deep/main.c").touch()
+    assert pack(COURSE, "counter", Path("mine"), None) == 0
+    with zipfile.ZipFile("counter.zip") as archive:
+        assert sorted(archive.namelist()) == ["lab.toml", "source", "src/deep/main.c"]

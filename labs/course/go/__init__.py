@@ -15,8 +15,10 @@ import json
 import os
 import posixpath
 import re
+import shutil
+import subprocess
 from collections.abc import Sequence
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Final
 
@@ -37,6 +39,8 @@ BUILD_ENVIRONMENT: Final = {
     "CGO_ENABLED": "1",
     "CC": "cc",
 }
+OLDEST: Final = 19
+"""The kit needs Go 1.19."""
 LARGEST: Final = 16 * 2**20
 """The most bytes of source that are read from a submission."""
 
@@ -56,6 +60,20 @@ _STANDARD: Final = re.compile(
 def build_words(race: bool) -> tuple[str, ...]:
     """Return the command that builds `COMMAND`, in a folder with `sources`."""
     return ("go", "build", *["-race"] * race, "-tags=netgo,osusergo", "-o", COMMAND[0], "./kit/main")
+
+
+def missing_compiler() -> str:
+    """Name the compiler that the kit needs, if this machine lacks it. Otherwise return ""."""
+    program = shutil.which("go")
+    return "" if program and _is_new_enough(program) else f"go 1.{OLDEST} or newer"
+
+
+@cache
+def _is_new_enough(program: str) -> bool:
+    environment = os.environ | BUILD_ENVIRONMENT
+    said = subprocess.run([program, "version"], cwd="/", env=environment, capture_output=True, check=False).stdout
+    found = re.search(rb"go1\.(\d+)", said)
+    return found is not None and int(found[1]) >= OLDEST
 
 
 def is_root(folder: Path) -> bool:
@@ -171,7 +189,7 @@ class _Copy:
         """
         files = [file for file in dict.fromkeys((self._base / _GO_MOD, _GO_MOD)) if _is_file(self._folder, file)]
         found = re.search(rb"^go[ \t]+1\.(\d{1,3})", b"\n".join(map(self._read, files)), re.MULTILINE)
-        return min(max(int(found[1]), 19), 22) if found else 21
+        return min(max(int(found[1]), OLDEST), 22) if found else 21
 
     def _read(self, file: Path) -> bytes:
         if file not in self.own:
