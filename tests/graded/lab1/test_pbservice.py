@@ -349,6 +349,21 @@ async def cut_off_primary(service: Service) -> float:
     return began
 
 
+async def stall_view_server(ck: Clerk, get: "asyncio.Task[str]") -> None:
+    """Once the clerk has sent its Get to pb-1, let its calls to the view server wait instead of failing.
+
+    In the course, a clerk's call to the view server never fails, so some clerks give up if it does. A reply would lead
+    the clerk away from pb-1. Only the calls of the course have no timeout, so the simulation does not need this.
+    """
+    cluster, end = ck.cluster, ck.cluster.now() + A_WHILE
+    cluster.hold(ck.name, "pb-1")
+    while not (cluster.held(ck.name, "pb-1") or get.done()) and cluster.now() < end:
+        await cluster.sleep(0.01)
+    cluster.hold(ck.name, "vs")
+    cluster.join(ck.name, "vs")
+    cluster.release(ck.name, "pb-1")
+
+
 async def late_get(ck: Clerk, at: float, watch: float, hint: str) -> None:
     """Send Get("a") at the time `at`. It must not return the old value in the `watch` seconds from now.
 
@@ -358,6 +373,8 @@ async def late_get(ck: Clerk, at: float, watch: float, hint: str) -> None:
     end = cluster.now() + watch
     await cluster.sleep(max(0.0, at - cluster.now()))
     get = cluster.spawn(ck.get("a"))
+    if cluster.world == "process":
+        await stall_view_server(ck, get)
     await not_stale(cluster, get, "1", hint, max(A_WHILE, end - cluster.now()))
     cluster.cancel(get)
 
