@@ -292,6 +292,9 @@ class ProcessRunner:
             return "inconclusive" if is_excused else "error"
         else:
             return "passed"
+        if complaint and not cluster.rules.check and (verdict := linearizability.check(cluster.history)).ok is False:
+            complaint = ""  # no delay explains a wrong answer
+            failure.message += f"\n{verdict.explanation}"
         if cluster.not_loaded and not complaint:
             failure.cause = "not loaded"
         if blame := watch.blame():

@@ -109,6 +109,16 @@ def test_an_error_in_the_test_itself_is_repeated_if_the_machine_was_busy(
     assert bench.run(stumbles).status == status
 
 
+def test_a_busy_machine_does_not_excuse_a_wrong_answer(bench):
+    async def notices_it_itself(cluster):
+        cluster.history.end(cluster.history.begin("c", "get", "k", None, 0.0), "never written", 1.0)
+        raise AssertionError("expected nothing")
+
+    bench.busy = [True] * 3
+    report = bench.run(notices_it_itself)
+    assert (report.status, report.starved) == ("failed", 0)
+
+
 def test_the_time_to_save_the_history_does_not_make_the_machine_busy(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
