@@ -16,12 +16,13 @@ def version(course: Course) -> str:
     files = {
         str(file.relative_to(packages_folder())): file
         for file in (*all_files(packages_folder() / "common"), *all_files(LABS))
-        if file.suffix == ".py" and not any(map(file.is_relative_to, others))
+        if file.suffix in (".py", ".go") and not any(map(file.is_relative_to, others))
     }
     for lab in course.labs:
         code = [*(file for suite in lab.suites for file in suite.files), lab.file(lab.messages), lab.file(lab.history)]
         files |= {
             f"{lab.name}/{file.name}": file for file in helpers.needed_by(filter(None, code), course.helper_folders)
         }
+        files |= {f"{lab.name}/{file.name}": file for file in lab.folder.glob("go/roles/*.go")}
     content = b"".join(f"{name}\0".encode() + files[name].read_bytes() for name in sorted(files))
     return hashlib.sha256(content).hexdigest()[:8]

@@ -69,7 +69,7 @@ def test_a_program_inside_the_submission_needs_to_be_executable(
 @pytest.mark.parametrize(
     ("text", "complaint"),
     [
-        ("", r"there is no lab in .* with a roles.py, or a lab.toml that names a command"),
+        ("", r"there is no lab in .* with a roles.py, .* go.mod, or a lab.toml that names a command"),
         ("[lab1_pbservice", r"cannot read .*lab\.toml: Expected"),
         ('[lab9]\ncommand = ["sh"]', r"\[lab9\]: this is not a lab package\. Choose one of lab1_pbservice, "),
         ('command = ["sh"]', r"\[command\]: this is not a lab package"),

@@ -95,7 +95,7 @@ def test_the_skeleton_is_an_ordinary_module(mine):
 )
 def test_the_skeleton_says_what_to_write(mine, tmp_path, package, role, arguments, todo):
     command = built(commands(COURSE, mine)[package], tmp_path / "builds")
-    words = [*command.words, role, "a", tmp_path / "net", arguments]
+    words = [*command.words, role, "a", tmp_path / "network", arguments]
     done = subprocess.run(words, cwd=command.folder, capture_output=True, text=True, timeout=60)
     assert f"is still to be written: {todo}" in done.stderr
 

@@ -66,7 +66,7 @@ class Term(RuleBasedStateMachine):
         for module, name, value in (
             (grader, "Running", self.run_job),
             (scale, "catalogue", lambda *_: self.catalogue()),
-            (regrade, "catalogue", lambda _, keyword: [test for test in self.catalogue() if keyword in test.test]),
+            (regrade, "catalogue", lambda *given: [test for test in self.catalogue() if given[-1] in test.test]),
             (local, "LOOK_EVERY", 0),
             (submissions, "apart", lambda function, *arguments: function(*arguments)),
             (intake, "apart", lambda function, *arguments: function(*arguments)),

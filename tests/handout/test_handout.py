@@ -59,7 +59,7 @@ def functions(file: Path) -> Iterator[tuple[str, Function]]:
 def signature(function: Function) -> str:
     """Return the arguments, the result type and the first sentence of the docstring, as text."""
     result = ast.unparse(function.returns) if function.returns else ""
-    meaning = (ast.get_docstring(function) or "").partition(". ")[0].removesuffix(".")
+    meaning = re.split(r"\.\s", ast.get_docstring(function) or "")[0].removesuffix(".")
     return f"{type(function).__name__}({ast.unparse(function.args)}) -> {result}: {meaning}"
 
 
@@ -235,7 +235,7 @@ def test_texts_for_students_refer_only_to_files_that_exist(repository: Path) -> 
     for folder, text in texts_of(repository):
         links = [link.partition("#")[0] for link in LINK.findall(text) if "://" not in link]
         missing += [f"{folder}: {link}" for link in links if not (folder / link).exists()]
-        named = [name.rstrip(".") for name in FILE_NAME.findall(text) if not name.startswith("mine/tests/")]
+        named = [name.rstrip(".") for name in FILE_NAME.findall(text) if not name.startswith("mine/tests")]
         places = (repository, repository / "mine")
         missing += [f"{folder}: {name}" for name in named if not any((place / name).exists() for place in places)]
     shutil.rmtree(repository / "mine/counter")

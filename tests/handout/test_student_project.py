@@ -52,8 +52,9 @@ def test_the_editors_launch_configuration_runs_the_students_code(repository):
 def test_the_examples_of_the_guide_pass_only_with_a_solution(repository):
     assert "1 failed, 1 passed" in run(repository, "pytest", "mine", "--world", "sim", status=1)
     shutil.copytree(ROOT / "lab2_kvpaxos", repository / "mine/lab2_kvpaxos", dirs_exist_ok=True)
-    (line,) = re.findall(r"(?m)^\./lab (.*)", GUIDE)
-    run(repository, "labs", *line.split(), "-n", "0")
+    one_file, folder = re.findall(r"(?m)^\./lab ([^#\n]*)", GUIDE)
+    for line in (one_file, folder):
+        run(repository, "labs", *line.split(), "-n", "0")
     assert "Hand in this file" in run(repository, "labs", "pack", "lab2")
 
 

@@ -5,6 +5,7 @@ import random
 
 import pytest
 
+from labs.course import read_course
 from labs.linearizability import check, judging, reading
 from labs.linearizability.deciding import decide
 from labs.linearizability.explain import explain
@@ -217,4 +218,4 @@ def test_saved_transactions_are_read_back(tmp_path):
     history.begin_transaction("b", 3.0)
     history.write(tmp_path / "history.jsonl")
     assert read((tmp_path / "history.jsonl").read_bytes()) == history.operations
-    assert judging.judge_run(str(tmp_path), False, None) == 0
+    assert judging.judge_run(read_course(""), str(tmp_path), False, None) == 0

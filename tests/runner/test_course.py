@@ -100,7 +100,7 @@ def test_own_check_judges_a_live_session(staff):
     layouts = 'LAYOUTS = {"draw": lambda: Layout([Start("machine", "m")])}'
     (staff / "own/layout.py").write_text(f"from labs.live.layouts import Layout, Start\n{layouts}")
     typed = "send m Draw a\nuntil answered\ncheck\n" * 2
-    done = lab("up", "draw", "--course=own", "--submission=wrong", "--out=run", folder=staff, typed=typed, status=0)
+    done = lab("up", "draw", "--course=own", "--submission=wrong", "--out=run", folder=staff, typed=typed, status=1)
     assert re.findall("the history (passes|fails)", done.stdout) == ["passes", "fails"]
 
 

@@ -27,7 +27,7 @@ import psutil
 import pytest
 
 from labs import doctor
-from labs.course import inherited_course
+from labs.course import inherited_course, read_course
 from labs.processes import files, measuring, system
 from labs.sandbox import (
     confined_forkserver,
@@ -678,7 +678,7 @@ def test_submissions_cannot_be_graded_in_a_folder_that_every_server_may_read(
 ) -> None:
     """In Docker, people also keep their own files in /usr/src or /usr/local."""
     assert not any(Path("/usr/src").is_relative_to(path) for path in plan.readable())
-    monkeypatch.setattr(plan, "readable", lambda: iter([tmp_path / "usr"]))
+    monkeypatch.setattr(plan, "readable", lambda _: iter([tmp_path / "usr"]))
     sandbox = Sandbox([layers.Layer("landlock", True, "")], Limits())
     sandbox.check_secret(tmp_path / "out")
     with pytest.raises(BadUsage, match=r"Every submission can read .*usr, so it could also read .*out"):
@@ -729,7 +729,7 @@ def test_a_submission_that_has_become_a_link_is_not_followed(
     for folder in (target, target / "lab"):
         folder.chmod(0o777)
     (tmp_path / "eve").symlink_to(target)
-    monkeypatch.setattr(plan, "readable", lambda: iter([target]))
+    monkeypatch.setattr(plan, "readable", lambda _: iter([target]))
     monkeypatch.setattr(plan, "packages_folder", lambda: target / "lab")
     changed: list[int] = []
     for name in ("chmod", "fchmod"):  # the real ones would close this machine's /tmp
@@ -868,6 +868,8 @@ def test_a_socket_cannot_hide_in_a_mapping() -> None:
 
 def test_a_lab_is_hidden_even_among_the_programs_of_the_system(tmp_path, monkeypatch):
     (tmp_path / "bin").mkdir()
-    monkeypatch.setenv("LAB_COURSE", str(shutil.copytree(ROOT / "examples/counter", tmp_path / "lab")))
+    course = read_course(str(shutil.copytree(ROOT / "examples/counter", tmp_path / "lab")))
     monkeypatch.setattr(plan, "SYSTEM", [tmp_path])
-    assert [path for path in plan.readable() if path.is_relative_to(tmp_path)] == [tmp_path / "bin"]
+    assert [path for path in plan.readable(plan._of_other_labs(course)) if path.is_relative_to(tmp_path)] == [
+        tmp_path / "bin"
+    ]

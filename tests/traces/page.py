@@ -29,7 +29,7 @@ async def scenario(cluster: SimCluster) -> None:
     clerk = await cluster.clerk("ck-1", viewserver="vs")
     await clerk.put("k", "1")
     cluster.record("note", "", text="the links to the view service become unreliable")
-    cluster.tap("vs", Faults(request_lost=0.4, reply_lost=0.4), ["pb-1"])
+    cluster.tap("vs", Faults(request_lost=0.3, reply_lost=0.6), ["pb-1"])
     await cluster.sleep(1.0)
     cluster.hold("pb-1", "vs")
     await cluster.sleep(0.15)

@@ -48,7 +48,7 @@ _HERE: Final = Path(__file__).parent
 _MODULE: Final = "labs"
 _GO_MOD: Final = Path("go.mod")
 _KIT: Final = Path("kit")
-_STAND_INS: Final = {"net": "net", "net/rpc": "rpc", "encoding/gob": "gob"}
+_STAND_INS: Final = {"net": "sockets", "net/rpc": "rpc", "encoding/gob": "gob"}
 _STANDARD: Final = re.compile(
     "(archive|bufio|bytes|cmp|compress|container|context|crypto|database|debug|embed|encoding|errors|expvar|flag|fmt|go"
     "|hash|html|image|index|io|iter|log|maps|math|mime|net|os|path|plugin|reflect|regexp|runtime|slices|sort|strconv"

@@ -8,7 +8,7 @@ import (
 
 	"labs/kit/internal/node"
 	"labs/kit/internal/wire"
-	"labs/kit/standins/net"
+	"labs/kit/standins/sockets"
 )
 
 // ServerError is an error that a handler has returned.
