@@ -418,7 +418,29 @@ def commit() -> Picture:
     return picture
 
 
+def figure_8() -> Picture:
+    """Raft: an entry that a majority has is replaced."""
+    picture = Picture(860, 290, "An entry that a majority has can still be replaced")
+    moments = {
+        "s1 leads term 2": ("12", "12", "1", "1", "1"),
+        "s5 leads term 3": ("12", "12", "1", "1", "13"),
+        "s1 leads term 4": ("12", "12", "12", "1", "13"),
+        "s5 leads term 5": ("13", "13", "13", "13", "13"),
+    }
+    for column, (title, logs) in enumerate(moments.items()):
+        left = 90 + 195 * column
+        picture.text(left + 38, 26, title, kind="bold")
+        for row, log in enumerate(logs):
+            for index, term in enumerate(log):
+                picture.box(left + 40 * index, 50 + 40 * row, 36, 32, [term], {"2": "blue", "3": "red"}.get(term, ""))
+    for row in range(5):
+        picture.text(40, 66 + 40 * row, f"s{row + 1}")
+    picture.text(430, 268, "Each box is an entry with its term. In term 4, three of five have the blue one.", "faint")
+    return picture
+
+
 PICTURES: Final = {
+    "examples/raft/pictures/figure_8.svg": figure_8,
     "examples/transactions/pictures/commit.svg": commit,
     "examples/counter/pictures/counter.svg": counter,
     "examples/counter/pictures/lost_reply.svg": lost_reply,

@@ -14,7 +14,7 @@ Otherwise, the file beside the harness counts. We never search the current folde
 
 import os
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from types import ModuleType
@@ -72,6 +72,11 @@ class Course:
     def main_labs(self) -> tuple[Lab, ...]:
         """The labs that are neither optional nor tutorials."""
         return tuple(lab for lab in self.labs if not lab.optional and not lab.tutorial)
+
+    def for_students(self) -> "Course":
+        """Return the course without the extra labs that no `course.toml` has named."""
+        labs = tuple(lab for lab in self.labs if self.file or not lab.extra)
+        return self if labs == self.labs else replace(self, labs=labs)
 
     @property
     def suites(self) -> tuple[Suite, ...]:
@@ -191,7 +196,8 @@ def read_course(path: str) -> Course:
         settings = CourseSettings(labs=(".",)) if file.name == MANIFEST else read_toml(file, CourseSettings)
         chosen = [_lab(name, file) for name in settings.labs]
     known = {lab.name: lab for lab in (*built_in(), *chosen)}
-    others = [known[lab.name] for lab in built_in() if lab.tutorial or not chosen]
+    usual = [lab for lab in built_in() if not chosen and not (lab.extra and file)]
+    others = [known[lab.name] for lab in built_in() if lab.tutorial or lab in usual]
     found = Course(file, settings, tuple(dict.fromkeys([*chosen, *others])), known)
     _check_names(found)
     return found

@@ -60,6 +60,8 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     """The names of the labs whose packages this one imports: the submission's own, or else the reference solutions."""
     optional: bool = False
     """Whether the tests only run if the user names them. An optional part of a lab has that lab's package."""
+    extra: bool = False
+    """Whether this lab of ours is only in a handout, and in a course with a `course.toml`, if that file names it."""
     tutorial: bool = False
     """Whether this is an example. Every course has it, and students get its solution."""
     solution: Path

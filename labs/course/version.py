@@ -18,7 +18,7 @@ def version(course: Course) -> str:
         for file in (*all_files(packages_folder() / "common"), *all_files(LABS))
         if file.suffix in (".py", ".go") and not any(map(file.is_relative_to, others))
     }
-    for lab in course.labs:
+    for lab in course.for_students().labs:
         code = [*(file for suite in lab.suites for file in suite.files), lab.file(lab.messages), lab.file(lab.history)]
         files |= {
             f"{lab.name}/{file.name}": file for file in helpers.needed_by(filter(None, code), course.helper_folders)

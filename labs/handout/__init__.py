@@ -82,6 +82,7 @@ def build(
     language: Language = "python",
 ) -> None:
     """Write all files for students into `folder`. If `grading` is true, add `lab grade`, for an autograder."""
+    course = course.for_students()
     load_course(course)  # staff should find a mistake in their tests before their students do
     check_tests(course, (file for suite in course.suites for file in suite.files if file.is_file()), strict=True)
     add_course(course, folder, references, compiled, language)
@@ -104,7 +105,7 @@ def build(
 def given_code(course: Course) -> list[str]:
     """Return a line for each lab that names the code that students get from its solution."""
     lines = []
-    for lab in course.labs:
+    for lab in course.for_students().labs:
         names = [str(name) for name, file in starter.given(lab).items() if starter.has_code(file)]
         if names and not lab.tutorial:
             lines.append(f"Given from the solution of {lab.name}: {', '.join(names)}")

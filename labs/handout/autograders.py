@@ -110,7 +110,8 @@ def _check(course: Course, labs: Sequence[str]) -> None:
     if not labs:
         raise BadUsage(f"choose at least one lab or suite to grade, for example with --lab {course.labs[0].name}")
     for lab in labs:
-        course.find_suites(lab)
+        if {*course.find_suites(lab)} - {*course.for_students().suites}:
+            raise BadUsage(f"{lab} is only handed out if a course.toml names it in `labs`. Write one, and add --course")
 
 
 def _add(archive: zipfile.ZipFile, name: str, content: bytes, executable: bool) -> None:

@@ -22,7 +22,15 @@ def test_setup_cfg_lists_every_package(config: configparser.ConfigParser) -> Non
     listed = set(config["options"]["packages"].split())
     folders = {
         file.parent
-        for top in ("common", "labs", "lab?_*", "tests/graded", "examples/counter", "examples/transactions")
+        for top in (
+            "common",
+            "labs",
+            "lab?_*",
+            "tests/graded",
+            "examples/counter",
+            "examples/transactions",
+            "examples/raft",
+        )
         for file in ROOT.glob(f"{top}/**/*.py")
         if not file.is_relative_to(ROOT / "tests") or not {"start", "mistakes"} & {*file.parts}  # these are data
     }

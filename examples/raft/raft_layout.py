@@ -1,0 +1,126 @@
+"""The clusters of `lab up raft` and `lab up kvraft`."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from raft_messages import Campaign, GetState, SetTimer, State, Submit
+
+from common.wire import Request
+from labs.layout import (
+    BadCommand,
+    ClusterPicture,
+    Experiment,
+    Layout,
+    Observed,
+    Observer,
+    Start,
+    Step,
+    TypedCommand,
+    clerks,
+    command,
+)
+from labs.testing import Cluster, shown
+
+TOPIC: Final = "Raft"
+TRIES: Final = 5
+
+
+class RaftObserver(Observer):
+    """Shows each peer's role, term, commit index, and the terms in its log."""
+
+    def questions(self, role: str) -> Sequence[Request[Any]]:
+        """Ask each peer for its state."""
+        return [] if role == "clerk" else [GetState()]
+
+    def describe(self, picture: ClusterPicture, observed: Mapping[str, Observed]) -> None:
+        """Name the leader of the highest term in the headline."""
+        leaders = []
+        for server in picture.servers:
+            state = observed[server.name].answers.get("GetState")
+            if isinstance(state, State) and server.state != "dead":
+                server.duty, server.detail = state.role, state.in_short()
+                leaders += [(state.term, server.name)] * (state.role == "leader")
+        picture.headline = "{1} leads term {0}".format(*max(leaders)) if leaders else "nobody leads"
+
+
+async def elect(cluster: Cluster, name: str) -> int:
+    """Let a peer campaign until it leads, and return its term. Return 0 if it does not win."""
+    for _ in range(TRIES):  # a refusal may first have to tell it the newest term
+        await cluster.call(name, Campaign())
+        await cluster.sleep(0.3)
+        if (state := await cluster.peek(name, GetState(), 5.0)).role == "leader":
+            return state.term
+    return 0
+
+
+async def set_timers(cluster: Cluster, is_on: bool) -> None:
+    """Switch the election timers of all running peers on or off."""
+    for name in filter(cluster.running, cluster.names):
+        await cluster.call(name, SetTimer(is_on))
+
+
+@command("campaign SERVER", TOPIC, "campaign s1", in_test="await elect(cluster, {SERVER!r})", uses=[elect])
+async def campaign(words: TypedCommand) -> str:
+    """Let a peer start elections until it wins one."""
+    term = await elect(words.session.cluster, words.server())
+    return f"{words['SERVER']} leads term {term}" if term else f"{words['SERVER']} has lost {TRIES} elections"
+
+
+@command(
+    "timers SETTING", TOPIC, "timers off", in_test="await set_timers(cluster, {SETTING!r} == 'on')", uses=[set_timers]
+)
+async def timers(words: TypedCommand) -> str:
+    """Switch the election timers `on` or `off`. Without them, only `campaign` starts an election."""
+    if words["SETTING"] not in ("on", "off"):
+        raise BadCommand("type `timers on` or `timers off`")
+    await set_timers(words.session.cluster, words["SETTING"] == "on")
+    return f"the timers are {words['SETTING']}"
+
+
+@command("submit TEXT at SERVER", TOPIC, "submit x at s1", in_test="await cluster.call({SERVER!r}, Submit({TEXT!r}))")
+async def submit(words: TypedCommand) -> str:
+    """Give a peer a command. Only a leader takes it."""
+    index = await words.session.cluster.call(words.server(), Submit(words["TEXT"]))
+    return f"{shown(words['TEXT'])} has index {index}" if index else f"{words['SERVER']} is not the leader"
+
+
+FIGURE_8: Final = Experiment(
+    "figure-8",
+    "Can an entry that a majority has still be replaced? Try it with five new peers.",
+    (
+        Step("timers off", "now you decide who is elected"),
+        Step("campaign s1", ""),
+        Step("partition s1 s2 | s3 s4 s5", ""),
+        Step("submit x at s1", "(a) only s1 and s2 get x"),
+        Step("campaign s5", "s3 and s4 vote for it"),
+        Step("partition s1 s2 | s3 s4 | s5", ""),
+        Step("submit y at s5", "(b) only s5 has y, at the same index"),
+        Step("partition s1 s2 s3 | s4 | s5", ""),
+        Step("campaign s1", ""),
+        Step("wait 1", ""),
+        Step("status", "(c) s1, s2 and s3 have x. It is from an earlier term, so s1 must not commit it"),
+        Step("partition s1 | s2 s3 s4 s5", ""),
+        Step("campaign s5", "its last entry has the higher term"),
+        Step("submit z at s5", ""),
+        Step("wait 1", ""),
+        Step("status", "(d) y has replaced x, although a majority had x"),
+    ),
+)
+
+
+def raft(servers: int = 5) -> Layout:
+    """Start Raft peers with the state machine of the tests."""
+    names = [f"s{number}" for number in range(1, servers + 1)]
+    opening = [Start("peer", name, {"peers": names, "disk": True}) for name in names]
+    return Layout(opening, [submit, campaign, timers], [FIGURE_8], RaftObserver())
+
+
+def kvraft(servers: int = 3) -> Layout:
+    """Start the key/value service."""
+    names = [f"kv-{number}" for number in range(servers)]
+    known = {"servers": names}
+    opening = [*(Start("kvpaxos", name, {**known, "disk": True}) for name in names), *clerks(known)]
+    return Layout(opening, observer=RaftObserver(), clerk=known)
+
+
+LAYOUTS: Final = {"raft": raft, "kvraft": kvraft}

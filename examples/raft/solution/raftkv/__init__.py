@@ -1,0 +1,1 @@
+"""Raft, and a key/value service on it. README.md is the assignment."""

@@ -1,0 +1,187 @@
+"""Step A: elections. No test in this file needs a log."""
+
+from raft_helpers import ELECTION_WITHIN, POLL, peers
+from raft_messages import AppendEntries, RequestVote
+from raft_stage import MOMENT, REAL, Call, Stage, stage
+
+from labs.testing import Cluster, expect_equal, graded
+
+SUITE = "raft"
+
+
+# --- real peers ------------------------------------------------------------------------------------------------------
+
+
+@graded(part="A", points=3, within=60.0, rules="A1 A4")
+async def test_first_election(cluster: Cluster) -> None:
+    """Three peers elect a leader, and keep it.
+
+    Catches: no election; timeouts that are not random; heartbeats that do not restart the election timer.
+    """
+    async with peers(cluster, 3) as group:
+        term = (await group.state(await group.leader())).term
+        assert term >= 1, "the first term with a leader is at least 1 (Figure 2)"
+        await cluster.sleep(4.0)
+        later = (await group.state(await group.leader())).term
+        assert later <= term + 2, f"without any failure, the term rose from {term} to {later} (§5.2: heartbeats)"
+
+
+@graded(part="A", points=3, within=60.0, rules="A1 A3", essential=True)
+async def test_no_leader_without_a_majority(cluster: Cluster) -> None:
+    """Only a majority elects a leader.
+
+    The leader is cut off and comes back. Then all peers are apart. Catches: a peer that leads without a majority; an
+    old leader that does not step down.
+    """
+    async with peers(cluster, 3) as group:
+        first = await group.leader()
+        group.cut_off(first)
+        await group.leader()
+        group.connect(first)
+        leader = await group.leader()
+        group.cut_off(*group.names)
+        await cluster.sleep(MOMENT)  # for votes that are on their way
+        await group.look()
+        known = set(group.watch.leaders)
+        await cluster.sleep(2.0)
+        await group.look()
+        for term in group.watch.leaders.keys() - known:
+            raise AssertionError(f"{group.watch.leaders[term]} won term {term}, but could reach nobody (§5.2)")
+        group.connect(*group.others(leader))
+        await group.leader()
+        group.connect(leader)
+        await group.leader()
+
+
+@graded(part="A", points=2, within=120.0, rules="A1 A2 A3")
+async def test_many_elections(cluster: Cluster) -> None:
+    """Seven peers have a leader while any three are cut off.
+
+    Catches: a candidate that waits for all replies; split votes that repeat for ever.
+    """
+    async with peers(cluster, 7) as group:
+        for _ in range(9):
+            await group.leader()
+            apart = cluster.random.choices(group.names, k=3)
+            group.cut_off(*apart)
+            await group.leader()
+            group.connect(*apart)
+        await group.leader()
+
+
+# --- one peer among puppets ------------------------------------------------------------------------------------------
+
+
+@graded(part="A", points=2, within=60.0, rules="A2 A3")
+async def test_one_vote_in_each_term(cluster: Cluster) -> None:
+    """A peer has one vote in each term.
+
+    Catches: a second vote in a term; a higher term that is not adopted first, or does not clear the vote; a vote for a
+    candidate of an old term.
+    """
+    async with stage(cluster) as it:
+        for first, second in ("p2", "p3"), ("p3", "p2"):
+            term = await it.new_term()
+            vote = await it.ask_vote(term, first)
+            assert vote.granted, f"{REAL} refused the first candidate of the new term {term} (Figure 2, All Servers)"
+            expect_equal("the term of the vote", vote.term, term, "a higher term is adopted first (§5.1)")
+            vote = await it.ask_vote(term, second)
+            assert not vote.granted, f"{REAL} voted for both {first} and {second} in term {term} (§5.2)"
+            vote = await it.ask_vote(term, first)
+            assert vote.granted or vote.term > term, f"{REAL} took back its vote when {first} asked again (Figure 2)"
+        term = await it.new_term()
+        await it.append((0, 0))
+        vote = await it.ask_vote(term - 1, "p3")
+        assert not vote.granted, f"in term {term}, {REAL} voted for a candidate of term {term - 1} (§5.1)"
+        assert vote.term >= term, f"the refusal has term {vote.term}, so the candidate does not learn of {term} (§5.1)"
+
+
+@graded(part="A", points=2, within=60.0, rules="A3 A4")
+async def test_old_messages_do_not_restart_the_timer(cluster: Cluster) -> None:
+    """An old leader and a refused candidate do not hold up an election.
+
+    Catches: an election timer that restarts at every request; a heartbeat of an old term that is accepted.
+    """
+    async with stage(cluster) as it:
+        await it.append((0, 0))
+        old = it.term - 1
+
+        async def campaigns() -> bool:
+            reply = await cluster.call(REAL, AppendEntries(old, "p3", 0, 0, [], 0))
+            assert not reply.success, f"in term {reply.term}, {REAL} accepted a leader of term {old} (§5.1)"
+            await it.ask_vote(old, "p3")
+            return (await it.state()).term > it.term
+
+        what = f"{REAL} to start an election. Refused requests must not restart its timer (Figure 2, Followers)"
+        await cluster.until(campaigns, ELECTION_WITHIN, what, POLL)
+
+
+async def votes_of_next_election(it: Stage, after: int) -> list[Call]:
+    """Wait until the real peer has asked all puppets for their votes in a later term. Return a request to each."""
+    what = f"{REAL} to start an election after term {after}. A candidate that times out starts a new one (§5.2)"
+
+    async def asked() -> list[Call]:
+        calls = [call for call in await it.calls() if isinstance(call.request, RequestVote)]
+        term = max((call.request.term for call in calls), default=0)
+        each = {call.puppet: call for call in calls if call.request.term == term > after}
+        return [*each.values()] if len(each) == len(it.puppets) else []
+
+    return await it.cluster.until(asked, ELECTION_WITHIN, what, POLL)
+
+
+@graded(part="A", points=2, within=60.0, rules="A1 A5")
+async def test_late_votes(cluster: Cluster) -> None:
+    """Votes of an earlier election do not count.
+
+    The votes come when the candidate has begun its next election. Catches: a candidate that does not try again; a reply
+    that is used although the term has changed since its request.
+    """
+    async with stage(cluster) as it:
+        late = await votes_of_next_election(it, 0)
+        await votes_of_next_election(it, late[0].request.term)
+        for call in late:
+            await it.answer(call, True)
+        await cluster.sleep(MOMENT)
+        state = await it.state()
+        assert state.role != "leader", (
+            f"{REAL} leads term {state.term} with votes that were given in term {late[0].request.term} (§5.2)"
+        )
+
+
+@graded(part="A", points=2, within=60.0, rules="A1")
+async def test_half_of_the_votes(cluster: Cluster) -> None:
+    """Two of four votes are no majority.
+
+    One peer grants all requests, and two refuse them. Catches: a majority that is rounded the wrong way; a refusal that
+    counts as a vote; a vote that counts twice.
+    """
+    async with stage(cluster, 4) as it:
+        await votes_of_next_election(it, 0)
+        end = cluster.now() + 1.0
+        while cluster.now() < end:
+            for call in await it.calls():
+                if not call.is_answered:
+                    await it.answer(call, call.puppet == "p2")
+            await cluster.sleep(POLL)
+            assert (await it.state()).role != "leader", f"{REAL} leads with two of four votes (§5.2)"
+
+
+@graded(part="A", points=2, within=60.0, rules="A3")
+async def test_stepping_down(cluster: Cluster) -> None:
+    """A higher term in a reply ends a leadership.
+
+    Catches: a leader that looks at the terms of requests only.
+    """
+    async with stage(cluster) as it:
+        await it.elect()
+        higher = await it.new_term()
+
+        async def has_stepped_down() -> bool:
+            for call in await it.calls("p2"):
+                if isinstance(call.request, AppendEntries) and not call.is_answered:
+                    await it.answer(call, False, term=higher)
+            state = await it.state()
+            return state.role != "leader" and state.term >= higher
+
+        what = f"{REAL} to become a follower after replies with term {higher} (Figure 2, All Servers)"
+        await cluster.until(has_stepped_down, ELECTION_WITHIN, what, POLL)
