@@ -1,4 +1,4 @@
-"""The clusters of `lab up raft` and `lab up kvraft`."""
+"""The cluster of `lab up raft`."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -16,7 +16,6 @@ from labs.layout import (
     Start,
     Step,
     TypedCommand,
-    clerks,
     command,
 )
 from labs.testing import Cluster, shown
@@ -30,7 +29,7 @@ class RaftObserver(Observer):
 
     def questions(self, role: str) -> Sequence[Request[Any]]:
         """Ask each peer for its state."""
-        return [] if role == "clerk" else [GetState()]
+        return [GetState()]
 
     def describe(self, picture: ClusterPicture, observed: Mapping[str, Observed]) -> None:
         """Name the leader of the highest term in the headline."""
@@ -115,12 +114,4 @@ def raft(servers: int = 5) -> Layout:
     return Layout(opening, [submit, campaign, timers], [FIGURE_8], RaftObserver())
 
 
-def kvraft(servers: int = 3) -> Layout:
-    """Start the key/value service."""
-    names = [f"kv-{number}" for number in range(servers)]
-    known = {"servers": names}
-    opening = [*(Start("kvpaxos", name, {**known, "disk": True}) for name in names), *clerks(known)]
-    return Layout(opening, observer=RaftObserver(), clerk=known)
-
-
-LAYOUTS: Final = {"raft": raft, "kvraft": kvraft}
+LAYOUTS: Final = {"raft": raft}

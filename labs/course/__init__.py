@@ -183,7 +183,10 @@ def choose(path: Path) -> Course:
 def built_in() -> tuple[Lab, ...]:
     """Return the labs that come with the harness: first the main ones, then optional parts, then tutorials."""
     files = [file for folder in paths.lab_folders() if (file := folder / MANIFEST).is_file()]
-    return tuple(sorted(map(read_lab, files), key=lambda lab: (lab.tutorial, lab.optional, lab.name)))
+    labs = [*map(read_lab, files)]
+    taken = {name for lab in labs if not lab.extra for name in lab.names}  # staff may keep their labs among ours
+    labs = [lab for lab in labs if not (lab.extra and taken & lab.names)]
+    return tuple(sorted(labs, key=lambda lab: (lab.tutorial, lab.optional, lab.name)))
 
 
 @cache
@@ -212,9 +215,10 @@ def _find(path: Path) -> Path:
 
 def _lab(name: str, file: Path) -> Lab:
     ours = {lab.name: lab for lab in built_in()}
-    if name in ours:
+    manifest = file.parent / name / MANIFEST
+    if name in ours and not (ours[name].extra and manifest.is_file()):  # staff may have had the name before us
         return ours[name]
-    if (manifest := file.parent / name / MANIFEST).is_file():
+    if manifest.is_file():
         return read_lab(manifest)
     beside = [each.parent.name for each in file.parent.glob(f"*/{MANIFEST}")]
     raise BadUsage(f"{file}: {name!r} is no lab, and no folder with a {MANIFEST}. {suggestion(name, [*ours, *beside])}")

@@ -88,6 +88,11 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
         """The lab's suites, in the order in which students solve them."""
         return tuple(Suite(table.name, self.name, self.package, table.title, self.tests) for table in self.suite_tables)
 
+    @property
+    def names(self) -> set[str]:
+        """The names of the lab and its suites."""
+        return {self.name, *(table.name for table in self.suite_tables)}
+
     def file(self, module: str) -> Path | None:
         """Return the file that `messages`, `layout` or `history` names, or None if it names no file."""
         return self.folder / module if module.endswith(".py") else None

@@ -14,7 +14,7 @@ def new_lab(folder: Path) -> str:
     name = folder.resolve().name
     if not re.fullmatch(r"[A-Za-z][A-Za-z0-9]*", name):
         raise BadUsage(f"{name!r} cannot be the name of a lab. Use letters and digits, as in lock or lab4")
-    if any(name in (suite.name, suite.lab) for lab in built_in() for suite in lab.suites):
+    if any(name in lab.names for lab in built_in() if not lab.extra):
         raise BadUsage(f"there is already a lab or suite named {name!r}. Choose another name")
     try:
         if folder.exists() and any(file.name != ".git" for file in folder.iterdir()):

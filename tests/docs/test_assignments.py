@@ -57,7 +57,7 @@ def test_an_assignment_has_no_lines_that_are_too_long_for_a_terminal(assignment:
     assert max(map(len, assignment.read_text().splitlines())) <= 130
 
 
-@pytest.mark.parametrize("lab", ["lab1", "lab2", "lab3", "counter", "transactions"])
+@pytest.mark.parametrize("lab", ["lab1", "lab2", "lab3", "counter", "transactions", "raft"])
 def test_an_assignment_is_handed_out_with_its_pictures(lab: str, tmp_path: Path) -> None:
     text = (starter.new(inherited_course(), lab, tmp_path) / "README.md").read_text()
     shown = {picture for _, picture in PICTURE.findall(text)}
