@@ -147,9 +147,10 @@ class Group:
             nonlocal index, again
             await self.look()
             is_there = self.watch.commands.get(index) == command
-            if not is_there and self.cluster.now() >= again and (leader := self.leader_now()):
-                index = await self.submit(leader, command) or 0
-                again = self.cluster.now() + TRY * bool(index)
+            if self.cluster.now() >= again and (leader := self.leader_now()):
+                # A new leader tells the others that an old entry is committed only together with one of its own.
+                placed = await self.submit(leader, "filler" if is_there else command) or 0
+                index, again = index if is_there else placed, self.cluster.now() + TRY * bool(placed)
             return index * (is_there and all(self.watch.reached.get(name, 0) >= index for name in peers))
 
         def what() -> str:

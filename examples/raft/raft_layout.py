@@ -109,6 +109,8 @@ FIGURE_8: Final = Experiment(
 
 def raft(servers: int = 5) -> Layout:
     """Start Raft peers with the state machine of the tests."""
+    if servers < 2:
+        raise BadCommand("Raft needs at least two peers here: use --servers 3")
     names = [f"s{number}" for number in range(1, servers + 1)]
     opening = [Start("peer", name, {"peers": names, "disk": True}) for name in names]
     return Layout(opening, [submit, campaign, timers], [FIGURE_8], RaftObserver())

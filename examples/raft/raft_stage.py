@@ -169,6 +169,10 @@ class Stage:
 
         await self.cluster.until(step, ANSWER_WITHIN, what, POLL)
 
+    async def replicate(self, puppet: str, log: list[Entry], command: str) -> None:
+        """Let a puppet with this log follow until it has acknowledged a command."""
+        await self.follow(puppet, log, lambda: command in commands_of(log), f'{REAL} to send "{command}" (§5.3)')
+
     def heard(self, puppet: str) -> list[Call]:
         """Return the requests to a puppet that the test has already fetched."""
         return self._calls[puppet]

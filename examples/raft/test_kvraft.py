@@ -9,6 +9,7 @@ from raft_messages import GetState
 from labs.testing import (
     A_WHILE,
     ANSWER_WITHIN,
+    Clerk,
     Cluster,
     Faults,
     Storm,
@@ -51,6 +52,24 @@ async def restart_all(service: Service) -> None:
         await service.cluster.restart(name)
 
 
+async def unconfirmed_append(service: Service, ck: Clerk, value: str) -> "asyncio.Task[None]":
+    """Let kv-0 and kv-1 execute an Append to "k", but lose the replies. Then cut the clerk off, and return its task."""
+    cluster, reader = service.cluster, await service.clerk("ck-reader", 0, 1)
+    for name in service.servers:
+        cluster.tap(name, Faults(reply_lost=1.0), sources=[ck.name])
+    append = cluster.spawn(ck.append("k", value))
+
+    async def is_executed() -> bool:
+        return value in await reader.get("k")
+
+    await cluster.until(is_executed, ANSWER_WITHIN, "an Append to be executed, though its reply is lost")
+    service.corner(ck)
+    await cluster.sleep(2 * A_WHILE)  # for a request that is still open
+    for name in service.servers:
+        cluster.untap(name)
+    return append
+
+
 async def write_much(service: Service, *numbers: int) -> None:
     """Let these servers execute so many Puts that they must take a snapshot. Each has a kilobyte."""
     ck = await service.clerk("ck-busy", *numbers)
@@ -77,7 +96,7 @@ async def test_old_leader_answers_no_get(cluster: Cluster) -> None:
     expect_equal('Get("a")', await service.finish(get, 'Get("a") after the partition'), "new", "§8")
 
 
-@graded(part="E", points=2, within=90.0, rules="E2")
+@graded(part="E", points=1.5, within=90.0, rules="E2")
 async def test_index_is_taken(cluster: Cluster) -> None:
     """An operation whose index goes to another one is not reported as done.
 
@@ -104,49 +123,63 @@ async def test_index_is_taken(cluster: Cluster) -> None:
     check_appends(what, await service.get(other, "k"), [1, 1, 1])
 
 
-@graded(part="E", points=2, within=180.0, rules="E3 E4")
+@graded(part="E", points=1, within=90.0, rules="E3")
+async def test_late_copies(cluster: Cluster) -> None:
+    """A late copy of an old Append has no effect.
+
+    Each request arrives again, after the clerk's next ones. Catches: a server that recognises only the newest request.
+    """
+    service = await Service.start(cluster, 3)
+    ck = await service.clerk("ck-1")
+    await service.put(ck, "k", "")
+    for name in service.servers:
+        cluster.tap(name, Faults(duplicate=1.0, copy_delay=A_WHILE), sources=[ck.name])
+    await service.answer(append_tokens(ck, 0, "k", 5), "one of five Appends")
+    await cluster.sleep(1.5 * A_WHILE)
+    check_appends('Get("k"), after each Append has come twice (§8),', await service.get(ck, "k"), [5])
+
+
+@graded(part="E", points=1.5, within=180.0, rules="E3 E4")
 async def test_retry_after_a_snapshot(cluster: Cluster) -> None:
     """A retry is still a duplicate after a snapshot and a restart of all servers.
 
     Catches: a table of executed requests that is not a part of the snapshot.
     """
     service = await Service.start(cluster, 3, disks=True)
-    ck, reader = await service.clerk("ck-1"), await service.clerk("ck-reader")
-    for name in service.servers:
-        cluster.tap(name, Faults(reply_lost=1.0), sources=[ck.name])
-    append = cluster.spawn(ck.append("k", "D"))
-    await cluster.until(lambda: reader.get("k"), ANSWER_WITHIN, "an Append to be executed, though its reply is lost")
-    service.corner(ck)
+    ck = await service.clerk("ck-1")
+    append = await unconfirmed_append(service, ck, "D")
     await write_much(service)
     await restart_all(service)
-    for name in service.servers:
-        cluster.untap(name)
     service.corner(ck, 0, 1, 2)
     await service.finish(append, "the Append that ck-1 sends again")
-    await service.check(reader, "k", "D", "it was appended once, before the snapshot (§7, §8)")
+    await service.check(ck, "k", "D", "it was appended once, before the snapshot (§7, §8)")
 
 
 @graded(part="E", points=1.5, within=180.0, rules="E4")
 async def test_server_catches_up_from_a_snapshot(cluster: Cluster) -> None:
-    """Disks stay small, and a server that was dead gets the data from a snapshot.
+    """Disks stay small, and a server that was cut off gets all data from a snapshot.
 
-    Catches: a service that takes no snapshots, or does not restore one.
+    The snapshot has an Append whose reply was lost, and which is then sent again. In the end, that server must lead.
+    Catches: a service that takes no snapshots, or does not restore all of one.
     """
     service = await Service.start(cluster, 3, disks=True)
-    await cluster.kill("kv-2")
-    ck = await service.clerk("ck-1", 0, 1)
-    await service.put(ck, "early", "1")
+    ck, late = await service.clerk("ck-1", 0, 1), await service.clerk("ck-2", 2)
+    await service.put(ck, "k", "1")
+    await service.check(late, "k", "1")
+    await cluster.sleep(A_WHILE / 2)
+    service.part("01", "2")
+    append = await unconfirmed_append(service, ck, "2")
     await write_much(service, 0, 1)
     for name in "kv-0", "kv-1":
         size = cluster.disks[name].size
         assert size <= 210_000, f"{name} has {size:,} bytes on its disk after 220 Puts of a kilobyte to one key (§7)"
-    await cluster.restart("kv-2")
     service.part("02", "1")
-    late = await service.clerk("ck-2", 2)
-    await service.append(late, "early", "2")
+    await service.append(late, "k", "3")
+    service.corner(ck, 0)
+    await service.finish(append, "the Append that ck-1 sends again")
     await cluster.kill("kv-0")
     service.part("12")
-    await service.check(late, "early", "12", "kv-2 got the first value in a snapshot (§7)")
+    await service.check(late, "k", "123", "kv-2 got the first Append, and the note about it, in a snapshot (§7, §8)")
 
 
 @graded(part="E", points=1, within=180.0, rules="E1 E3 E4")

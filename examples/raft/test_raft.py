@@ -133,13 +133,15 @@ async def votes_of_next_election(it: Stage, after: int) -> list[Call]:
 async def test_late_votes(cluster: Cluster) -> None:
     """Votes of an earlier election do not count.
 
-    The votes come when the candidate has begun its next election. Catches: a candidate that does not try again; a reply
-    that is used although the term has changed since its request.
+    Of five peers, one votes at once. The others vote when the next election has begun, in which one more vote comes.
+    Catches: a candidate that does not try again, or keeps its votes; a reply that is used although the term has
+    changed since its request.
     """
-    async with stage(cluster) as it:
-        late = await votes_of_next_election(it, 0)
-        await votes_of_next_election(it, late[0].request.term)
-        for call in late:
+    async with stage(cluster, 5) as it:
+        first, *late = await votes_of_next_election(it, 0)
+        await it.answer(first, True)
+        again = await votes_of_next_election(it, first.request.term)
+        for call in again[1], *late:
             await it.answer(call, True)
         await cluster.sleep(MOMENT)
         state = await it.state()
@@ -166,7 +168,21 @@ async def test_half_of_the_votes(cluster: Cluster) -> None:
             assert (await it.state()).role != "leader", f"{REAL} leads with two of four votes (§5.2)"
 
 
-@graded(part="A", points=2, within=60.0, rules="A3")
+@graded(part="A", points=1, within=60.0, rules="A2 A3")
+async def test_candidate_yields(cluster: Cluster) -> None:
+    """A candidate that hears from the leader of its term follows it, and keeps its vote.
+
+    Catches: a candidate that goes on; a vote that is cleared whenever a peer becomes a follower.
+    """
+    async with stage(cluster) as it:
+        term = (await votes_of_next_election(it, 0))[0].request.term
+        await cluster.call(REAL, AppendEntries(term, "p2", 0, 0, [], 0))
+        state = await it.state()
+        assert state.role == "follower" or state.term > term, f"{REAL} does not follow the leader of its term (§5.2)"
+        assert not (await it.ask_vote(term, "p3")).granted, f"{REAL} voted for itself and for p3 in term {term} (§5.2)"
+
+
+@graded(part="A", points=1, within=60.0, rules="A3")
 async def test_stepping_down(cluster: Cluster) -> None:
     """A higher term in a reply ends a leadership.
 

@@ -1,5 +1,7 @@
 """Step B: the log. No peer restarts, and none has a disk or a snapshot."""
 
+from collections.abc import Awaitable, Callable
+
 from raft_helpers import ELECTION_WITHIN, POLL, Group, peers
 from raft_messages import AppendEntries, Entry
 from raft_stage import MOMENT, REAL, Call, Stage, commands_of, entries, stage
@@ -12,7 +14,7 @@ SUITE = "raft"
 # --- real peers ------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B", points=3, within=60.0, rules="B1")
+@graded(part="B", points=2, within=60.0, rules="B1")
 async def test_agreement(cluster: Cluster) -> None:
     """All peers apply the commands, also several at once.
 
@@ -34,9 +36,16 @@ async def test_agreement(cluster: Cluster) -> None:
             expect_equal(f"the commands at the indexes {indexes}", applied, [*"vwxyz"], "§5.3")
 
 
-def calls(group: Group) -> int:
-    """Return how many requests the peers have sent."""
-    return sum(map(group.cluster.calls, group.names))
+async def cost(group: Group, count: Callable[[str], int], work: Callable[[str], Awaitable[object]]) -> int:
+    """Return by how much some work raises a count of the taps. It gets the leader. An election repeats it."""
+    for _ in range(3):
+        leader = await group.leader()
+        before, elections = sum(map(count, group.names)), len(group.watch.leaders)
+        await work(leader)
+        used = sum(map(count, group.names)) - before
+        if await group.leader() == leader and len(group.watch.leaders) == elections:
+            break
+    return used
 
 
 @graded(part="B", points=1, within=60.0, rules="B8")
@@ -48,10 +57,12 @@ async def test_bytes(cluster: Cluster) -> None:
     async with peers(cluster, 3) as group:
         group.tap(NONE)
         await group.agree("first")
-        before = sum(map(cluster.bytes_to, group.names))
-        for _ in range(10):
-            await group.agree(random_text(cluster, 5000))
-        sent = sum(map(cluster.bytes_to, group.names)) - before
+
+        async def large_commands(_: str) -> None:
+            for _number in range(10):
+                await group.agree(random_text(cluster, 5000))
+
+        sent = await cost(group, cluster.bytes_to, large_commands)
         assert sent <= 200_000, f"ten commands of 5,000 bytes took {sent:,} bytes, and 200,000 are allowed (§5.3)"
 
 
@@ -63,18 +74,19 @@ async def test_calls(cluster: Cluster) -> None:
     """
     async with peers(cluster, 3) as group:
         group.tap(NONE)
-        leader = await group.leader()
-        assert calls(group) <= 30, f"the first election took {calls(group)} requests, and 30 are allowed (§5.2)"
+        await group.leader()
+        sent = sum(map(cluster.calls, group.names))
+        assert sent <= 30, f"the first election took {sent} requests, and 30 are allowed (§5.2)"
         await group.agree("first")
-        before = calls(group)
-        await cluster.gather(*(group.submit(leader, str(number)) for number in range(11)))
-        await group.agree("last")
-        sent = calls(group) - before
+
+        async def burst(leader: str) -> None:
+            await cluster.gather(*(group.submit(leader, str(number)) for number in range(11)))
+            await group.agree(random_text(cluster, 8))
+
+        sent = await cost(group, cluster.calls, burst)
         assert sent <= 42, f"a burst of twelve commands took {sent} requests, and 42 are allowed (§5.3)"
-        before, began = calls(group), cluster.now()
-        await cluster.sleep(1.0)
-        rate = (calls(group) - before) / (cluster.now() - began)
-        assert rate <= 60, f"idle peers send {rate:.0f} requests in a second, and 60 are allowed (§5.2)"
+        rate = await cost(group, cluster.calls, lambda _: cluster.sleep(1.0))
+        assert rate <= 60, f"idle peers send {rate} requests in a second, and 60 are allowed (§5.2)"
 
 
 @graded(part="B", points=2, within=60.0, rules="B1 B5")
@@ -119,7 +131,7 @@ async def test_old_leader_rejoins(cluster: Cluster) -> None:
         await group.agree("d")
 
 
-@graded(part="B", points=2, within=120.0, rules="B2 B4 B7")
+@graded(part="B", points=1, within=120.0, rules="B2 B4 B7")
 async def test_long_wrong_logs(cluster: Cluster) -> None:
     """Followers with fifty wrong entries catch up.
 
@@ -248,6 +260,20 @@ async def test_refused_candidate_does_not_restart_the_timer(cluster: Cluster) ->
         await cluster.until(campaigns, ELECTION_WITHIN, what, 4 * POLL)
 
 
+@graded(part="B", points=1, within=60.0, rules="A4")
+async def test_mismatch_restarts_the_timer(cluster: Cluster) -> None:
+    """A follower whose log is being repaired starts no election.
+
+    Catches: an election timer that restarts only if the logs match.
+    """
+    async with stage(cluster) as it:
+        terms, end = set(), cluster.now() + 3.5
+        while cluster.now() < end:
+            terms.add((await it.append((5, 1))).term)
+            await cluster.sleep(2 * POLL)
+        assert len(terms) <= 2, f"{REAL} started {len(terms) - 1} elections while its leader kept calling it (§5.2)"
+
+
 # --- a leader among puppets ------------------------------------------------------------------------------------------
 
 
@@ -260,18 +286,24 @@ def has_entry_of(term: int, call: Call) -> bool:
 async def test_figure_8(cluster: Cluster) -> None:
     """Figure 8: an entry of an earlier term is not committed by counting its copies.
 
-    The new leader has an old entry, and a follower acknowledges it, but no entry of the new term. A peer with another
-    entry at that index could still be elected. Catches: a leader that commits whatever a majority has.
+    The new leader has old entries, and followers acknowledge them, but no entry of the new term. A peer with other
+    entries could still be elected. Catches: a leader that commits whatever a majority has, or looks at the term of its
+    last entry instead.
     """
     async with stage(cluster) as it:
-        log = entries(1, ["old"])
+        log = entries(1, ["old"] * 300)
         await it.give(log)
         term = await it.elect()
-        end = cluster.now() + 1.0
-        await it.follow("p2", log, lambda: cluster.now() > end, "a second", lambda call: has_entry_of(term, call))
-        why = f"it is from term 1, and no follower has an entry of term {term} (§5.4.2, Figure 8)"
-        await it.group.expect_unapplied("old", why, POLL)
+
+        async def acknowledge_old_entries(puppet: str, has: list[Entry]) -> None:
+            end = cluster.now() + 1.0
+            await it.follow(puppet, has, lambda: cluster.now() > end, "a second", lambda call: has_entry_of(term, call))
+            why = f"it is from term 1, and no follower has an entry of term {term} (§5.4.2, Figure 8)"
+            await it.group.expect_unapplied("old", why, POLL)
+
+        await acknowledge_old_entries("p2", log)
         await it.submit("new")
+        await acknowledge_old_entries("p3", [])
         applied = it.group.watch.commands.values()
         await it.follow("p2", log, lambda: "new" in applied, f"{REAL} to commit an entry that a majority has (§5.3)")
 
@@ -321,6 +353,25 @@ async def test_reply_of_an_earlier_term(cluster: Cluster) -> None:
             if call.request.term == first and isinstance(call.request, AppendEntries):
                 await it.answer(call, True)
         await it.group.expect_unapplied("new", f"the only replies were for entries of term {first} (§5.4.2)", MOMENT)
+
+
+@graded(part="B", points=1, within=60.0, rules="B5 B6")
+async def test_new_leadership_forgets_matches(cluster: Cluster) -> None:
+    """A leader that is elected again knows nothing about the logs of the others.
+
+    One of five peers had acknowledged entries that were then replaced. Catches: a `match_index` that is not reset.
+    """
+    async with stage(cluster, 5) as it:
+        await it.elect()
+        for command in "abcd":
+            await it.submit(command)
+        await it.replicate("p2", [], "d")
+        other = entries(await it.new_term(), ["other"])
+        await it.give(other)
+        await it.elect()
+        await it.submit("new")
+        await it.replicate("p3", other, "new")
+        await it.group.expect_unapplied("new", "only two of five peers have it (Figure 2: matchIndex is reset)", MOMENT)
 
 
 @graded(part="B", points=1, within=60.0, rules="A5 B6")

@@ -87,6 +87,8 @@ async def test_leaders_die(cluster: Cluster) -> None:
             if len(group.connected) < 3:
                 await group.restart(cluster.random.choice(group.others(*group.connected)))
         await group.restart(*group.others(*group.connected))
+        await group.agree("before all restart")
+        await group.restart(*group.names)
         await group.agree("last")
 
 
@@ -129,6 +131,7 @@ async def storm(group: Group, faults: Faults | None = None) -> None:
     over.set()
     await offering
     group.is_stormy = False
+    await group.restart(*group.names)
     await group.agree("last", within=20.0)
 
 
@@ -181,7 +184,7 @@ async def test_acknowledged_entries_survive(cluster: Cluster) -> None:
     """A follower that restarts has all entries that it has acknowledged.
 
     Catches: entries that are not synced before the reply; a log that is saved only when it gets longer; a repeated
-    request that is answered while the first one still waits for the disk.
+    request that is answered while the first one still waits for the disk; a change during a sync that counts as saved.
     """
     async with stage(cluster, disk=True) as it:
         await it.give(entries(1, "ab"))
@@ -197,6 +200,13 @@ async def test_acknowledged_entries_survive(cluster: Cluster) -> None:
         await cluster.kill(REAL)
         await it.group.restart(REAL)
         expect_equal(f"the log of {REAL}", commands_of((await it.state()).log), ["a", "x"], hint)
+        await it.append((2, 2))
+        first = cluster.spawn(it.append((2, 2), entries(2, "y")))
+        await cluster.sleep(SLOW.delay / 2)
+        await it.append((2, 2), entries(2, "yz"))
+        await first
+        await it.group.restart(REAL)
+        expect_equal(f"the log of {REAL}", commands_of((await it.state()).log), [*"axyz"], hint)
 
 
 @graded(part="C", points=1, within=60.0, rules="C1")
@@ -207,7 +217,7 @@ async def test_candidate_saves_before_it_asks(cluster: Cluster) -> None:
     """
     async with stage(cluster, disk=True) as it:
         await it.append((0, 0))
-        cluster.disturb_disk(REAL, DiskFaults(delay=0.15, loses_unsynced=True))
+        cluster.disturb_disk(REAL, SLOW)
         asked = await it.wait_for(lambda call: call.request.term > it.term, "an election (§5.2)", "p2")
         await cluster.kill(REAL)
         cluster.disturb_disk(REAL, FORGETFUL)
@@ -218,7 +228,32 @@ async def test_candidate_saves_before_it_asks(cluster: Cluster) -> None:
         )
 
 
-@graded(part="C", points=2, within=120.0, rules="C2")
+@graded(part="C", points=1, within=60.0, rules="C1 C3")
+async def test_leader_saves_before_it_counts_itself(cluster: Cluster) -> None:
+    """A leader commits an entry only if its own copy is on the disk, or it does not count that copy.
+
+    A command comes while the one before is being saved. Catches: a request that is made after the sync, and so has
+    entries that the sync did not cover.
+    """
+    async with stage(cluster, disk=True) as it:
+        await it.elect()
+        log: list[Entry] = []
+        await it.submit("a")
+        await it.replicate("p2", log, "a")
+        cluster.disturb_disk(REAL, DiskFaults(delay=0.2, loses_unsynced=True))
+        await it.submit("b")
+        await cluster.sleep(0.15)
+        await it.submit("c")
+        await it.follow("p2", log, lambda: "c" in it.group.watch.commands.values(), f'{REAL} to commit "c" (§5.3)')
+        await cluster.kill(REAL)
+        cluster.disturb_disk(REAL, FORGETFUL)
+        await it.group.restart(REAL)
+        assert "c" in commands_of((await it.state()).log), (
+            f'{REAL} applied "c" and restarted. Now only p2 has it, which is no majority (Figure 2, State)'
+        )
+
+
+@graded(part="C", points=1, within=120.0, rules="C2")
 async def test_death_while_saving(cluster: Cluster) -> None:
     """A peer that dies while it saves keeps what it had before.
 

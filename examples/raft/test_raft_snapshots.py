@@ -1,10 +1,10 @@
 """Step D: snapshots. With real peers, the machine takes one after every ten entries."""
 
 from raft_helpers import Group, peers
-from raft_messages import Entry
-from raft_stage import MOMENT, REAL, Stage, commands_of, die_while_saving, entries, stage
+from raft_messages import Entry, InstallSnapshot
+from raft_stage import MOMENT, REAL, Call, Stage, commands_of, die_while_saving, entries, stage
 
-from labs.testing import NONE, UNRELIABLE, Cluster, Faults, expect_equal, graded, random_text
+from labs.testing import NONE, UNRELIABLE, Cluster, DiskFaults, Faults, expect_equal, graded, random_text
 
 SUITE = "raft"
 EVERY = 10
@@ -56,7 +56,7 @@ async def fall_behind(cluster: Cluster, faults: Faults, by_dying: bool) -> None:
             await group.agree(f"back {turn}", within=20.0)
 
 
-@graded(part="D", points=2, within=180.0, rules="D2")
+@graded(part="D", points=1, within=180.0, rules="D2")
 async def test_snapshot_after_a_partition(cluster: Cluster) -> None:
     """A peer that was cut off gets a snapshot.
 
@@ -142,7 +142,7 @@ async def test_entries_around_a_snapshot(cluster: Cluster) -> None:
     """Entries stay if they continue a snapshot, and go if they do not.
 
     Catches: acknowledged entries that a snapshot removes; wrong ones that it leaves; a late request that reaches back
-    into the snapshot.
+    into the snapshot; a vote that ignores the snapshot.
     """
     async with stage(cluster, disk=True) as it:
         await it.give(entries(1, "abcdef"))
@@ -158,16 +158,57 @@ async def test_entries_around_a_snapshot(cluster: Cluster) -> None:
         await it.append((4, 2), entries(2, "z"))
         await it.append((1, 1), [Entry(1, "b"), *entries(2, "xy")])
         await expect_after_snapshot(it, 4, "z", "the late request had only entries that are in the snapshot (§7)")
+        await it.install(9, 2, "nine")
+        for last, granted in ((8, 2), False), ((20, 1), False), ((9, 2), True):
+            vote = await it.ask_vote(await it.new_term(), "p3", last)
+            what = f"the vote for a log that ends at index {last[0]} with term {last[1]}"
+            expect_equal(what, vote.granted, granted, f"the snapshot of {REAL} ends at index 9 with term 2 (§5.4.1)")
+
+
+@graded(part="D", points=1, within=60.0, rules="B6 D2")
+async def test_reply_covers_only_its_snapshot(cluster: Cluster) -> None:
+    """A reply acknowledges only the snapshot of its request.
+
+    The leader takes a newer snapshot while the reply is on its way. Catches: a `match_index` from the present snapshot.
+    """
+    async with stage(cluster, disk=True, snapshot_every=EVERY) as it:
+        await it.elect()
+        log: list[Entry] = []
+        applied = it.group.watch.commands.values()
+
+        async def commit_many(name: str) -> None:
+            for number in range(EVERY + 1):
+                await it.submit(f"{name}{number}")
+            await it.follow("p3", log, lambda: f"{name}{EVERY}" in applied, f"{REAL} to commit its commands (§5.3)")
+
+        def has_snapshot(call: Call) -> bool:
+            return isinstance(call.request, InstallSnapshot)
+
+        await commit_many("a")
+        lost, what = len(await it.calls("p2")), f"{REAL} to send a snapshot (§7)"
+        await it.follow("p2", [], lambda: any(map(has_snapshot, it.heard("p2"))), what, lambda call: call.number < lost)
+        late = next(filter(has_snapshot, it.heard("p2")))
+        await commit_many("b")
+        await it.answer(late, True)
+        await cluster.sleep(MOMENT)
+        known = len(await it.calls("p2"))
+        what = f"{REAL} to send its newer snapshot: p2 has acknowledged only the one of index {EVERY} (§7)"
+        await it.wait_for(lambda call: call.number >= known and has_snapshot(call), what, "p2")
 
 
 @graded(part="D", points=2, within=120.0, rules="C2 D4")
 async def test_death_while_saving_a_snapshot(cluster: Cluster) -> None:
     """A snapshot and its log are saved together.
 
-    The peer dies while it installs a snapshot. Catches: a log that begins at one index, with the snapshot of another.
+    The peer dies while it installs a snapshot. Catches: a log that begins at one index, with the snapshot of another;
+    a snapshot that is acknowledged before it is synced.
     """
     async with stage(cluster, disk=True) as it:
+        await it.append((0, 0))
+        cluster.disturb_disk(REAL, DiskFaults(delay=0.05, loses_unsynced=True))
         await it.install(10, 1, "up to 10")
+        await it.group.restart(REAL)
+        await expect_after_snapshot(it, 10, "", "it was acknowledged before the restart (Figure 13, step 5)")
         watch = it.group.watch
         for index in range(10, 110, 10):
             watch.expects(index, f"up to {index}")

@@ -9,7 +9,7 @@ from common.wire import Record, Request
 from labs.course import Course
 from labs.course.manifest import MANIFEST, Lab, Suite
 from labs.live.cluster_state import Observer
-from labs.prompt.grammar import Command
+from labs.prompt.grammar import BadCommand, Command
 from labs.support.paths import short
 from labs.support.usage import BadUsage
 
@@ -92,7 +92,10 @@ def shape(
     for option in asked:
         if option not in inspect.signature(make).parameters:
             raise BadUsage(f"--{option} does not work with {suite.name}. Leave it out")
-    layout = make(**asked)
+    try:
+        layout = make(**asked)
+    except BadCommand as error:
+        raise BadUsage(str(error)) from None
     if not isinstance(layout, Layout):
         raise BadUsage(f"the function for {suite.name} in LAYOUTS must return a Layout. See docs/authors/own-lab.md")
     layout.lab, layout.suite = course.known[suite.lab], suite

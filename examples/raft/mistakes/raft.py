@@ -72,6 +72,12 @@ MISTAKES = [
         "Entries land at the wrong index.",
         "test_logs_are_compared",
         ("core.py", CHECK, "if self.log.term_at(prev) not in (None, request.prev_log_term):"),
+        (
+            "core.py",
+            "self.commit_index = max(self.commit_index, min(request.leader_commit, prev + len(request.entries)))",
+            "covered = min(prev + len(request.entries), self.log.last_index)\n"
+            "self.commit_index = max(self.commit_index, min(request.leader_commit, covered))",
+        ),
     ),
     mistake(
         "a follower commits to the end of its log",

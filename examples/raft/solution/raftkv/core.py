@@ -173,6 +173,7 @@ class Peer:
         """Note that a peer has the log up to an index. Commit an entry of this term that a majority has (§5.4.2)."""
         self._match_index[peer] = max(self._match_index[peer], index)
         self._next_index[peer] = max(self._next_index[peer], index + 1)
+        # Our own copy is on the disk as far as any follower has it, because we save before we send.
         copies = sorted([self.log.last_index, *self._match_index.values()], reverse=True)
         shared = copies[self.majority - 1]
         if shared > self.commit_index and self.log.term_at(shared) == self.term:
