@@ -3,9 +3,8 @@
 Those between peers are from Figures 2 and 13 of the paper. The first entry of a log has index 1. Index 0 has term 0.
 """
 
+from collections.abc import Sequence
 from typing import Literal
-
-from msgspec import field
 
 from common.protocol import Done
 from common.wire import Record, Request
@@ -86,7 +85,7 @@ class State(Record):
     commit_index: int = 0
     snapshot_index: int = 0
     """The index of the last entry in its snapshot, or 0 if it has none."""
-    log: list[Entry] = field(default_factory=list)
+    log: Sequence[Entry] = ()
     """The entries after `snapshot_index`."""
 
     def in_short(self) -> str:

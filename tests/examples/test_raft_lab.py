@@ -1,7 +1,11 @@
 """The place of the Raft lab among the others."""
 
+import shutil
+from pathlib import Path
+
 import pytest
 
+from labs import starter
 from labs.course import read_course
 from labs.course.version import version
 from labs.handout import autograders, handout
@@ -67,3 +71,14 @@ def test_figure_8_can_be_played(tmp_path):
     assert all("commit 0" in row for row in before)
     assert len({row.rpartition("log ")[2] for row in before[:3]}) == 1
     assert all("commit 2" in row for row in after[1:])
+
+
+def test_a_solution_of_another_design_gets_all_points(tmp_path):
+    """A model wrote it from the assignment alone: no-op entries, one open call to each peer, and a journal."""
+    shutil.copytree(
+        Path(__file__).with_name("raft_with_no_ops"), starter.new(COURSE, "raft", tmp_path), dirs_exist_ok=True
+    )
+    done = lab(
+        "test", "raft", "--submission", ".", "--world", "sim", "--seeds", "1", "-n", "0", folder=tmp_path, status=0
+    )
+    assert "100/100" in done.stdout
