@@ -48,8 +48,9 @@ def test_a_lab_is_worth_100_points(lab: str) -> None:
 def test_optional_parts_have_points_of_their_own_and_only_run_if_they_are_named() -> None:
     assert [sum(grade.points for grade in grades_of(suite)) for suite in OPTIONAL] == [50, 80, 20, 24, 100]
     for suite in OPTIONAL:
-        assert suite.name == suite.package or suite not in inherited_course().find_suites(suite.package)
-        assert inherited_course().find_suites(suite.name) == (suite,)
+        is_whole_lab = inherited_course().lab_of(suite.package).name == suite.lab
+        assert is_whole_lab or suite not in inherited_course().find_suites(suite.package)
+        assert {each.lab for each in inherited_course().find_suites(suite.name)} == {suite.lab}
 
 
 @pytest.mark.parametrize("suite", ALL_SUITES, ids=lambda suite: suite.name)
