@@ -4,7 +4,7 @@ This is the search of Wing and Gong ("Testing and verifying concurrent objects",
 operation after the other. An operation may come next unless another remaining operation returned before this one was
 called. If no remaining operation fits, the search removes the last one from the order and tries another. Lowe ("Testing
 for linearizability", 2017) added a cache: if the same operations led to the same value before, the search does not try
-them again. Four more rules make it fast for strings:
+them again. Five more rules make it fast for strings:
 
 * Suppose that one of the possible next operations changes nothing, and has the right answer. Then add it, and do not
   try any others instead. If a valid order has this operation at a later position, the operation can also be moved to
@@ -15,6 +15,8 @@ them again. Four more rules make it fast for strings:
   added, all waiting puts that may come first are added right before it.
 * If two writes are equal, and one of them was neither called nor returned after the other, add that one first. If a
   valid order has them the other way round, they can be swapped.
+* Without appends and failed cas, a write without an answer is only useful right before an operation that needs its
+  value. Anywhere else, a valid order remains valid without it. So try it only if such an operation may come next.
 
 When no answered get or cas is left, the remaining operations can be in any order.
 
@@ -126,6 +128,8 @@ class Search:
         self.answers_left = sum(each.op in ("get", "cas") and each.return_ is not None for each in self.operations)
         self.twins = _twins(self.operations, self.returns)
         """For each write, the number of an equal write that the search places first (see `_twins`), or -1."""
+        self.is_register = not any(each.op == "append" or _has_failed(each) for each in self.operations)
+        """Whether each operation needs either one certain value, or none at all."""
         self.is_left = [True] * len(self.operations)
         self.end = 0
         """All operations that were taken from `left` so far have lower numbers than this."""
@@ -181,20 +185,21 @@ class Search:
     def _candidates(self, value: Value) -> list[int]:
         """Return the operations that may be placed next, the most likely one last."""
         found: list[int] = []
+        needed: set[str | None] = set()
         first_return = math.inf
         unseen_return = self.unseen_return[self.unseen_placed]
         for number in self.left:
             operation = self.operations[number]
             if operation.call > first_return:
                 break
-            first_return = min(first_return, self.returns[number])
+            if self.returns[number] < first_return:
+                first_return = self.returns[number]
+            needed.add(operation.result if operation.op == "get" else operation.expected)
             twin = self.twins[number]
             if twin >= 0 and self.is_left[twin]:
                 continue
-            if operation.op == "put":
-                found.append(number)  # `_place` adds the waiting puts before this one
-            elif operation.op == "append":
-                found.append(number)
+            if operation.op in ("put", "append"):
+                found.append(number)  # `_place` adds the waiting puts before a put
             elif operation.op == "get":
                 if operation.result == value.text and operation.call <= unseen_return:
                     return [number]
@@ -203,6 +208,8 @@ class Search:
                     return [number]
             elif operation.expected == value.text:
                 found.append(number)
+        if self.is_register:
+            found = [each for each in found if self.returns[each] < math.inf or self.arguments[each] in needed]
         found.sort(key=self.returns.__getitem__, reverse=True)  # most operations take effect shortly before they return
         return found
 
@@ -242,7 +249,7 @@ class Search:
             numbers.remove(number)
         self.answers_left -= operation.op in ("get", "cas") and operation.return_ is not None
         self.end = max(self.end, number + 1)
-        if operation.op == "put":
+        if operation.op == "put" and self.unseen:
             self._place_unseen(until=self.returns[number])
         return choice, self._apply(number, value)
 
@@ -316,6 +323,10 @@ def _secret_prime() -> int:
             return number
 
 
+def _has_failed(operation: Operation) -> bool:
+    return operation.op == "cas" and operation.result == "no"
+
+
 def _that_matter(operations: list[Operation], results: set[str]) -> list[Operation]:
     """Leave out the unanswered operations that cannot explain any answer.
 
@@ -325,7 +336,7 @@ def _that_matter(operations: list[Operation], results: set[str]) -> list[Operati
     cas fail.
     """
     told = results | {each.expected or "" for each in operations if each.op == "cas" and each.result == "yes"}
-    anything = any(each.op == "cas" and each.result == "no" for each in operations)
+    anything = any(map(_has_failed, operations))
     pending = [each for each in operations if each.return_ is None and each.op != "get"]
     chosen = {id(each) for each in operations if each.return_ is not None}
     while pending:

@@ -8,11 +8,12 @@ from random import Random
 
 import pytest
 
-from labs.benchmark.checker import porcupine
-from labs.linearizability import check
+from labs.linearizability import check, check_lazily
 from labs.linearizability.phrases import describe
+from labs.linearizability.reading import read
+from labs.linearizability.search import Budget, search
 from labs.traces.history import History, Operation, OperationKind
-from tests.linearizability.fuzz import compare, random_history
+from tests.linearizability.fuzz import compare, is_linearizable, random_history
 
 PORCUPINE = Path(__file__).parents[3] / "shared" / "data" / "porcupine"
 
@@ -50,6 +51,20 @@ def test_agrees_with_brute_force(effort: int) -> None:
         assert {f"{decided}: {outcome}" for outcome in {*anomalies, "linearizable"}} <= set(outcomes)
     assert sum(count for outcome, count in outcomes.items() if "linearizable" not in outcome) > 600 * effort
     assert sum(count for outcome, count in outcomes.items() if "many" in outcome) < 20 * effort
+
+
+def test_the_search_is_right_when_many_writes_have_no_answer(effort: int) -> None:
+    random = Random("no answer")
+    for _ in range(2_000 * effort):
+        history = []
+        for client in "01234567":
+            call, value, old = random.randrange(12), random.choice("abc"), random.choice("ab")
+            end = random.choice([None, call + random.randrange(4)])
+            swap = cas(client, old, value, "yes", call, end) if end else put(client, value, call, end)
+            history.append(random.choice([get(client, old, call, call + 1), put(client, value, call, end), swap]))
+            if random.random() < 0.1:
+                history[-1] = Operation(client, "cas", "k", value, call=call, expected=old)
+        assert (search(history, Budget(10_000)) is not None) == is_linearizable(history), history
 
 
 # --- explanations ----------------------------------------------------------------------------------------------------
@@ -390,4 +405,11 @@ def test_a_result_that_is_far_too_long_is_not_cut() -> None:
 @pytest.mark.skipif(not PORCUPINE.exists(), reason="the histories are not on this machine")
 @pytest.mark.parametrize("name", ["c01-ok", "c01-bad", "c10-ok", "c10-bad"])
 def test_porcupine(name: str) -> None:
-    assert check(porcupine(PORCUPINE / f"{name}.txt")).ok == name.endswith("ok")
+    assert check(read((PORCUPINE / f"{name}.txt").read_bytes())).ok == name.endswith("ok")
+
+
+@pytest.mark.skipif(not PORCUPINE.exists(), reason="the histories are not on this machine")
+def test_the_logs_of_etcd_need_few_steps() -> None:
+    verdicts = {file.name: check_lazily(read(file.read_bytes()), 5_000, False)[0] for file in PORCUPINE.glob("etcd/*")}
+    assert len(verdicts) > 50
+    assert verdicts == {name: "ok" in name for name in verdicts}
