@@ -13,20 +13,26 @@ def main() -> None:
     at_once = signal.SIG_DFL if callable(usual) else usual
     signal.signal(signal.SIGINT, at_once)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})  # ./lab blocks it while Python starts
-    from labs import cli
-    from labs.support.usage import INTERRUPTED
+    from labs.support.usage import BAD_USAGE, INTERRUPTED
 
     sys.unraisablehook = _unraisable
     try:
+        from labs import cli
+
         try:
             signal.signal(signal.SIGINT, usual)
             cli.main()
         finally:
             signal.signal(signal.SIGINT, at_once)
+    except SystemExit:
+        raise
     except BaseException as error:
-        if isinstance(error, SystemExit) or not is_interruption(error):
-            raise
-        sys.exit(INTERRUPTED)
+        if is_interruption(error):
+            sys.exit(INTERRUPTED)
+        try:
+            sys.excepthook(type(error), error, error.__traceback__)
+        finally:
+            sys.exit(BAD_USAGE)  # Python's own status 1 would mean that a test has failed
 
 
 def is_interruption(error: BaseException | None) -> bool:

@@ -13,7 +13,7 @@ import click
 
 from labs.course import VARIABLE, Course, choose, inherited_course
 from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, PATIENCE, TestOptions, with_options
-from labs.support.usage import BAD_USAGE, INTERRUPTED, PASSED, BadUsage, discard
+from labs.support.usage import BAD_USAGE, INTERRUPTED, NO_READER, PASSED, BadUsage, discard
 
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 hidden_patience = click.option("--patience", type=PATIENCE, default=1.0, metavar="F", hidden=True)
@@ -83,6 +83,14 @@ class Sections(click.Group):
 
     command_class = Subcommand
 
+    def invoke(self, ctx: click.Context) -> Any:
+        """End quietly if nobody reads the output any more. Click would exit with 1, as if a test had failed."""
+        try:
+            return super().invoke(ctx)
+        except BrokenPipeError:
+            discard(sys.stdout.fileno())
+            return NO_READER
+
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the groups of commands. The summaries of the commands are not shortened."""
         for title, names in SECTIONS.items():
@@ -99,7 +107,7 @@ class Sections(click.Group):
 def lab(context: click.Context) -> None:
     """The distributed-systems labs: run, break and check your servers.
 
-    Exit status: 0 all passed, 1 some test failed, 2 bad usage, 3 inconclusive.
+    Exit status: 0 all passed, 1 some test failed, 2 bad usage or an error, 3 inconclusive.
     """
     if context.invoked_subcommand is None:
         click.echo(context.get_help())
@@ -572,7 +580,9 @@ def bench(words: tuple[str, ...]) -> int:
 @click.option("--json", "json", is_flag=True, help="Print the result as JSON.")
 @click.option("--html", type=NEW_FILE, metavar="FILE", help="Save a picture of the history as an HTML page.")
 @click.option("--steps", type=click.IntRange(min=1), help=STEPS)
-def linearizable(files: tuple[Path, ...], json: bool, html: Path | None, steps: int | None) -> int:
+@click.option("--initial", metavar="VALUE", help="The value that each key starts with, spelled as in FILE, such as 0.")
+@click.option("--verdict-only", is_flag=True, help="Do not explain what is wrong. This is faster.")
+def linearizable(files: tuple[Path, ...], **options: Any) -> int:
     """Check whether a history is linearizable.
 
     A history is linearizable if a single server that does one operation at a time could have given the same answers.
@@ -587,14 +597,15 @@ def linearizable(files: tuple[Path, ...], json: bool, html: Path | None, steps: 
     {"client": "1", "op": "delete", "key": "k", "call": 0.7, "return": 0.8}
     {"client": "2", "op": "txn", "reads": {"k": null}, "writes": {"x": 1, "y": 2}, "call": 0.9, "return": 1.0}
 
-    A write that certainly had no effect has "result": false. FILE may also be a JSON array, a log of Jepsen, or an EDN
-    history of Jepsen, Knossos, Maelstrom or Porcupine.
+    A write that certainly had no effect has "result": false. FILE may also be a JSON array, a log of Jepsen, or a
+    history of Jepsen, Elle, Knossos, Maelstrom or Porcupine in EDN or JSON. Transactions are checked for strict
+    serializability.
 
-    Exit status: 0 all are linearizable, 1 one is not, 2 bad usage or a bad line, 3 stopped by --steps.
+    Exit status: 0 all are linearizable, 1 one is not, 2 one could not be checked, 3 stopped by --steps.
     """
-    from labs.linearizability.judging import judge_files
+    from labs.linearizability import judging
 
-    return judge_files(files, json, html, steps)
+    return judging.judge_files(files, judging.Options(**options))
 
 
 @lab.command()

@@ -7,7 +7,6 @@ its search alone. The target is the time that Porcupine took on a machine with t
 
 import gc
 import os
-import re
 import subprocess
 import sys
 import tempfile
@@ -22,14 +21,18 @@ import msgspec
 
 from labs.benchmark.figures import Figure, Options, command
 from labs.linearizability import STEP_LIMIT, by_key, check
+from labs.linearizability.micro_operations import MicroOperation, transaction
 from labs.linearizability.reading import read
 from labs.linearizability.search import Budget, search
+from labs.linearizability.values import encoded
 from labs.traces.history import Operation
 
 CHECK_MS: Final = 300.0
 """The target for checking 100,000 operations, in milliseconds."""
 FILE_MS: Final = 500.0
 """The target for `lab linearizable`, in milliseconds. The file has 100,000 operations."""
+GROWTH: Final = 15.0
+"""The target for ten times as many transactions: at most this many times as long."""
 PORCUPINE: Final = Path(os.environ["LAB_PORCUPINE"]) if "LAB_PORCUPINE" in os.environ else None
 PORCUPINE_MS: Final = {"c10-ok.txt": 0.75, "c50-ok.txt": 182.0, "c50-bad.txt": 38.0}
 """How long Porcupine took for these files, in milliseconds."""
@@ -37,10 +40,6 @@ LONG_ENOUGH: Final = 0.1
 """A measurement takes at least this many seconds. Shorter actions are repeated."""
 WORKLOADS: Final = (("appends, some puts", 10, 0.5, 0.05), ("appends", 1000, 0.5, 0.0), ("puts", 10, 0.5, 0.5))
 """A description, the number of keys, the share of gets, and the share of puts. The rest are appends."""
-LINE: Final = re.compile(
-    r"\{:process (?P<client>\d+), :type :(?P<type>invoke|ok), :f :(?P<op>get|put|append), "
-    r':key "(?P<key>[^"]*)", :value (?:"(?P<value>[^"]*)"|nil)\}'
-)
 
 
 def _schedule(random: Random, clients: int, count: int) -> list[tuple[float, float, float, int, int]]:
@@ -73,6 +72,27 @@ def transactions(random: Random, clients: int, count: int, keys: int, swaps: flo
         yield operation
 
 
+def list_appends(random: Random, clients: int, count: int) -> Iterator[Operation]:
+    """Make a strictly serializable history like that of Elle's list-append workload.
+
+    A transaction has one to four steps. Ten keys are in use at a time, and each is replaced after 32 appends. One
+    transaction in a hundred has no answer.
+    """
+    lists: dict[int, list[int]] = {key: [] for key in range(10)}
+    for _, call, end, client, _ in _schedule(random, clients, count):
+        steps = []
+        for key in random.choices([*lists], k=random.randint(1, 4)):
+            if random.random() < 0.5:
+                steps.append(MicroOperation("read", encoded(key), [*lists[key]]))
+            else:
+                lists[key].append(len(lists[key]))
+                steps.append(MicroOperation("append", encoded(key), lists[key][-1]))
+        for key in [key for key, items in lists.items() if len(items) >= 32]:
+            lists[max(lists) + 1] = []
+            del lists[key]
+        yield transaction(str(client), steps, call, end if random.random() < 0.99 else None, ())
+
+
 def executed(random: Random, clients: int, count: int, keys: int, gets: float, puts: float) -> Iterator[Operation]:
     """Make a linearizable history of clients that each do one operation at a time. No value is written twice."""
     values: dict[str, str] = {}
@@ -86,23 +106,6 @@ def executed(random: Random, clients: int, count: int, keys: int, gets: float, p
         else:
             values[key] = values.get(key, "") + value
             yield Operation(str(client), "append", key, value, None, call, end)
-
-
-def porcupine(path: Path) -> list[Operation]:
-    """Read a history from the tests of github.com/anishathalye/porcupine. The time of an event is its line number."""
-    operations: list[Operation] = []
-    asked: dict[str, Operation] = {}
-    for number, line in enumerate(path.read_text().splitlines()):
-        match = LINE.fullmatch(line.strip())
-        assert match, f"expected an event in {path}, line {number + 1}, got {line}"
-        client, value = match["client"], match["value"]
-        if match["type"] == "invoke":
-            asked[client] = Operation(client, match["op"], match["key"], value, None, number)  # type: ignore[arg-type]
-            operations.append(asked[client])
-        else:
-            asked[client].return_ = number
-            asked[client].result = value if match["op"] == "get" else None
-    return operations
 
 
 def measure(options: Options) -> list[Figure]:
@@ -136,8 +139,13 @@ def measure(options: Options) -> list[Figure]:
         for length in (count // 10, count):
             operations = list(transactions(Random(1), clients, length, 10, swaps))
             note(f"{length:,} transactions, {clients} clients, 10 keys, {swaps:.0%} swaps", partial(check, operations))
+    for length in (count // 10, count):
+        operations = list(list_appends(Random(1), 10, length))
+        note(f"{length:,} list-append transactions, 10 clients", partial(check, operations))
+    ratios = [long / short for short, long in zip(figures[-2].values, figures[-1].values, strict=True)]
+    figures.append(Figure("ten times as many list-append transactions take", "times", ratios, at_most=GROWTH))
     for path in sorted(PORCUPINE.glob("c*.txt")) if PORCUPINE else ():
-        operations = porcupine(path)
+        operations = read(path.read_bytes())
         note(f"{path.name}, checked", partial(check, operations), PORCUPINE_MS.get(path.name))
         note(f"{path.name}, by search", partial(_search, operations))
     return figures

@@ -103,7 +103,7 @@ class DebugSession:
         """
         outcome = self.timeline.outcome
         verdict = linearizability.check(outcome.operations)
-        answer = verdict.operations[0] if outcome.status == "failed" and verdict.ok is False else None
+        answer = verdict.operations[0] if outcome.status == "failed" and verdict.operations else None
         if answer and (verdict.explanation in outcome.message or f" by {answer.client} " in outcome.message):
             place = self.timeline.forward(
                 0,

@@ -16,7 +16,8 @@ Transactions and swaps tie keys together. Such keys are checked as one object, w
 * `serial_steps`: Finds out which writes each value can come from.
 * `serial_graph`: Derives which operations must come before which others.
 * `serial_search`: Searches among the orders that are left.
-* `serial_explain`: Names the anomaly, and a few operations that prove it.
+* `serial_proof`: Finds a few operations that contradict each other, with `serial_excerpts`.
+* `serial_explain`: Names the anomaly.
 
 The other modules explain the result and read histories from files:
 
@@ -24,15 +25,18 @@ The other modules explain the result and read histories from files:
 * `ranks`: Replaces times by their order, so that no two events are simultaneous.
 * `phrases`: Describes operations in words.
 * `picture`: Draws the explanation as a page.
-* `reading`: Reads histories from files, with `json_history` for our format, and `jepsen` and `edn` for others.
+* `reading`: Reads histories from files, with `json_history` for our format, and `jepsen` for others.
+* `initial`: Keys that do not start empty.
 * `judging`: The commands `lab linearizable` and `lab recheck`.
 
 The search gives up after a number of steps, not after a time, so a history has the same verdict on every machine. If
 it gives up, the verdict is "inconclusive", never "passed".
 """
 
+import gc
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
@@ -44,6 +48,8 @@ from labs.traces.history import Operation
 
 STEP_LIMIT: Final = 2_000_000
 """The maximum number of steps for all searches in one history together. In each step, a search tries one operation."""
+ENDLESS: Final = 1e14
+"""More steps than anybody waits for. Unlike infinity, this number shows how many were used."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +61,10 @@ class Verdict:
     explanation: str = ""
     """What is wrong, or why the search gave up. Empty if the history is linearizable."""
     operations: tuple[Operation, ...] = ()
-    """The operations in the explanation: first the one with the wrong answer, then those that prove the mistake."""
+    """The operations in the explanation: first the one with the wrong answer, then those that prove the mistake.
+
+    With transactions, there are none if not even a wrong answer could be found.
+    """
     anomaly: str = ""
     """The kind of mistake: one of `epochs.Anomaly`, or of those in `serial_explain`. Empty if none was found."""
     key: str | None = None
@@ -77,8 +86,21 @@ def check(operations: Iterable[Operation], step_limit: float = STEP_LIMIT) -> Ve
     An operation without a return may have taken effect at any time after its call, or never. Events with the same
     time count as concurrent.
     """
-    _, explained = check_lazily(list(operations), step_limit, is_thorough=True)
-    return explained()
+    with no_collections():
+        _, explained = check_lazily(list(operations), step_limit, is_thorough=True)
+        return explained()
+
+
+@contextmanager
+def no_collections() -> Iterator[None]:
+    """Pause the garbage collector. A check makes many objects but no cycles, so collections would only cost time."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 def check_lazily(operations: list[Operation], step_limit: float, is_thorough: bool) -> LazyVerdict:
@@ -107,22 +129,23 @@ def has_transactions(operations: Iterable[Operation]) -> bool:
 def _check_transactions(operations: list[Operation], step_limit: float, is_thorough: bool) -> LazyVerdict:
     from labs.linearizability import serial_explain, serial_search, serial_steps
 
+    def refuted(found: serial_explain.Finding) -> Verdict:
+        return Verdict(False, found.text, found.operations, found.anomaly, found.key)
+
+    if misread := serial_explain.misread(operations):
+        return False, lambda: refuted(misread)
     joined = {key for each in operations if each.op in ("txn", "swap") for key in each.all_keys}
     others = [each for each in operations if each.op != "txn" and each.key not in joined]
     ok, of_others = check_lazily(others, step_limit, is_thorough)
     if ok is False:
         return ok, of_others
     history = [each for each in operations if each.op == "txn" or each.key in joined]
+    work = Budget(ENDLESS)
     try:
-        serial_search.require_order(history, Budget(step_limit))
+        serial_search.require_order(history, Budget(step_limit), work)
     except serial_steps.NoOrder as flaw:
         near = flaw.near
-
-        def explained() -> Verdict:
-            found = serial_explain.explain(history, near)
-            return Verdict(False, found.text, found.operations, found.anomaly, found.key)
-
-        return False, explained
+        return False, lambda: refuted(serial_explain.explain(history, near, ENDLESS - work.left))
     except LimitExceeded:
         return None, lambda: Verdict(
             None,

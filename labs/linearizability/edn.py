@@ -7,28 +7,28 @@ prints such a tag for every record and Java object.
 import json
 import re
 from collections.abc import Iterator
+from decimal import MAX_EMAX, MIN_EMIN, Context, Decimal
 from typing import Any, Final
 
 from labs.linearizability.recording import DEEPEST, TOO_DEEP, BadLine
-from labs.linearizability.values import Name
+from labs.linearizability.values import Members, Name, Number, literal
 
-TOKEN: Final = re.compile(r';.*|\n|"(?:[^"\\]++|\\.)*+"|#[{_]|(?:\\.|[^\s,;"()\[\]{}])[^\s,;"()\[\]{}]*|[^\s,]')
+COMMENT: Final = r";[^\n\v\f\x1c-\x1e\x85\u2028\u2029]*"
+"""A comment ends at anything that some program takes for the end of a line. Otherwise it could swallow events."""
+TOKEN: Final = re.compile(COMMENT + r'|\n|"(?:[^"\\]++|\\.)*+"|#[{_]|(?:\\.|[^\s,;"()\[\]{}])[^\s,;"()\[\]{}]*|[^\s,]')
 INTEGER: Final = re.compile(r"[+-]?\d+N?")
-FLOAT: Final = re.compile(r"[+-]?\d+(\.\d*)?([eE][+-]?\d+)?")
+FLOAT: Final = re.compile(r"[+-]?\d+(\.\d*)?([eE][+-]?\d{1,9})?M?")
 CLOSING: Final = {"(": ")", "[": "]", "{": "}", "#{": "}"}
 CONSTANTS: Final = {"nil": None, "true": True, "false": False}
 END: Final = ""
 
 
-class _Map(dict[Any, Any]):
-    """A map that can be a key of a map, or a member of a set."""
-
-    def __hash__(self) -> int:  # type: ignore[override]  # it is never changed
-        return hash(frozenset(self.items()))
-
-
 class Reader:
-    """Reads the values of a text one by one. Lists and vectors become tuples. Raises `BadLine`."""
+    """Reads the values of a text one by one. Raises `BadLine`.
+
+    Lists and vectors become tuples. Each key of a map becomes the `Name` of its `literal`, which keeps 0 apart from
+    false, and :a from ":a".
+    """
 
     def __init__(self, text: str, line: int = 1) -> None:
         self._line = line
@@ -38,6 +38,10 @@ class Reader:
     def value(self) -> Any:
         """Return the next value."""
         return self._value(self._next(0), 0)
+
+    def has_more(self) -> bool:
+        """Skip the next word or bracket. Return whether there was one."""
+        return next(self._tokens, None) is not None
 
     def entries(self) -> Iterator[tuple[int, Any]]:
         """Yield each value with its line. If the whole text is one list or vector, yield its items."""
@@ -72,30 +76,42 @@ class Reader:
             raise self._bad(f"unmatched {token}" if token else "the text ends too early")
         if token[0] == "#" and not token.startswith(("##", "#'")):
             tagged = self._value(self._next(depth + 1), depth + 1)
-            return tagged if isinstance(tagged, dict) else (Name(token), tagged)  # a record is a map with a tag
+            return tagged if type(tagged) is dict else (Name(token), tagged)  # a record is a map with a tag
         try:
             return self._atom(token)
+        except UnicodeEncodeError:
+            raise BadLine(f"line {self._line} is not UTF-8") from None
         except ValueError:
             raise self._bad(f"invalid value {token[:40]}") from None
 
     def _atom(self, token: str) -> Any:
+        token.encode()  # refuses bytes that could not be decoded
         if token[0] == '"':
             self._line += token.count("\n")
             return json.loads(token, strict=False).encode().decode()  # refuses half of a surrogate pair
         if INTEGER.fullmatch(token):
-            return int(token.removesuffix("N"))
-        return float(token) if FLOAT.fullmatch(token) else self._atoms.setdefault(token, Name(token))
+            return self._atoms.setdefault(token, int(token.removesuffix("N")))
+        return self._atoms.setdefault(token, _number(token) if FLOAT.fullmatch(token) else Name(token))
 
     def _collection(self, opening: str, depth: int) -> Any:
         items = []
         while (token := self._next(depth)) != CLOSING[opening]:
             items.append(self._value(token, depth))
         if opening != "{":
-            return frozenset(items) if opening == "#{" else tuple(items)
-        found = _Map(zip(items[::2], items[1::2], strict=False))
+            return Members((literal(each), each) for each in items) if opening == "#{" else tuple(items)
+        keys = [key if isinstance(key, Name) else Name(literal(key)) for key in items[::2]]
+        found = dict(zip(keys, items[1::2], strict=False))
         if 2 * len(found) != len(items):
             raise self._bad("a map has a key twice, or a key without a value")
         return found
 
     def _bad(self, reason: str) -> BadLine:
         return BadLine(f"line {self._line} cannot be read as EDN: {reason}")
+
+
+def _number(token: str) -> Number:
+    """Spell a float or a decimal so that equal numbers, such as 1.5M and 1.50M, have the same text."""
+    if not token.endswith("M"):
+        return Number(float(token))
+    exact = Context(prec=len(token), Emax=MAX_EMAX, Emin=MIN_EMIN)
+    return Number(f"{Decimal(token[:-1]).normalize(exact)}M")

@@ -48,12 +48,12 @@ else.
 
 import math
 from bisect import bisect_left
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Collection, Container, Iterable, Iterator
 from dataclasses import dataclass
 from heapq import heappop, heappush
 from itertools import pairwise
 from operator import itemgetter
-from typing import Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple, Protocol
 
 from labs.linearizability.phrases import describe
 from labs.linearizability.values import contrast, shown
@@ -182,6 +182,16 @@ class Division:
     """The writes that returned, but that no get saw."""
 
 
+class Written(Protocol):
+    """The values that all puts (or all appends) have written, and their different lengths in ascending order."""
+
+    @property
+    def writers(self) -> Collection[str]: ...
+
+    @property
+    def lengths(self) -> list[int]: ...
+
+
 class _Tokens:
     """The values that all puts (or all appends) have written, and the writer of each value."""
 
@@ -227,7 +237,7 @@ def _divide(history: Iterable[Operation]) -> Division | Flaw:
                     same[text] = level
                     break
         else:
-            ends = _cut(text, puts, appends)
+            ends = cut(text, puts, appends)
             if ends[-1] < len(text):
                 return _nowhere(get, text, ends[-1], puts, appends)
             first = text[: ends[0]]
@@ -283,7 +293,7 @@ def _impossible(operations: list[Operation]) -> Flaw | None:
     return None
 
 
-def _cut(text: str, puts: _Tokens, appends: _Tokens) -> list[int]:
+def cut(text: str, puts: Written, appends: Written) -> list[int]:
     """Cut a text into written values: a put value, if there is one, and then appended values. Return where each ends.
 
     If this is impossible, return only the end of the longest beginning that can be cut in this way. Raises `Ambiguous`
@@ -304,7 +314,7 @@ def _cut(text: str, puts: _Tokens, appends: _Tokens) -> list[int]:
     return ends[::-1]
 
 
-def _reach(text: str, puts: _Tokens, appends: _Tokens) -> tuple[dict[int, int], set[int]]:
+def _reach(text: str, puts: Written, appends: Written) -> tuple[dict[int, int], set[int]]:
     """Find all positions where the text before the position consists of written values.
 
     For each position, return the beginning of the written value that ends there, or -1 if this value was put. Also

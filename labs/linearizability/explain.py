@@ -147,15 +147,16 @@ class Judge:
 
 def before(operations: Iterable[Operation], answer: Operation) -> list[Operation]:
     """Return the history up to the moment before this answer."""
-    return [_unanswered(each) if each is answer else each for each in until(operations, end(answer))]
+    return [unanswered(each) if each is answer else each for each in until(operations, end(answer))]
 
 
 def until(operations: Iterable[Operation], time: float) -> list[Operation]:
     """Return the history up to this time, without later operations and later answers."""
-    return [each if end(each) <= time else _unanswered(each) for each in operations if each.call <= time]
+    return [each if end(each) <= time else unanswered(each) for each in operations if each.call <= time]
 
 
-def _unanswered(operation: Operation) -> Operation:
+def unanswered(operation: Operation) -> Operation:
+    """Return a copy of the operation without its answer."""
     return replace(operation, result=None, return_=None)
 
 
@@ -212,7 +213,7 @@ def expected_value(answer: Operation, known: Sequence[Operation], judge: Judge) 
 
     The value is derived from all other operations up to the time of this answer.
     """
-    pending = _unanswered(answer)  # a cas may have written a value that others saw, even if its answer is wrong
+    pending = unanswered(answer)  # a cas may have written a value that others saw, even if its answer is wrong
     others = [each for each in until(known, end(answer)) if each is not answer]
     order = judge.order([*others, pending])
     if order is None:

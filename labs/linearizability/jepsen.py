@@ -1,22 +1,23 @@
-"""Read the histories of Jepsen, Knossos, Maelstrom and Porcupine, as EDN or from a log.
+"""Read the histories of Jepsen, Knossos, Maelstrom and Porcupine, as EDN, as JSON or from a log.
 
 An operation has two events. Its process first invokes it, and later completes it with `:ok` (it took effect), `:fail`
 (it had no effect) or `:info` (it may take effect at any later time, or never):
 
     {:process 0, :type :invoke, :f :cas, :value [1 2]}
+    {"process": 0, "type": "info", "f": "cas", "value": [1, 2]}
     INFO  jepsen.util - 0  :ok  :cas  [1 2]
 
 A cas can fail for many reasons, so its failure says nothing about the value. Only the order of the events counts as
 time.
 """
 
-import re
 from collections.abc import Iterable, Iterator
 from typing import Any, Final, NamedTuple
 
-from labs.linearizability import edn
+from labs.linearizability import micro_operations
 from labs.linearizability.recording import BadLine, Recording
-from labs.linearizability.values import encoded, marked, shown
+from labs.linearizability.values import Name, encoded, marked, shown
+from labs.support.text import shown_part
 from labs.traces.history import Operation, OperationKind
 
 TYPES: Final = (":invoke", ":ok", ":fail", ":info")
@@ -29,8 +30,8 @@ KINDS: Final[dict[str, OperationKind]] = {
     ":append": "append",
     ":cas": "cas",
 }
+TXN: Final = ":txn"
 WORKLOADS: Final = {
-    ":txn": "transaction",
     ":add": "set or counter",
     ":transfer": "bank",
     ":generate": "unique-ids",
@@ -41,8 +42,6 @@ WORKLOADS: Final = {
 FIELDS: Final = frozenset((":process", ":type", ":f", ":key", ":value", ":time", ":index", ":error", ":exception"))
 REGISTER: Final = "register"
 """The name of the only key in a history without keys."""
-LOGGED: Final = re.compile(r"(?:^|jepsen\.(?:util|print)[\s:-]+)(\d+)\s+(:.*)")
-LIKE_AN_EVENT: Final = re.compile(r"(?<!\S)\d+\s+:(invoke|ok|fail|info)\s+:")
 
 
 class Event(NamedTuple):
@@ -51,7 +50,7 @@ class Event(NamedTuple):
     line: int
     time: int
     """The line number, unless some events share a line. It grows with each event."""
-    process: int
+    process: str
     type: str
     f: str
     fields: dict[str, Any]
@@ -66,65 +65,90 @@ class Event(NamedTuple):
         return BadLine(f"line {self.line}: {reason}")
 
 
-def log_entries(text: str) -> Iterator[tuple[int, Any]]:
-    """Yield the events of the clients in jepsen.log or history.txt, each with its line. Skip other messages."""
-    for number, line in enumerate(text.split("\n"), 1):
-        if match := LOGGED.search(line):
-            reader = edn.Reader(match[2], number)
-            yield number, {":process": int(match[1])} | {name: reader.value() for name in (":type", ":f", ":value")}
-        elif LIKE_AN_EVENT.search(line):
-            raise BadLine(f"line {number} looks like an event, but is not from jepsen.util. Check history.edn instead")
+def is_json_event(fields: object) -> bool:
+    """Return whether a JSON value is an event of Jepsen, and not an operation in our own format."""
+    return isinstance(fields, dict) and "op" not in fields and "type" in fields and ("f" in fields or "value" in fields)
+
+
+def from_json(fields: object) -> object:
+    """Return an event as EDN would have it. JSON has strings in place of keywords."""
+    if not isinstance(fields, dict):
+        return fields
+    event = {f":{name}": value for name, value in fields.items()}
+    for name in (":type", ":f", ":process"):
+        if isinstance(word := event.get(name), str) and (name != ":process" or word == "nemesis"):
+            event[name] = Name(":" + word.removeprefix(":"))
+    return event
 
 
 def read(entries: Iterable[tuple[int, Any]]) -> Recording:
     """Return the operations of these events. Raises `BadLine`."""
     events = list(_events(entries))
-    found = Recording(ignored={str(name) for event in events for name in event.fields if name not in FIELDS})
-    is_independent = _has_independent_keys([event for event in events if event.type == ":invoke"])
-    for call, answer in _paired(events):
+    found = Recording(ignored={str(name) for name in set().union(*(event.fields for event in events)) - FIELDS})
+    pairs = _paired(events)
+    is_independent = _has_independent_keys([call for call, _ in pairs if call.f != TXN])
+    asked = {call.time: _steps(call) for call, _ in pairs if call.f == TXN}
+    registers = {step.key for steps in asked.values() for step in steps if step.verb == "write"}
+    if asked:
+        registers |= {encoded(_key_and_value(call, is_independent)[0]) for call, _ in pairs if call.f != TXN}
+    for call, answer in pairs:
         if answer is not None and answer.type == ":fail":
             found.failed += 1
+            continue
+        answer = answer if answer and answer.type == ":ok" else None
+        if call.f == TXN:
+            operation, source = _transaction(call, asked[call.time], answer, registers)
         else:
-            operation, source = _operation(call, answer if answer and answer.type == ":ok" else None, is_independent)
-            found.add(operation, call.line, source)
+            operation, source = _operation(call, answer, is_independent)
+        found.add(operation, call.line, source | {"call": operation.call, "return": operation.return_})
     return found
 
 
 def _events(entries: Iterable[tuple[int, Any]]) -> Iterator[Event]:
     time = 0
     for line, fields in entries:
-        if isinstance(fields, dict) and fields.get(":process") == ":nemesis":
+        if type(fields) is dict and fields.get(":process") == ":nemesis":
             continue
-        if not isinstance(fields, dict) or not fields.keys() >= {":process", ":type", ":f"}:
+        is_txn = type(fields) is dict and micro_operations.looks_like_steps(fields.get(":value"))
+        # Elle's examples leave out :f, and also :process if there is only one.
+        if type(fields) is not dict or not fields.keys() >= ({":type"} if is_txn else {":process", ":type", ":f"}):
             raise BadLine(f"line {line}: expected a map with :process, :type, :f and :value")
         time = max(time + 1, line)
-        event = Event(line, time, fields[":process"], fields[":type"], fields[":f"], fields)
+        process = str(fields.get(":process", "nil"))
+        event = Event(line, time, process, fields[":type"], fields.get(":f", TXN), fields)
         if event.type not in TYPES:
             raise event.bad(f"expected :type to be one of {', '.join(TYPES)}, got {_text(event.type)}")
-        if event.f not in KINDS:
-            workload = WORKLOADS.get(event.f, _text(event.f).lstrip(":"))
+        if event.f != TXN and str(event.f) not in KINDS:
+            workload = WORKLOADS.get(str(event.f), _text(event.f).lstrip(":"))
+            known = ", ".join([*KINDS, TXN])
             raise event.bad(
-                f"cannot check the {workload} workload ({_text(event.f)}). The known operations are {', '.join(KINDS)}"
+                f"cannot check the {workload} workload ({_text(event.f)}). The known operations are {known}"
             )
         yield event
 
 
-def _paired(events: list[Event]) -> Iterable[tuple[Event, Event | None]]:
+def _paired(events: list[Event]) -> list[tuple[Event, Event | None]]:
     """Return each invocation with its completion, if it has one."""
     pairs: dict[int, tuple[Event, Event | None]] = {}
-    waiting: dict[int, Event] = {}
+    waiting: dict[str, Event] = {}
     for event in events:
         call = waiting.pop(event.process, None)
         if event.type == ":invoke":
             if call is not None:
-                raise event.bad(f"process {_text(event.process)} has not completed its operation of line {call.line}")
+                raise event.bad(
+                    f"process {shown_part(event.process)} has not completed its operation of line {call.line}"
+                )
             waiting[event.process] = event
             pairs[event.time] = event, None
         elif call is None or call.f != event.f:
-            raise event.bad(f"process {_text(event.process)} completes a {event.f} that it has not invoked")
+            raise event.bad(f"process {shown_part(event.process)} completes a {event.f} that it has not invoked")
         else:
             pairs[call.time] = call, event
-    return pairs.values()
+    # Jepsen's long-fork workload calls its transactions :read and :write.
+    return [
+        (call._replace(f=TXN) if call.f != TXN and micro_operations.looks_like_steps(call.value) else call, answer)
+        for call, answer in pairs.values()
+    ]
 
 
 def _has_independent_keys(calls: list[Event]) -> bool:
@@ -146,7 +170,7 @@ def _operation(call: Event, answer: Event | None, is_independent: bool) -> tuple
     """Return the operation, and its fields in our JSON format. `answer` is None if the outcome is unknown."""
     key, value = _key_and_value(call, is_independent)
     kind = KINDS[call.f]
-    operation = Operation(str(call.process), kind, encoded(key), call=call.time)
+    operation = Operation(call.process, kind, encoded(key), call=call.time)
     source: dict[str, Any] = {"client": operation.client, "op": kind, "key": key}
     if kind == "cas":
         if not _is_pair(value):
@@ -161,7 +185,7 @@ def _operation(call: Event, answer: Event | None, is_independent: bool) -> tuple
         operation.value, source["value"] = encoded(value), value
     if answer is not None:
         answered_key, result = _key_and_value(answer, is_independent, key)
-        if answered_key != key or (kind != "get" and result not in (None, value)):
+        if encoded(answered_key) != operation.key or (kind != "get" and encoded(result) not in ("", encoded(value))):
             raise answer.bad(f"the key or the value differs from that of the invocation on line {call.line}")
         operation.return_ = answer.time
         if kind == "cas":
@@ -170,7 +194,29 @@ def _operation(call: Event, answer: Event | None, is_independent: bool) -> tuple
             if ":value" not in answer.fields:
                 raise answer.bad(f"the {call.f} has no :value. Write nil if it found nothing")
             operation.result, source["result"] = encoded(result), result
-    return operation, source | {"call": operation.call, "return": operation.return_}
+    return operation, source
+
+
+def _transaction(
+    call: Event, steps: list[micro_operations.MicroOperation], answer: Event | None, registers: set[str]
+) -> tuple[Operation, dict[str, Any]]:
+    """Like `_operation`, for a txn that was invoked with these steps."""
+    if answer is not None:
+        asked, steps = steps, _steps(answer)
+        if not micro_operations.are_same(asked, steps):
+            raise answer.bad(f"the micro-operations differ from those of the invocation on line {call.line}")
+    try:
+        operation = micro_operations.transaction(call.process, steps, call.time, answer and answer.time, registers)
+    except ValueError as error:
+        raise call.bad(str(error)) from None
+    return operation, {"client": operation.client, "op": "txn", "value": (answer or call).value}
+
+
+def _steps(event: Event) -> list[micro_operations.MicroOperation]:
+    try:
+        return micro_operations.parse(event.value)
+    except ValueError as error:
+        raise event.bad(str(error)) from None
 
 
 def _key_and_value(event: Event, is_independent: bool, key: Any = REGISTER) -> tuple[Any, Any]:
@@ -182,7 +228,7 @@ def _key_and_value(event: Event, is_independent: bool, key: Any = REGISTER) -> t
 
 
 def _is_pair(value: object) -> bool:
-    return isinstance(value, tuple) and len(value) == 2
+    return isinstance(value, tuple | list) and len(value) == 2
 
 
 def _text(value: object) -> str:

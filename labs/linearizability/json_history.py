@@ -7,6 +7,8 @@
 Times are numbers in any unit, all from the same clock. If the outcome of an operation is unknown, `return` is null or
 absent. A cas (compare-and-swap) has two values: it writes the second one if the key holds the first. The result of a
 cas is true if it has written, and false if not. Any other write with the result false had no effect.
+
+If the objects are events of Jepsen instead, `jepsen` reads them.
 """
 
 import codecs
@@ -15,7 +17,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labs.linearizability import extras
+from labs.linearizability import extras, jepsen
 from labs.linearizability.epochs import end
 from labs.linearizability.recording import DEEPEST, TOO_DEEP, BadLine, Recording
 from labs.linearizability.values import encoded
@@ -36,6 +38,7 @@ class _Line(Operation, kw_only=True, gc=False, forbid_unknown_fields=True, renam
 
 def read_usual(data: bytes) -> Recording | None:
     """Quickly read a history as the harness writes it. Return None if any line needs a closer look."""
+    _reserve(data, 400)
     try:
         operations: list[_Line] = msgspec.json.Decoder(_Line).decode_lines(data)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -58,6 +61,7 @@ def read_usual(data: bytes) -> Recording | None:
 
 def read_lines(data: bytes) -> Recording:
     """Read one operation from each line. Raises `BadLine`."""
+    _reserve(data, 900)
     records: list[tuple[int, Any]] = []
     bad: list[tuple[int, str]] = []
     for number, line in enumerate(data.split(b"\n"), 1):
@@ -71,23 +75,31 @@ def read_lines(data: bytes) -> Recording:
     return _recording(records, bad)
 
 
-def read_array(text: str) -> Recording:
+def read_array(data: bytes) -> Recording:
     """Read an array of operations. Raises `BadLine`."""
+    _reserve(data, 900)
     records: list[tuple[int, Any]] = []
     line, start = 1, 0
     try:
-        items = msgspec.json.decode(text, type=list[msgspec.Raw])
+        items = msgspec.json.decode(data, type=list[msgspec.Raw])
         counted = 0
         for item in map(bytes, items):
-            place = text.index(item.decode(), start)
-            line += text.count("\n", counted, place)
-            counted, start = place, place + len(item.decode())
+            place = data.index(item, start)
+            line += data.count(b"\n", counted, place)
+            counted, start = place, place + len(item)
             records.append((line, _decoded(item)))
+    except UnicodeDecodeError:
+        raise BadLine(f"line {line} is not UTF-8") from None
     except msgspec.DecodeError as error:
         raise BadLine(f"the array cannot be read as JSON: {error}") from None
     except RecursionError:
         raise BadLine(f"the array {TOO_DEEP}") from None
     return _recording(records, [])
+
+
+def _reserve(data: bytes, for_each_object: int) -> None:
+    """Raise `MemoryError` unless there is room for the decoded data. Without room, msgspec may crash the process."""
+    bytes(len(data) + for_each_object * data.count(b"{"))  # this only asks for the memory, and does not touch it
 
 
 def _decoded(text: bytes) -> Any:
@@ -103,6 +115,9 @@ def _decoded(text: bytes) -> Any:
 
 def _recording(records: list[tuple[int, Any]], bad: list[tuple[int, str]]) -> Recording:
     """Convert decoded lines to operations. `bad` has the errors of the lines that could not be decoded."""
+    if records and jepsen.is_json_event(records[0][1]):
+        _refuse(bad)
+        return jepsen.read((number, jepsen.from_json(fields)) for number, fields in records)
     found = Recording()
     not_times = extras.beside_return(fields for _, fields in records)
     for number, fields in records:
@@ -113,10 +128,14 @@ def _recording(records: list[tuple[int, Any]], bad: list[tuple[int, str]]) -> Re
             bad.append((number, f"line {number}: {error}"))
         else:
             found.add(operation, number, fields)
-    if bad:
-        raise BadLine(min(bad)[1] + f" ({len(bad):,} lines are bad)" * (len(bad) > 1))
+    _refuse(bad)
     _check_false_reads(found)
     return found
+
+
+def _refuse(bad: list[tuple[int, str]]) -> None:
+    if bad:
+        raise BadLine(min(bad)[1] + f" ({len(bad):,} lines are bad)" * (len(bad) > 1))
 
 
 def _check_false_reads(found: Recording) -> None:
@@ -129,7 +148,7 @@ def _check_false_reads(found: Recording) -> None:
 
 def _not_json(line: bytes, error: Exception) -> str:
     if line.startswith((codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return "begins with a byte order mark: expected UTF-8 without one"
+        return "begins with a byte order mark, which belongs only at the start of a file"
     return f"cannot be read as JSON: {error}"
 
 

@@ -1,23 +1,25 @@
 """`lab linearizable FILE` and `lab recheck RUN`: check histories that were saved."""
 
 import contextlib
-import gc
 import math
 import sys
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple, TypeVar
 
 import msgspec
 
 from labs.course import Course
-from labs.linearizability import Verdict, check, check_lazily, has_transactions, legal_prefix
+from labs.linearizability import Verdict, check, check_lazily, has_transactions, initial, legal_prefix, no_collections
+from labs.linearizability.micro_operations import Transaction
 from labs.linearizability.phrases import describe
 from labs.linearizability.reading import load
 from labs.linearizability.recording import LARGEST, BadLine, Recording
-from labs.linearizability.values import Name, bare
+from labs.linearizability.values import bare, plain, shown
 from labs.support.paths import short
 from labs.support.text import counted, shown_part, visible
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
@@ -29,66 +31,128 @@ VERSION: Final = 1
 LONG: Final = 10.0
 """Seconds after which the user is told why a search takes long."""
 PATIENCE: Final = (
-    "still searching: the same value was written more than once, or there is a cas, so there may be very many orders to"
+    "still checking. If the same value was written more than once, or there is a cas, there may be very many orders to"
     " try. Press Ctrl-C to stop, or use --steps N to give up after N steps"
 )
+EXPLAINING: Final = "still looking for an explanation. Press Ctrl-C to stop, or use --verdict-only"
 HISTORY: Final = "history.jsonl"
 """The name of a saved history, in the folder of its test or seed."""
+STRICT: Final = (
+    "This verdict is about strict serializability only. It does not check weaker promises, such as serializability or"
+    " snapshot isolation."
+)
+
+T = TypeVar("T")
 
 
-def judge_files(files: Sequence[Path], json: bool, html: Path | None, steps: int | None) -> int:
+@dataclass(frozen=True, slots=True)
+class Options:
+    """The options of `lab linearizable`."""
+
+    json: bool = False
+    html: Path | None = None
+    steps: int | None = None
+    initial: str | None = None
+    verdict_only: bool = False
+
+
+class Judged(NamedTuple):
+    """The result for one file."""
+
+    verdict: Verdict
+    model: str
+    """What a correct history is called: linearizable, or strictly serializable."""
+    report: dict[str, Any]
+    """The result for `--json`. Empty without that option."""
+
+
+def judge_files(files: Sequence[Path], options: Options) -> int:
     """Check histories and print the results. Return the exit status. Raises `BadUsage`."""
-    if html is not None and len(files) > 1:
-        raise BadUsage("--html draws one history. Name only one file")
-    if html is not None and html.resolve() == files[0].resolve():
-        raise BadUsage(f"--html {html} would overwrite the history itself. Choose another file")
-    gc.disable()  # a long history has many objects but no garbage, so each collection would only cost time
-    verdicts: list[Verdict] = []
-    reports: list[dict[str, Any]] = []
+    _check_options(files, options)
+    results: list[Judged] = []
     unreadable: dict[str, str] = {}
     for file in files:
         try:
-            verdict, report = _judge_file(file, json, html, math.inf if steps is None else steps)
+            results.append(_within_memory(file, partial(_judge_file, file, options)))
         except BadUsage as error:
             if len(files) == 1:
                 raise
             unreadable[visible(str(file))] = visible(str(error))
             say(visible(str(error)))
-        else:
-            verdicts.append(verdict)
-            reports.append(report)
-    if json:
-        several = {"version": VERSION, "histories": reports, "unreadable": unreadable}
-        _print_json(reports[0] if len(files) == 1 else several)
+    verdicts = [each.verdict for each in results]
+    if options.json:
+        several = {"version": VERSION, "histories": [each.report for each in results], "unreadable": unreadable}
+        _print_json(results[0].report if len(files) == 1 else several)
     elif len(files) > 1:
-        print(_summary(verdicts), flush=True)
+        print(_summary(verdicts, " or ".join(sorted({each.model for each in results})) or "linearizable"), flush=True)
     if unreadable:
         raise BadUsage(f"{len(unreadable):,} of {len(files):,} files could not be read")
     return _status(verdicts)
 
 
-def _judge_file(file: Path, json: bool, html: Path | None, steps: float) -> tuple[Verdict, dict[str, Any]]:
-    """Check one history. Print the result, or with `json`, return it."""
+def _check_options(files: Sequence[Path], options: Options) -> None:
+    if options.html is None:
+        return
+    if options.verdict_only:
+        raise BadUsage("--html draws the explanation. Leave out --verdict-only")
+    if len(files) > 1:
+        raise BadUsage("--html draws one history. Name only one file")
+    if options.html.resolve() == files[0].resolve():
+        raise BadUsage(f"--html {options.html} would overwrite the history itself. Choose another file")
+
+
+def _within_memory(file: Path, action: Callable[[], T]) -> T:
+    """Return the result of the work on a file. Raises `BadUsage` if the memory is not enough."""
+    with contextlib.suppress(MemoryError), no_collections():
+        return action()
+    # Only now is the memory free again: the exception kept all variables of the action alive.
+    raise BadUsage(
+        f"{file}: out of memory. Split the history by key, limit the search with --steps N, or allow more memory"
+    )
+
+
+def _judge_file(file: Path, options: Options) -> Judged:
+    """Check one history. Print the result, unless it is wanted as JSON."""
     began = time.perf_counter()
     recording = _load(file)
-    operations = recording.operations
+    start = initial.parse(options.initial, recording.is_edn) if options.initial else ""
+    try:
+        operations = initial.starting_with(start, recording.operations)
+    except BadLine as error:
+        raise BadUsage(f"{file}: {error}") from None
+    is_thorough = bool(options.json or options.html)
     with _patience_asked():
-        ok, explained = check_lazily(operations, steps, is_thorough=bool(json or html))
+        ok, explained = check_lazily(operations, options.steps or math.inf, is_thorough)
     seconds = time.perf_counter() - began
-    if not json:
-        print(visible(_headline(file, recording, ok, seconds)), flush=True)
-    verdict = explained()
-    prefix = legal_prefix(operations, verdict) if verdict.operations and (json or html) else []
-    if not json:
-        for line in _details(recording, verdict):
+    model = "strictly serializable" if has_transactions(operations) else "linearizable"
+    if not options.json:
+        print(
+            visible(
+                _headline(file, recording, {True: model, False: f"not {model}", None: "inconclusive"}[ok], seconds)
+            ),
+            flush=True,
+        )
+    verdict, notes = Verdict(ok), [*_notes(recording)]
+    if ok is None or (ok is False and not options.verdict_only):
+        with _patience_asked(EXPLAINING):
+            verdict = explained()
+            if ok is False and (other := initial.that_fits(recording.operations, start)) is not None:
+                notes.insert(0, _hint(other, model))
+    prefix = legal_prefix(operations, verdict) if verdict.operations and is_thorough else []
+    if not options.json:
+        for line in (*_details(recording, verdict), *notes):
             print(visible(bare(line)), flush=True)
-    if html is not None:
+    if options.html is not None:
         from labs.linearizability.picture import page
 
         if not operations:
             raise BadUsage(f"there is nothing to draw: all operations of {file} failed")
-        _write(html, bare(page(file.name, operations, verdict, prefix)))
-    return verdict, _as_json(file, recording, verdict, prefix, seconds) if json else {}
+        _write(options.html, bare(page(file.name, operations, verdict, prefix, notes)))
+    if not options.json:
+        return Judged(verdict, model, {})
+    return Judged(
+        verdict, model, _as_json(file, recording, verdict, prefix) | {"notes": notes, "seconds": round(seconds, 3)}
+    )
 
 
 def judge_run(course: Course, run: str, json: bool, steps: int | None) -> int:
@@ -143,9 +207,9 @@ def _judge_saved(course: Course, file: Path, operations: list[Operation], steps:
 
 
 @contextlib.contextmanager
-def _patience_asked() -> Iterator[None]:
+def _patience_asked(text: str = PATIENCE) -> Iterator[None]:
     """If the search takes long, tell the user why and how to stop it."""
-    notice = threading.Timer(LONG, say, (PATIENCE,))
+    notice = threading.Timer(LONG, say, (text,))
     notice.daemon = True
     notice.start()
     try:
@@ -189,7 +253,7 @@ def _write(file: Path, text: str) -> None:
 # --- words and JSON --------------------------------------------------------------------------------------------------
 
 
-def _summary(verdicts: Sequence[Verdict], good: str = "linearizable") -> str:
+def _summary(verdicts: Sequence[Verdict], good: str) -> str:
     return f"{sum(each.ok is True for each in verdicts):,} of {counted(len(verdicts), 'history')} {good}"
 
 
@@ -198,12 +262,10 @@ def _sizes(operations: list[Operation]) -> dict[str, int]:
     return {"operations": len(operations), "keys": len(keys), "clients": len({each.client for each in operations})}
 
 
-def _headline(file: Path, recording: Recording, ok: bool | None, seconds: float) -> str:
+def _headline(file: Path, recording: Recording, answer: str, seconds: float) -> str:
     sizes = [counted(number, things[:-1]) for things, number in _sizes(recording.operations).items()]
     if recording.failed:
         sizes[0] += f" and {recording.failed:,} that failed"
-    good = "strictly serializable" if has_transactions(recording.operations) else "linearizable"
-    answer = {True: good, False: f"not {good}", None: "inconclusive"}[ok]
     return f"{file}: {answer} ({', '.join(sizes)}, {seconds:.2f} s)"
 
 
@@ -212,14 +274,26 @@ def _details(recording: Recording, verdict: Verdict) -> Iterator[str]:
         yield verdict.explanation
     for place in sorted(_places(recording, verdict.operations)):
         yield f"  line {recording.lines[place]}: {describe(recording.operations[place])}"
+
+
+def _hint(value: str, model: str) -> str:
+    if not value:
+        return f"The history is {model} if each key starts empty. If that is so, leave out --initial."
+    return (
+        f"The history is {model} if each key starts as {shown(value)}. If that is so, pass this value with --initial."
+    )
+
+
+def _notes(recording: Recording) -> Iterator[str]:
+    """Yield the limits of the verdict."""
+    if any(isinstance(each, Transaction) for each in recording.operations):
+        yield STRICT
     if recording.ignored:
         names = shown_part(", ".join(sorted(recording.ignored)))
         yield f"This verdict holds only if these ignored fields do not matter: {names}"
 
 
-def _as_json(
-    file: Path, recording: Recording, verdict: Verdict, prefix: list[Operation] | None, seconds: float
-) -> dict[str, Any]:
+def _as_json(file: Path, recording: Recording, verdict: Verdict, prefix: list[Operation] | None) -> dict[str, Any]:
     found: dict[str, Any] = {"version": VERSION, "file": visible(str(file)), **_facts(verdict)}
     found |= _sizes(recording.operations)
     found |= {"failed": recording.failed, "ignored_fields": sorted(recording.ignored)}
@@ -228,7 +302,6 @@ def _as_json(
         {**_plain(sources[place]), "line": lines[place]} for place in _places(recording, verdict.operations)
     ]
     found["legal_prefix"] = None if prefix is None else [lines[place] for place in _places(recording, prefix)]
-    found["seconds"] = round(seconds, 3)
     return found
 
 
@@ -242,21 +315,13 @@ def _facts(verdict: Verdict) -> dict[str, Any]:
 
 
 def _places(recording: Recording, wanted: Sequence[Operation]) -> list[int]:
-    """Return the position of each wanted operation."""
+    """Return the position of each wanted operation. The puts of --initial have none."""
     places = {id(each): place for place, each in enumerate(recording.operations)} if wanted else {}
-    return [places[id(each)] for each in wanted]
+    return [places[id(each)] for each in wanted if id(each) in places]
 
 
-def _plain(value: object) -> Any:
-    """Convert the fields of an operation to types that JSON has."""
-    match value:
-        case bytes():
-            return msgspec.json.decode(value)
-        case dict():
-            return {str(key): _plain(each) for key, each in value.items()}
-        case tuple() | frozenset():
-            return [*map(_plain, value)]
-    return str(value) if isinstance(value, Name) else value
+def _plain(source: bytes | dict[str, Any]) -> Any:
+    return msgspec.json.decode(source) if isinstance(source, bytes) else plain(source)
 
 
 def _print_json(found: dict[str, Any]) -> None:

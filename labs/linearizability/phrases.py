@@ -1,14 +1,16 @@
 """Describe operations in words."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable
 from typing import Final
 
+from labs.linearizability.micro_operations import Transaction
 from labs.linearizability.ranks import original
-from labs.linearizability.values import shown
+from labs.linearizability.values import Name, marked, shown
 from labs.traces.history import Operation
 
 CLIENT_SHOWN: Final = 60
 """Longer names of clients are cut after this many characters."""
+NIL: Final = marked(Name("nil"))
 
 
 def describe(operation: Operation) -> str:
@@ -24,18 +26,35 @@ def describe(operation: Operation) -> str:
     return f"{call} by {client} ({begun} to {ended})"
 
 
+def told(operation: Operation) -> str:
+    """Describe an operation of a history with transactions, and its answer."""
+    if operation.return_ is None:
+        return describe(operation)
+    if operation.op == "cas":
+        return f"{describe(operation)} gave {answer_of(operation)}"
+    if isinstance(operation, Transaction):
+        reads = [(step.key, step.value or NIL) for step in operation.steps if step.verb == "read"]
+    else:
+        reads = [(operation.key, operation.result)] if operation.op == "get" else [*(operation.reads or {}).items()]
+    return f"{describe(operation)} gave {_values(reads)}" if reads else describe(operation)
+
+
 def _arguments(operation: Operation) -> str:
+    if isinstance(operation, Transaction):
+        return "; ".join(
+            f"read {shown(key)}" if verb == "read" else f"{verb} {_values([(key, value)])}"
+            for verb, key, value in operation.steps
+        )
     if operation.op == "txn":
         reads = [f"read {', '.join(map(shown, operation.reads))}"] if operation.reads else []
-        writes = [f"write {values_text(operation.writes)}"] if operation.writes else []
+        writes = [f"write {_values(operation.writes.items())}"] if operation.writes else []
         return "; ".join(reads + writes)
     values = {"get": (), "cas": (operation.expected, operation.value)}.get(operation.op, (operation.value,))
     return ", ".join(shown(each or "") for each in (operation.key, *values))
 
 
-def values_text(values: Mapping[str, str | None]) -> str:
-    """Format keys with their values."""
-    return "{" + ", ".join(f"{shown(key)}: {shown(value or '')}" for key, value in values.items()) + "}"
+def _values(values: Iterable[tuple[str, str | None]]) -> str:
+    return "{" + ", ".join(f"{shown(key)}: {shown(value or '')}" for key, value in values) + "}"
 
 
 def answer_of(operation: Operation) -> str:

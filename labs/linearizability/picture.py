@@ -14,7 +14,8 @@ from typing import Final
 
 from labs.linearizability import Verdict, has_transactions
 from labs.linearizability.epochs import end
-from labs.linearizability.phrases import answer_of, describe, time_text, values_text
+from labs.linearizability.phrases import answer_of, describe, time_text, told
+from labs.linearizability.serial_steps import appends_of
 from labs.linearizability.values import bare, contrast, shown
 from labs.support.html import render
 from labs.traces.history import Operation
@@ -43,7 +44,13 @@ class Bar:
     """The column in which the operation takes effect, and the operation's position in `prefix` (see `page`)."""
 
 
-def page(name: str, operations: Iterable[Operation], verdict: Verdict, prefix: Sequence[Operation] | None) -> str:
+def page(
+    name: str,
+    operations: Iterable[Operation],
+    verdict: Verdict,
+    prefix: Sequence[Operation] | None,
+    notes: Sequence[str] = (),
+) -> str:
     """Return the whole page. `prefix` contains the operations before the wrong answer, in an order that explains them.
 
     It is None if no such order is known.
@@ -64,6 +71,7 @@ def page(name: str, operations: Iterable[Operation], verdict: Verdict, prefix: S
         "linearizability/picture.html",
         title=f"{name}: {title}",
         verdict=verdict,
+        notes=notes,
         witness=[
             _told(each, next((other for other in results if other != each.result), None)) for each in verdict.operations
         ],
@@ -78,6 +86,7 @@ def page(name: str, operations: Iterable[Operation], verdict: Verdict, prefix: S
         times=times,
         gaps=[bars[number].begin for number in sorted(skipped)],
         told=_told,
+        appends_of=appends_of,
         label=_label_with_keys if transactions else _label,
         time_text=time_text,
     )
@@ -85,12 +94,8 @@ def page(name: str, operations: Iterable[Operation], verdict: Verdict, prefix: S
 
 def _told(operation: Operation, other: str | None = None) -> str:
     """Describe an operation and its result. A long value is cut to the part where it begins to differ from `other`."""
-    if operation.reads and operation.return_ is not None:
-        return f"{describe(operation)} gave {values_text(operation.reads)}"
-    if operation.result is None:
-        return describe(operation)
-    if operation.op == "cas":
-        return f"{describe(operation)} gave {answer_of(operation)}"
+    if operation.op != "get" or operation.result is None:
+        return told(operation)
     return f"{describe(operation)} gave {contrast(operation.result, other or '')[0]}"
 
 
@@ -178,13 +183,14 @@ def _label_with_keys(operation: Operation, room: int) -> str:
     if operation.op == "txn":
         text = "; ".join(
             " ".join([verb, *(f"{key}={'?' if value is None else shown(value)}" for key, value in values.items())])
-            for verb, values in (("get", operation.reads), ("put", operation.writes))
+            for verb, values in (("get", operation.reads), ("put", operation.writes), ("append", appends_of(operation)))
             if values
         )
     elif operation.op == "swap":
         text = f"swap {operation.key}↔{operation.value}"
     else:
         text = f"{operation.key}: {_label(operation, max(room - len(operation.key) - 2, 0))}"
+    text = bare(text)
     return text if len(text) <= room else text[: max(room - 1, 0)] + "…"
 
 

@@ -33,6 +33,8 @@ class Recording:
     """The number of operations that were left out."""
     ignored: set[str] = field(default_factory=set)
     """The names of the fields that were not used."""
+    is_edn: bool = False
+    """Whether the file spells its values as EDN, and not as JSON."""
 
     def add(self, operation: Operation | None, line: int, source: dict[str, Any]) -> None:
         """Add an operation. None stands for one that failed."""

@@ -1,205 +1,195 @@
-"""Find a few answers that prove that a history is not strictly serializable, and name the anomaly.
+"""Explain why a history is not strictly serializable: name the anomaly, and the operations that prove it."""
 
-Forgetting an answer can only make a history easier to explain: the operation may then take effect at any later time, or
-never. So we forget as many answers as possible while the history stays wrong. The answers of swaps are always kept,
-because each open swap doubles the work of the search.
-"""
-
-import math
-from collections import defaultdict
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import permutations
 from typing import Final, NamedTuple
 
-from msgspec.structs import replace
-
 from labs.linearizability.epochs import end
-from labs.linearizability.phrases import answer_of, describe, values_text
-from labs.linearizability.search import Budget, LimitExceeded
-from labs.linearizability.serial_search import require_order
-from labs.linearizability.serial_steps import NoOrder, reads_of, writes_of
-from labs.linearizability.values import shown
+from labs.linearizability.micro_operations import Transaction
+from labs.linearizability.phrases import describe, told
+from labs.linearizability.search import Budget
+from labs.linearizability.serial_excerpts import Excerpt, Origin, Sources
+from labs.linearizability.serial_proof import SMALL, first_wrong_answer, small_proof
+from labs.linearizability.serial_steps import appends_of, reads_of, writes_of
+from labs.linearizability.values import END_OF_ITEM, shown
+from labs.support.text import counted
 from labs.traces.history import Operation
 
-EFFORT: Final = 200_000
-"""The steps that may be spent on making the proof smaller. Each operation of each attempt counts as a step, too."""
-MOST_NAMED: Final = 8
-"""An explanation names at most this many operations beside the wrong answer."""
+FOR_PROOF: Final = 3
+FOR_ANSWER: Final = 24
+"""The search for a small proof, and for the first wrong answer, gets this many times the work of the verdict."""
+SPARE_WORK: Final = 20_000
+"""Each of them also gets this many steps, so that a quick verdict has an explanation, too."""
+NO_PROOF: Final = "No small proof was found"
 
 
 class Finding(NamedTuple):
     """An anomaly. The first of the operations has the wrong answer."""
 
     anomaly: str
-    key: str
+    key: str | None
     operations: tuple[Operation, ...]
     reason: str
 
     @property
     def text(self) -> str:
         """The whole explanation."""
-        return f"{self.anomaly}: {_told(self.operations[0])}, but {self.reason}"
+        answer = f"{told(self.operations[0])}, but " if self.operations else ""
+        return f"{self.anomaly}: {answer}{self.reason}"
 
 
-class Evidence:
-    """A history that is not strictly serializable, with an index of its writes."""
+def misread(history: Sequence[Operation]) -> Finding | None:
+    """Find a transaction that contradicts itself."""
+    for each in history:
+        if isinstance(each, Transaction) and each.misread is not None:
+            reason = f"its read of {shown(each.misread)} contradicts its own earlier steps"
+            return Finding("inconsistent transaction", each.misread, (each,), reason)
+    return None
 
-    def __init__(self, history: Sequence[Operation]) -> None:
-        self.history = history
-        self.swaps = [each for each in history if each.op == "swap"]
-        self.swapped = {key for each in self.swaps for key in each.all_keys}
-        self.updates = [each for each in history if each.op in ("append", "cas")]
-        self.writers: defaultdict[str, list[tuple[str, Operation]]] = defaultdict(list)
-        for each in history:
-            for key, value in writes_of(each).items():
-                self.writers[value].append((key, each))
-        self.lengths = sorted(set(map(len, self.writers)))
-        self.budget = Budget(EFFORT)
 
-    def sources(self, key: str, value: str) -> list[Operation]:
-        """Return all writes that may have contributed to a value that was read from `key`."""
-        keys = self.swapped if key in self.swapped else {key}
-        updates = [each for each in self.updates if each.key in keys and (each.value or "") in value]
-        starts = [value[:size] for size in self.lengths if size <= len(value)] if updates else [value]
-        return [each for start in starts for to, each in self.writers.get(start, ()) if to in keys] + updates
+def explain(history: Sequence[Operation], near: float, work: float) -> Finding:
+    """Explain a history that is not strictly serializable. `near` comes from `NoOrder`, and `work` from the verdict."""
+    sources, for_proof = Sources(history), SPARE_WORK + FOR_PROOF * work
+    if proof := small_proof(sources, history, near, Budget(for_proof)):
+        return _named(proof)
+    answer = first_wrong_answer(history, near, Budget(SPARE_WORK + FOR_ANSWER * work))
+    if answer is None:
+        return Finding(
+            "order broken", None, (), f"no order explains all answers. {NO_PROOF}, and no single wrong answer"
+        )
+    if not answer.call <= near <= end(answer) and (
+        proof := small_proof(sources, history, end(answer), Budget(for_proof))
+    ):
+        return _named(proof)
+    reason = f"no order explains that with the other answers so far. Without it, they have an order. {NO_PROOF}"
+    return Finding("order broken", answer.key, (answer,), reason)
 
-    def background(self, answers: Sequence[Operation]) -> list[Operation]:
-        """Return the other operations that could help to explain these answers."""
-        reads = dict.fromkeys(read for each in answers for read in reads_of(each).items())
-        found = [source for read in reads for source in self.sources(*read)]
-        if any(each.op == "cas" for each in (*answers, *found)):
-            found = list(self.history)  # any write can change the outcome of a cas
-        first, last = min(each.call for each in (*answers, *found)), max(map(end, answers))
-        if any(key in self.swapped for each in answers for key in each.all_keys):
-            found += [each for each in self.swaps if end(each) >= first]
-        kept = set(map(id, answers))
-        return list({id(each): each for each in found if each.call <= last and id(each) not in kept}.values())
 
-    def is_proof(self, answers: Sequence[Operation]) -> bool:
-        """Return whether these answers are known to contradict each other."""
-        if not answers or self.budget.left <= 0:
+class Read(NamedTuple):
+    """A read that is part of a proof."""
+
+    proof: Excerpt
+    reader: Operation
+    key: str
+    value: str
+    origin: Origin
+
+    @property
+    def may_be_moved(self) -> bool:
+        """Whether a swap may have brought the value."""
+        return any(self.key in each.all_keys for each in self.proof.swaps)
+
+    @property
+    def only_put(self) -> Operation | None:
+        """The write that the value must begin with, if there is exactly one."""
+        writers = [*self.origin.head.before(self.reader)]
+        return writers[0] if self.origin.head.text and len(writers) == 1 and not self.origin.is_ambiguous else None
+
+    def saw(self, write: Operation) -> bool:
+        """Return whether the value certainly comes from this write, at least in part."""
+        return self.only_put is write or any([*map(id, part.writers)] == [id(write)] for part in self.origin.tails)
+
+    def missed(self, write: Operation) -> bool:
+        """Return whether the write changes the key, and the value is certainly from before that."""
+        tail = appends_of(write).get(self.key)
+        if self.may_be_moved or (tail in self.value if tail else self.key not in writes_of(write)):
             return False
-        rest = [e if e.op == "swap" else replace(e, return_=None, result=None) for e in self.background(answers)]
-        allowed = self.budget.left / 4
-        budget = Budget(allowed)
-        try:
-            require_order([*answers, *rest], budget)
-        except (NoOrder, LimitExceeded) as outcome:
-            return isinstance(outcome, NoOrder)
-        finally:
-            self.budget.left -= allowed - budget.left + len(answers) + len(rest)
-        return False
-
-    def proof(self, near: float) -> list[Operation]:
-        """Return few answers that contradict each other. Those close to the time `near` are preferred, and first."""
-        answers = [each for each in self.history if each.return_ is not None and each.op != "swap"]
-        answers.sort(key=lambda each: (max(each.call - near, near - end(each), 0), end(each)))
-        size = 1
-        while size < len(answers) and not self.is_proof(answers[:size]):
-            size *= 2
-        answers = answers[:size]
-        while (size := size // 2) and self.budget.left > 0:
-            for start in reversed(range(0, len(answers), size)):
-                if self.is_proof(fewer := answers[:start] + answers[start + size :]):
-                    answers = fewer
-        return answers
-
-    def written_by(self, key: str, value: str) -> float:
-        """Return the latest time at which `key` can have got this value. It is infinite if that is unknown."""
-        return math.inf if key in self.swapped else max(map(end, self.sources(key, value)), default=-math.inf)
-
-    def only_writer(self, key: str, value: str) -> Operation | None:
-        """Return the write that a value must come from, or None if there is no single one."""
-        sources = self.sources(key, value)
-        return sources[0] if value and len(sources) == 1 else None
+        if all(end(each) < write.call for each in self.origin.head.before(self.reader)):
+            return True
+        return (
+            len(self.origin.head.writers) == 1
+            and self.only_put is not None
+            and reads_of(write).get(self.key) == self.value
+        )
 
 
-def explain(history: Sequence[Operation], near: float) -> Finding:
-    """Explain a history that is not strictly serializable. `near` comes from `NoOrder`."""
-    evidence = Evidence(history)
-    proof = evidence.proof(near)
-    readers = [each for each in proof if reads_of(each) or each.op == "cas"]
-    readers = sorted(readers, key=end, reverse=True) if len(proof) <= MOST_NAMED else readers[:MOST_NAMED]
-    # Swaps hide where a value comes from. Those before or after the proof must not keep us from naming the anomaly.
-    background = evidence.background(proof)
-    first, last = min(each.call for each in (*proof, *background) if each.op != "swap"), max(map(end, proof))
-    evidence = Evidence(
-        [each for each in history if each.call <= last and (end(each) if each.op == "swap" else each.call) >= first]
-    )
-    for rule in (_impossible_values, _fractured_reads, _missed_updates, _stale_reads):
+def _reads(proof: Excerpt, reader: Operation) -> list[Read]:
+    return [
+        Read(proof, reader, key, value, proof.sources.origin(key, value))
+        for key, value in reads_of(reader).items()
+        if proof.own_part(reader, key, value) is not None
+    ]
+
+
+def _named(proof: Excerpt) -> Finding:
+    """Name the anomaly. The finding has all operations of the proof, whether its reason mentions them or not."""
+    readers = [each for each in proof.operations if reads_of(each) or (each.op == "cas" and each.result)]
+    readers.sort(key=end, reverse=True)
+    for rule in (_impossible_values, _fractured_reads, _mixed_writes, _missed_updates, _stale_reads):
         for reader in readers:
-            for finding in rule(evidence, reader, proof[: 4 * MOST_NAMED]):
-                return finding
-    others = [each for each in proof if each is not readers[0]] + background[::-1]
-    named = sorted(others[:MOST_NAMED], key=lambda each: each.call)
-    texts = [*map(_told, named), *[f"and {len(others) - len(named):,} more"] * (len(others) > len(named))]
-    reason = f"no order of these operations explains that: {'; '.join(texts)}" if named else "no write explains that"
+            for finding in rule(_reads(proof, reader)):
+                operations = {id(each): each for each in (*finding.operations, *proof.operations)}
+                return finding._replace(operations=tuple(operations.values()))
+    others = [each for each in proof.operations if each is not readers[0]]
+    swaps = proof.swaps[::-1][: SMALL - len(proof.operations)]
+    named = sorted([*others, *swaps], key=lambda each: each.call)
+    texts = [*map(told, named)]
+    if more := len(proof.swaps) - len(swaps):
+        texts.append(f"and {counted(more, 'earlier swap')}. {NO_PROOF}")
+    reason = f"no order of these operations explains that: {'; '.join(texts)}" if texts else "no write explains that"
     return Finding("order broken", readers[0].key, (readers[0], *named), reason)
 
 
-def _impossible_values(evidence: Evidence, reader: Operation, proof: Sequence[Operation]) -> Iterator[Finding]:
-    for key, value in reads_of(reader).items():
-        sources = [each for each in evidence.sources(key, value) if each.call <= end(reader) and each is not reader]
-        if value and not sources:
-            reason = f"nobody had written {shown(value)} to {shown(key)}"
-            yield Finding("value from nowhere", key, (reader,), reason)
-        if len(proof) > 1:
-            continue  # a part can seem to repeat in a legal value: "ab" + "a" + "b"
-        parts = [part for each in sources for part in (each.writes or {key: each.value or ""}).values()]
-        for each in sources:
-            tail = each.value if each.op == "append" else None
-            if tail and value.count(tail) > 1 and sum(part.count(tail) for part in parts) == 1:
-                yield Finding("applied twice", key, (reader, each), f"only {describe(each)} wrote {shown(tail)}")
+def _impossible_values(reads: list[Read]) -> Iterator[Finding]:
+    for proof, reader, key, _, origin in reads:
+        if origin.rest.endswith(END_OF_ITEM):
+            item = origin.rest[: origin.rest.index(END_OF_ITEM) + 1]
+            for tail, (write, *_) in proof.sources.appends[proof.sources.pools[key]].writers.items():
+                if item in tail and write is not reader:
+                    reason = f"{describe(write)} appended {shown(tail)} to {shown(key)} in one piece"
+                    yield Finding("fractured read", key, (reader, write), reason)
+            yield Finding("value from nowhere", key, (reader,), f"nobody had committed {shown(item)} to {shown(key)}")
+        times = Counter(part.text for part in origin.tails)
+        for part in (origin.head, *origin.tails):
+            writers = [each for each in part.before(reader) if each is not reader]
+            if part.text and not writers:
+                reason = f"nobody had committed {shown(part.text)} to {shown(key)}"
+                yield Finding("value from nowhere", key, (reader,), reason)
+            if part is not origin.head and len(writers) == 1 < times[part.text]:
+                reason = f"only {describe(writers[0])} wrote {shown(part.text)}"
+                yield Finding("applied twice", key, (reader, writers[0]), reason)
 
 
-def _fractured_reads(evidence: Evidence, reader: Operation, proof: Sequence[Operation]) -> Iterator[Finding]:
-    reads = reads_of(reader)
-    writers = {key: evidence.only_writer(key, value) for key, value in reads.items()}
-    for seen, missed in permutations(reads, 2):
-        write, rival = writers[seen], writers[missed]
-        if write is None or write is reader:
+def _fractured_reads(reads: list[Read]) -> Iterator[Finding]:
+    for new, old in permutations(reads, 2):
+        for write in new.proof.operations:
+            if write is not new.reader and new.saw(write) and old.missed(write):
+                parts = f"{shown(new.key)} is new, and {shown(old.key)} is still old"
+                reason = f"that is only a part of {describe(write)}: {parts}"
+                yield Finding("fractured read", old.key, (new.reader, write), reason)
+
+
+def _mixed_writes(reads: list[Read]) -> Iterator[Finding]:
+    for one, other in permutations(reads, 2):
+        reader, write, rival = one.reader, one.only_put, other.only_put
+        if write is None or rival is None or write is reader or rival is reader:
             continue
         written = writes_of(write)
-        if rival is write and reads[seen] == reads[missed] and list(written.values()).count(reads[seen]) == 1:
-            swaps = [each for each in evidence.swaps if each.call <= end(reader) and {*each.all_keys} == {seen, missed}]
-            reason = f"{describe(write)} wrote {shown(reads[seen])} only once, and a swap never copies a value"
-            yield Finding("fractured read", missed, (reader, write, *swaps[-1:]), reason)
-        if missed not in written or rival is write:
-            continue
-        if evidence.written_by(missed, reads[missed]) < write.call:
-            reason = f"that is only a part of {describe(write)}: {shown(seen)} is new, and {shown(missed)} is still old"
-            yield Finding("fractured read", missed, (reader, write), reason)
-        if rival not in (None, reader) and rival and seen in writes_of(rival) and not evidence.swapped & {seen, missed}:
+        if rival is write and one.value == other.value and [*written.values()].count(one.value) == 1:
+            swaps = [each for each in one.proof.swaps if {*each.all_keys} == {one.key, other.key}]
+            reason = f"{describe(write)} wrote {shown(one.value)} only once, and a swap never copies a value"
+            yield Finding("fractured read", other.key, (reader, write, *swaps[-1:]), reason)
+        is_moved = one.may_be_moved or other.may_be_moved
+        if rival is not write and other.key in written and one.key in writes_of(rival) and not is_moved:
             reason = f"that mixes {describe(write)} with {describe(rival)}. The later one overwrites both keys"
-            yield Finding("fractured read", missed, (reader, write, rival), reason)
+            yield Finding("fractured read", other.key, (reader, write, rival), reason)
 
 
-def _missed_updates(evidence: Evidence, reader: Operation, proof: Sequence[Operation]) -> Iterator[Finding]:
-    def missed(one: Operation, other: Operation) -> list[str]:
-        reads = reads_of(one)
-        return [key for key in writes_of(other) if key in reads and is_replaced(key, reads[key], other)]
-
-    def is_replaced(key: str, value: str, write: Operation) -> bool:
-        is_unique = key not in evidence.swapped and evidence.only_writer(key, value) is not None
-        return (is_unique and reads_of(write).get(key) == value) or evidence.written_by(key, value) < write.call
-
-    for other in proof:
-        if other is not reader and (mine := missed(reader, other)) and (theirs := missed(other, reader)):
+def _missed_updates(reads: list[Read]) -> Iterator[Finding]:
+    for other in reads[0].proof.operations if reads else ():
+        reader = reads[0].reader
+        mine = [read.key for read in reads if read.missed(other)]
+        theirs = [read.key for read in _reads(reads[0].proof, other) if read.missed(reader)]
+        if other is not reader and mine and theirs:
             both = [key for key in mine if key in theirs]
-            reason = f"{_told(other)}. One of them came second, and should have seen the write of the first"
+            reason = f"{told(other)}. One of them came second, and should have seen the write of the first"
             yield Finding("lost update" if both else "write skew", (both or mine)[0], (reader, other), reason)
 
 
-def _stale_reads(evidence: Evidence, reader: Operation, proof: Sequence[Operation]) -> Iterator[Finding]:
-    for key, value in reads_of(reader).items():
-        written = evidence.written_by(key, value)
-        for write in (each for each in evidence.history if written < each.call and end(each) < reader.call):
-            if key in writes_of(write) or (write.op == "append" and write.key == key):
-                yield Finding("stale read", key, (reader, write), f"{describe(write)} had already changed {shown(key)}")
-
-
-def _told(operation: Operation) -> str:
-    if operation.op == "cas":
-        return f"{describe(operation)} gave {answer_of(operation)}"
-    reads = reads_of(operation)
-    return f"{describe(operation)} gave {values_text(reads)}" if reads else describe(operation)
+def _stale_reads(reads: list[Read]) -> Iterator[Finding]:
+    for read in reads:
+        for write in read.proof.operations:
+            if end(write) < read.reader.call and read.missed(write):
+                reason = f"{describe(write)} had already changed {shown(read.key)}"
+                yield Finding("stale read", read.key, (read.reader, write), reason)

@@ -36,7 +36,7 @@ def constrain(steps: Sequence[Step], pools: Iterable[Pool]) -> None:
     for pool in traced:
         for version in pool.versions.values():
             if not version.writers:
-                raise NoOrder(min(reader.end for reader in version.readers))
+                raise NoOrder(min(reader.call for reader in version.readers))
             if len(version.writers) == 1:
                 for reader in version.readers:
                     reader.follows.append(version.writers[0])
@@ -91,7 +91,7 @@ def _order(first: Write, second: Write, ancestors: Ancestors) -> bool:
         return False
     for step in first.steps:
         if late.end < step.call:
-            raise NoOrder(step.end)
+            raise NoOrder(step.call)
         if step is not late and step.end >= late.call and step not in ancestors[late]:
             late.follows.append(step)
     return True

@@ -13,12 +13,15 @@ import math
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from random import Random
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from labs.linearizability.search import Budget, LimitExceeded
 from labs.linearizability.serial_graph import constrain
 from labs.linearizability.serial_steps import NoOrder, Pool, Step, Version, steps_of
 from labs.traces.history import Operation
+
+LOOKS_A_STEP: Final = 50
+"""Looking at this many steps of the window takes about as long as placing one."""
 
 
 class Store:
@@ -60,7 +63,7 @@ class Store:
         values = self.values
         old = self.placed[step] = {key: values[key] for key in (*step.reads, *step.writes)}
         lost = self._count(step, old, -1)
-        new = _compute(step.operation, values) if step.is_computed else old | step.writes
+        new = _compute(step, old) if step.is_computed else old | step.writes
         if new is None:
             return False
         self._set({key: value if self._is_wanted(key, value) else None for key, value in new.items()})
@@ -77,7 +80,7 @@ class Store:
         for key, value in step.reads.items():
             self.demand[self.pools[key].versions[value]] += change
         lost = []
-        for key in () if step.is_computed else step.writes:
+        for key in () if step.operation.op == "swap" else step.writes:
             if (replaced := old[key]) is not None and self.pools[key].is_traced:
                 lost.append(self.pools[key].versions[replaced])
                 self.supply[lost[-1]] += change
@@ -96,13 +99,15 @@ class Store:
                 self.values[key] = value
 
 
-def _compute(operation: Operation, values: Mapping[str, str | None]) -> dict[str, str | None] | None:
-    """Return what a swap, an append or a cas writes. Return None if the cas would get another answer."""
+def _compute(step: Step, values: dict[str, str | None]) -> dict[str, str | None] | None:
+    """Return the values after a swap, a cas, or a step that appends. None if the cas would get another answer."""
+    if step.appends:
+        longer = {key: None if (old := values[key]) is None else old + tail for key, tail in step.appends.items()}
+        return values | step.writes | longer
+    operation = step.operation
     key, argument, old = operation.key, operation.value or "", values[operation.key]
     if operation.op == "swap":
         return {key: values[argument], argument: old}
-    if operation.op == "append":
-        return {key: None if old is None else old + argument}
     matches = old == (operation.expected or "")
     if operation.result not in (None, "yes" if matches else "no"):
         return None
@@ -130,11 +135,15 @@ class Window(NamedTuple):
         return Window(tuple(steps), called)
 
 
-def require_order(operations: Sequence[Operation], budget: Budget) -> None:
+def require_order(operations: Sequence[Operation], budget: Budget, work: Budget) -> None:
     """Raise `NoOrder` unless the history is strictly serializable.
 
-    Only steps that are taken back count against the budget. Raises `LimitExceeded`.
+    Only steps that are taken back count against the `budget`. Everything that takes time counts against `work`.
+    Raises `LimitExceeded` if either is used up.
     """
+    work.left -= len(operations)
+    if work.left < 0:
+        raise LimitExceeded
     steps, pools = steps_of(operations)
     constrain(steps, pools.values())
     steps.sort(key=lambda step: step.call)
@@ -146,7 +155,8 @@ def require_order(operations: Sequence[Operation], budget: Budget) -> None:
         while len(store.placed) > depth:
             store.take_back()
             budget.left -= 1
-        if budget.left < 0:
+        work.left -= 1
+        if budget.left < 0 or work.left < 0:
             raise LimitExceeded
         if not store.place(step):
             continue
@@ -156,26 +166,30 @@ def require_order(operations: Sequence[Operation], budget: Budget) -> None:
         furthest = max(furthest, window.steps[0].end)
         if (window, store.hash) not in seen:
             seen.add((window, store.hash))
-            untried += [(each, window, depth + 1) for each in reversed(_choices(window.steps, store))]
+            untried += [(each, window, depth + 1) for each in reversed(_choices(window.steps, store, work))]
     raise NoOrder(furthest)
 
 
-def _choices(window: Sequence[Step], store: Store) -> list[Step]:
+def _choices(window: Sequence[Step], store: Store, work: Budget) -> list[Step]:
     """Return steps to try next. If the order can be completed at all, then it can with one of these first.
 
     In any legal order, take the first step that is in `chosen`. It conflicts with no step before it, because those
     would be in `chosen`, too. So it can be moved to the front.
     """
+    work.left -= len(window) / LOOKS_A_STEP
     for step in window:
-        if store.is_ready(step) and store.is_harmless(step):
+        if store.is_harmless(step) and store.is_ready(step):
             return [step]
-    chosen = [window[0]]
+    chosen, known = [window[0]], {window[0]}
     for step in chosen:
         awaited = store.awaited(step)
         if awaited is None:
-            chosen += [other for other in window if other not in chosen and _conflict(step, other)]
-        elif awaited not in chosen:
-            chosen.append(awaited)
+            work.left -= len(window) / LOOKS_A_STEP
+            more = [other for other in window if other not in known and _conflict(step, other)]
+        else:
+            more = [] if awaited in known else [awaited]
+        chosen += more
+        known.update(more)
     return [step for step in chosen if store.is_ready(step)]
 
 

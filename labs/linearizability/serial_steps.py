@@ -7,10 +7,12 @@ shows what it was appended to: if a client got "1;2;", then Append("2;") read "1
 import math
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 
 from labs.linearizability.epochs import end
+from labs.linearizability.micro_operations import Transaction
 from labs.traces.history import Operation
 
 
@@ -30,8 +32,10 @@ class Step:
     end: float
     reads: dict[str, str]
     writes: dict[str, str | None]
-    is_computed: bool = False
-    """Whether the values in `writes` are unknown until the step is executed, as in a swap."""
+    appends: dict[str, str]
+    """The appends that could not be turned into a read and a write."""
+    is_computed: bool
+    """Whether some values in `writes` are unknown until the step is executed, as in a swap."""
     follows: list["Step"] = field(default_factory=list)
     """Steps that come before this one in every legal order."""
 
@@ -75,9 +79,16 @@ def writes_of(operation: Operation) -> dict[str, str]:
     return {operation.key: operation.value or ""} if operation.op == "put" else operation.writes or {}
 
 
+def appends_of(operation: Operation) -> dict[str, str]:
+    """Return what an append or a txn appends, by key."""
+    if isinstance(operation, Transaction):
+        return operation.appends
+    return {operation.key: operation.value} if operation.op == "append" and operation.value else {}
+
+
 def steps_of(operations: Sequence[Operation]) -> tuple[list[Step], dict[str, Pool]]:
     """Return the steps that matter, and the pool of each key. The first step writes "" to all keys."""
-    pools = _pools(operations)
+    pools = pools_of(operations)
     start = Operation("", "txn", "", call=-math.inf, return_=-math.inf, writes=dict.fromkeys(pools, ""))
     steps = [_step(each) for each in (start, *operations)]
     for step in steps:
@@ -94,7 +105,8 @@ def steps_of(operations: Sequence[Operation]) -> tuple[list[Step], dict[str, Poo
     return [step for step in steps if _matters(step)], pools
 
 
-def _pools(operations: Sequence[Operation]) -> dict[str, Pool]:
+def pools_of(operations: Sequence[Operation]) -> dict[str, Pool]:
+    """Return the pool of each key, still without versions and writers."""
     pools = {key: Pool([key]) for key in dict.fromkeys(key for each in operations for key in each.all_keys)}
     for each in operations:
         if each.op == "swap":
@@ -106,43 +118,57 @@ def _pools(operations: Sequence[Operation]) -> dict[str, Pool]:
 
 
 def _step(each: Operation) -> Step:
-    if each.op == "cas" or (each.op == "swap" and each.key != each.value) or (each.op == "append" and each.value):
-        return Step(each, each.call, end(each), {}, dict.fromkeys(each.all_keys), is_computed=True)
-    return Step(each, each.call, end(each), reads_of(each), dict(writes_of(each)))
+    if each.op == "cas" or (each.op == "swap" and each.key != each.value):
+        return Step(each, each.call, end(each), {}, dict.fromkeys(each.all_keys), {}, is_computed=True)
+    appends = dict(appends_of(each))
+    writes = dict.fromkeys(appends) | writes_of(each)
+    return Step(each, each.call, end(each), reads_of(each), writes, appends, is_computed=bool(appends))
 
 
 def _trace_appends(pool: Pool, pools: dict[str, Pool]) -> bool:
     """Turn the appends into reads and writes. Return False, and change nothing, if a value has several origins."""
-    appends: defaultdict[str, list[Step]] = defaultdict(list)
+    appends: defaultdict[str, list[tuple[Step, str]]] = defaultdict(list)
     for step in pool.writers:
-        if step.operation.op == "append":
-            appends[step.operation.value or ""].append(step)
-    if not appends:
-        return True
-    put = {value for step in pool.writers for key, value in step.writes.items() if pools[key] is pool}
+        for key, tail in step.appends.items():
+            if pools[key] is pool:
+                appends[tail].append((step, key))
+    traced = _origins(pool, appends) if appends else {}
+    if traced is None:
+        return False
+    for (step, key), (old, value) in traced.items():
+        if key not in step.reads:
+            step.reads[key] = old
+            pool.versions[old].readers.append(step)
+        if step.reads[key] == old:  # otherwise the txn saw another value, and `value` is left without a writer
+            step.writes[key] = value
+    for step, key in chain.from_iterable(appends.values()):
+        del step.appends[key]
+        step.is_computed = bool(step.appends)
+    return True
+
+
+def _origins(
+    pool: Pool, appends: Mapping[str, list[tuple[Step, str]]]
+) -> dict[tuple[Step, str], tuple[str, str]] | None:
+    """Return the values before and after each append that was seen, or None if a value has several origins."""
+    put = {step.writes.get(key) for step in pool.writers for key in pool.keys}
     lengths = set(map(len, appends))
 
     def cuts(value: str) -> list[tuple[str, str]]:
         return [(value[:-size], value[-size:]) for size in lengths if size <= len(value) and value[-size:] in appends]
 
-    traced: dict[Step, tuple[str, str]] = {}
+    traced: dict[tuple[Step, str], tuple[str, str]] = {}
     values, known = list(pool.versions), set(pool.versions)
     for value in values:
-        origins = [(old, step) for old, tail in cuts(value) if old in put or cuts(old) for step in appends[tail]]
+        origins = [(old, each) for old, tail in cuts(value) if old in put or cuts(old) for each in appends[tail]]
         if len(origins) + (value in put) > 1:
-            return False
-        for old, step in origins:
-            traced.setdefault(step, (old, value))  # a second value from the same append is left without a writer
+            return None
+        for old, append in origins:
+            traced.setdefault(append, (old, value))  # a second value from the same append is left without a writer
             if old not in known:
                 known.add(old)
                 values.append(old)
-    for step, (old, value) in traced.items():
-        step.reads, step.writes = {step.operation.key: old}, {step.operation.key: value}
-        pool.versions[old].readers.append(step)
-    for step in pool.writers:
-        if step.operation.op == "append":
-            step.is_computed = False
-    return True
+    return traced
 
 
 def _link_writes(step: Step, pools: dict[str, Pool]) -> None:

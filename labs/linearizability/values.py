@@ -2,19 +2,32 @@
 
 The checker compares only strings. So any other value becomes its JSON text between two marks, which keeps 4 apart from
 "4". The marks are characters that Unicode reserves for use inside programs.
+
+A list that transactions append to is the texts of its items, one after the other. So appending to a list is the same as
+appending to a string.
 """
 
 import json
-from typing import Final
+from collections.abc import Iterable
+from typing import Any, Final
 
 from labs.support import text
 
 OPEN: Final = "\ufdd0"
 CLOSE: Final = "\ufdd1"
+END_OF_ITEM: Final = "\ufdd2"
 
 
 class Name(str):
     """A keyword (with its colon) or a symbol of EDN. As a value, it differs from the string with the same letters."""
+
+
+class Number(Name):
+    """A float or a decimal of EDN. In EDN, unlike in JSON, 1 and 1.0 are different values."""
+
+
+class Members(dict[str, object]):
+    """A set of EDN, by the `literal` of each member. A set of Python would take 1 and true for the same member."""
 
 
 def encoded(value: object) -> str:
@@ -26,22 +39,45 @@ def encoded(value: object) -> str:
 
 def marked(value: object) -> str:
     """Return the text of a value between the marks."""
-    return OPEN + _literal(value) + CLOSE
+    return OPEN + literal(value) + CLOSE
 
 
-def _literal(value: object) -> str:
+def listed(items: Iterable[object]) -> str:
+    """Return the string that stands for a list with appends."""
+    return "".join([f"{OPEN}{literal(item)}{END_OF_ITEM}" for item in items])
+
+
+def literal(value: object) -> str:
+    """Return a text that is the same for two values only if they are equal."""
+    if type(value) is int or isinstance(value, Name):
+        return str(value)
     match value:
-        case Name():
-            return value
         case float() if value.is_integer():
             return str(int(value))
         case list() | tuple():
-            return f"[{', '.join(map(_literal, value))}]"
-        case frozenset():
-            return f"#{{{', '.join(sorted(map(_literal, value)))}}}"
+            return f"[{', '.join(map(literal, value))}]"
+        case Members():
+            return f"#{{{', '.join(sorted(value))}}}"
         case dict():
-            return f"{{{', '.join(sorted(f'{_literal(key)}: {_literal(each)}' for key, each in value.items()))}}}"
+            return f"{{{', '.join(sorted(f'{literal(key)}: {literal(each)}' for key, each in value.items()))}}}"
     return json.dumps(value, ensure_ascii=False)
+
+
+def plain(value: object) -> Any:
+    """Convert a value of EDN to types that JSON has."""
+    match value:
+        case Number():
+            return float(value.removesuffix("M"))
+        case Members():
+            return [*map(plain, value.values())]
+        case dict():
+            return {
+                json.loads(key) if isinstance(key, Name) and key[0] == '"' else str(key): plain(each)
+                for key, each in value.items()
+            }
+        case tuple() | list():
+            return [*map(plain, value)]
+    return str(value) if isinstance(value, Name) else value
 
 
 def bare(value: str) -> str:
@@ -50,7 +86,10 @@ def bare(value: str) -> str:
 
 
 def shown(value: str, start: int = 0) -> str:
-    """Format a value, from character `start` on. Only strings get quotes."""
+    """Format a value, from character `start` on. Only strings get quotes. Of a long list, show the end."""
+    if value.startswith(OPEN) and value.endswith(END_OF_ITEM):
+        items = bare(value[:-1]).replace(END_OF_ITEM, ", ")
+        return f"[{items}]" if len(items) <= text.SHOWN else f"[…{items[-text.SHOWN :]}]"
     return text.shown_part(bare(value)) if value.startswith(OPEN) else text.shown(value, start)
 
 

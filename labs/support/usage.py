@@ -12,6 +12,8 @@ FAILED: Final = 1
 BAD_USAGE: Final = 2
 INCONCLUSIVE: Final = 3
 INTERRUPTED: Final = 130
+NO_READER: Final = 141
+"""The output was a pipe, and its reader has ended. A shell reports the same status after SIGPIPE."""
 
 
 class BadUsage(ValueError):

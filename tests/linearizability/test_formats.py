@@ -1,5 +1,7 @@
 """Test that histories of other programs get the right verdict, or are refused with a reason."""
 
+import contextlib
+import itertools
 import json
 import random
 
@@ -133,6 +135,83 @@ def test_porcupines_events_name_their_key(key, ok):
     assert verdict(as_edn(events)).ok is ok
 
 
+@pytest.mark.parametrize(
+    ("one", "other", "is_same"),
+    [
+        ("0", "false", False),
+        ("1", "1.0", False),
+        ("1", "1N", True),
+        ("1.0", "10e-1", True),
+        ("1.5M", "1.50M", True),
+        ("1.5M", "1.5", False),
+        ("1.00000000000000000000000000000001M", "1M", False),
+        ("#{0 false}", "#{0}", False),
+        ("#{1 1.0 true}", "#{true 1.0 1}", True),
+        ("#{1 true}", "#{1}", False),
+        ('#{:a ":a"}', "#{:a}", False),
+        ("{1 :a, true :b, 1.0 :c}", "{1.0 :c, 1 :a, true :b}", True),
+        ("{0 :a}", "{false :a}", False),
+        ("{{1 2} [3]}", "{{1 2} (3)}", True),
+    ],
+)
+def test_values_are_equal_as_the_specification_of_edn_says(one, other, is_same):
+    assert verdict(as_edn(f"0 invoke write {one}; 0 ok write {one}{READS}{other}")).ok is is_same
+
+
+def test_values_of_edn_are_reported_as_json(tmp_path, capsys):
+    judge(tmp_path, as_edn(WROTE[:-2] + READS + '{"a" #{1}, :b [1.5M 2.0 true], 3 nil}'), json=True)
+    assert json.loads(capsys.readouterr().out)["witness"][0]["result"] == {"a": [1], ":b": [1.5, 2, True], "3": None}
+
+
+def as_json(events):
+    fields = (each.split(maxsplit=3) for each in events.replace("nil", "null").split("; "))
+    return [{"process": json.loads(p), "type": t, "f": f, "value": json.loads(v)} for p, t, f, v in fields]
+
+
+@pytest.mark.parametrize(("result", "ok"), [(6, True), (5, False)])
+def test_jepsens_events_in_json(result, ok):
+    events = as_json(f'{WROTE}"nemesis" info start nil; 0 invoke cas [5,6]; 0 ok cas [5,6]{READS}{result}')
+    assert verdict(json.dumps(events)).ok is ok
+    assert verdict("\n".join(map(json.dumps, events))).ok is ok
+
+
+STALE = f"{WROTE}0 invoke write 6; 0 ok write 6{READS}5"
+TEXTS = [
+    as_log(STALE, ""),
+    as_log(STALE, "INFO jepsen.util - "),
+    f"; a comment\n{as_edn(STALE)}".replace("}", "} ; more"),
+]
+
+
+@pytest.mark.parametrize("text", [*TEXTS, in_turn(put(5), put(6), get(5)), json.dumps(as_json(STALE), indent=1)])
+def test_a_file_gets_the_same_verdict_or_none_however_it_was_saved(text):
+    for end, encoding in itertools.product(("\n", "\r\n", "\r"), ("utf-8", "utf-8-sig", "utf-16")):
+        assert check(read(text.replace("\n", end).encode(encoding))).anomaly == "stale read"
+    no_ends = [] if ";" in text else ["\0", " ", "\\n", ""]  # they do not end a comment
+    for end in (*"\v\f\x1e\x85\u2028\u2029", *no_ends):
+        for odd in (text.replace("\n", end), end.join(text.rsplit("\n", 1))):
+            with contextlib.suppress(BadLine):
+                assert verdict(odd).anomaly == "stale read" or not read(odd.encode()), odd
+
+
+def test_only_the_values_of_a_log_must_be_utf_8():
+    log = as_log(f"{WROTE}0 invoke read nil; 0 fail read nil caf\xe9", "").encode("latin-1")
+    assert check(read(b"WARN plotter: \xc3\xbb\xd3\xd0\n" + log)).ok
+    with pytest.raises(BadLine, match="line 4 is not UTF-8"):
+        read(log.replace(b"nil caf", b":caf"))
+
+
+def test_a_log_that_goes_on_in_utf_16_is_refused():
+    first, last = TEXTS[0].rsplit("\n", 1)
+    with pytest.raises(BadLine, match="line 6 looks like an event"):
+        read(f"{first}\n".encode() + last.encode("utf-16-le"))
+
+
+def test_text_after_a_result_limits_the_verdict(tmp_path, capsys):
+    assert judge(tmp_path, as_log(f"{WROTE[:-2]}{READS}5 6", "")) == 0
+    assert "ignored fields do not matter: the text after a value" in capsys.readouterr().out
+
+
 REFUSED = {
     "line 3: cannot check the queue workload": as_edn(f"{WROTE}0 invoke enqueue 1"),
     "cannot check the broadcast workload": as_log("0 invoke broadcast 1", ""),
@@ -146,6 +225,13 @@ REFUSED = {
     "looks like an event": as_log("0 invoke write 1", "INFO other - "),
     "line 1 has too many brackets": "{:value " + "[" * 5000,
     "the array has too many brackets": "[" * 200 + "]" * 200,
+    "line 1 has several events": as_log(f"{WROTE}1 invoke read nil", "").replace("\n", "\u2028"),
+    "line 2 looks like an event": "0\t:invoke\t:read\tnil\n\x1b[1m0\x1b[0m\t:ok\t:read\t5",
+    "line 3 looks like an event": as_log("0 invoke write 5; 0 ok write 5", "") + "\n" + as_edn("0 invoke read nil"),
+    "line 4 looks like an event": as_log(f"{WROTE}1 invoke read nil; l ok read 6", ""),
+    "line 2: the key or the value differs": as_edn("0 invoke write 1; 0 ok write true"),
+    "a map has a key twice": as_edn("0 invoke write {1.5M 1, 1.50M 2}"),
+    "cannot check the .* workload": "{:process 0, :type :invoke, :f {}}",
     "which nobody wrote": in_turn(get(False)),
     "needs its value": in_turn(get(None, value="a")),
     "does not go with": in_turn(put("a", writes={"l": "b"})),
@@ -162,7 +248,7 @@ def judge(folder, *texts, json=False):
     files = [folder / str(number) for number in range(len(texts))]
     for file, text in zip(files, texts, strict=True):
         file.write_text(text)
-    return judging.judge_files(files, json, None, None)
+    return judging.judge_files(files, judging.Options(json))
 
 
 @pytest.mark.parametrize(("module", "limit"), [(judging, "LARGEST"), (reading, "LARGEST_PARSED")])

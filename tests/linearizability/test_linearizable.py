@@ -180,6 +180,37 @@ def test_a_full_disk_is_reported_in_one_line(tmp_path: Path, unbuffered: str) ->
     assert done.stderr == "lab: cannot write: No space left on device\n"
 
 
+def test_the_verdict_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr("labs.linearizability.explain")
+    result = judge(tmp_path, PUT, STALE, options=("--verdict-only",))
+    assert (status(result), len(result.output.splitlines())) == (1, 1)
+    found = json.loads(judge(tmp_path, PUT, STALE, options=("--verdict-only", "--json")).output)
+    assert (found["linearizable"], found["witness"]) == (False, [])
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux enforces this limit")
+def test_lack_of_memory_is_no_verdict_and_the_next_file_gets_one(tmp_path: Path) -> None:
+    (tmp_path / "large").write_text(f"{PUT}\n" * 500_000)
+    (tmp_path / "small").write_text(PUT)
+    words = ["sh", "-c", 'ulimit -v 150000; "$@"', "sh", sys.executable, "-m", "labs", "linearizable", "large", "small"]
+    done = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert done.returncode == 2
+    assert done.stderr.startswith("large: out of memory.")
+    assert done.stdout.startswith("small: linearizable")
+
+
+def test_neither_a_crash_nor_a_closed_pipe_has_the_status_of_a_wrong_history(tmp_path: Path) -> None:
+    (tmp_path / "history").write_text(PUT)
+    crashing = "import labs.linearizability as it, labs.__main__; it.decide = None; labs.__main__.main()"
+    reader, writer = os.pipe()
+    os.close(reader)
+    for start, expected in ((["-c", crashing], (2, True)), (["-m", "labs"], (141, False))):
+        words = [sys.executable, *start, "linearizable", "history"]
+        done = subprocess.run(words, cwd=tmp_path, stdout=writer, stderr=subprocess.PIPE, text=True, check=False)
+        assert (done.returncode, "Traceback" in done.stderr) == expected
+    os.close(writer)
+
+
 def test_without_a_limit_of_steps_the_history_is_decided(tmp_path: Path) -> None:
     equal = [PUT.replace('"1"', f'"{number}"').replace("put", "append") for number in range(20)]
     seen = STALE.replace('"result": ""', f'"result": "{19 * "a"}"')

@@ -8,45 +8,15 @@ import pytest
 from labs.benchmark.checker import transactions
 from labs.linearizability import check, legal_prefix
 from labs.linearizability.picture import page
-from labs.linearizability.serial_explain import Evidence
+from labs.linearizability.serial_excerpts import Excerpt, Sources
 from labs.traces.history import History, Operation
+from tests.linearizability.all_orders import any_order_fits, execute
 
 
 def txn(call, end, reads=None, writes=None):
     return Operation(
         f"ck-{call}", "txn", next(iter(reads or writes)), call=call, return_=end, reads=reads, writes=writes
     )
-
-
-def execute(each, values):
-    """Return the result, the reads, and the new values."""
-    old, new, result = values[each.key], dict(values), None
-    match each.op:
-        case "get":
-            result = old
-        case "put":
-            new[each.key] = each.value
-        case "append":
-            new[each.key] += each.value
-        case "cas":
-            result, new[each.key] = ("yes", each.value) if old == each.expected else ("no", old)
-        case "swap":
-            new[each.key], new[each.value] = values[each.value], old
-        case "txn":
-            new.update(each.writes or {})
-    return result, each.reads and {key: values[key] for key in each.reads}, new
-
-
-def any_order_fits(left, values=None):
-    ends = [each.return_ for each in left if each.return_ is not None]
-    if not ends:
-        return True
-    for each in left:
-        result, reads, new = execute(each, values or dict.fromkeys("abc", ""))
-        fits = each.call <= min(ends) and (each.return_ is None or (result, reads) == (each.result, each.reads))
-        if fits and any_order_fits([other for other in left if other is not each], new):
-            return True
-    return False
 
 
 def small_history(random):
@@ -83,9 +53,8 @@ def compare(seeds):
         verdict = check(history)
         assert verdict.ok is any_order_fits(history), seed
         verdicts[verdict.ok] += 1
-        if verdict.ok:
-            answers = [each for each in history if each.return_ is not None and each.op != "swap"]
-            assert not Evidence(history).is_proof(answers[seed % 2 :: 2]), seed
+        if verdict.ok and len(answers := [each for each in history if each.op != "swap"]) > 1:
+            assert any_order_fits(Excerpt(Sources(history), answers[seed % 2 :: 2]).history()), seed
     return verdicts
 
 

@@ -1,0 +1,102 @@
+"""The transactions of Elle and Maelstrom. Each is a list of micro-operations, which are executed in order:
+
+    [[:r 1 nil] [:w 1 6] [:r 1 6]]      rw-register: a read of key 1, a write, and another read
+    [[:append 5 3] [:r 5 [1 2 3]]]      list-append
+
+Other transactions cannot see what happens in between. So the checker only needs the values that the keys had before
+([1 2] in the second example), and the last write or all appends of each key.
+"""
+
+from collections.abc import Collection, Sequence
+from typing import Any, Final, Literal, NamedTuple
+
+from labs.linearizability.values import encoded, listed, literal, marked, shown
+from labs.traces.history import Operation
+
+Verb = Literal["read", "write", "append"]
+VERBS: Final[dict[str, Verb]] = {"r": "read", "read": "read", "w": "write", "write": "write", "append": "append"}
+
+
+class MicroOperation(NamedTuple):
+    """A read with its result, or a write or an append with its argument."""
+
+    verb: Verb
+    key: str
+    value: Any
+
+
+class Transaction(Operation, kw_only=True, gc=False):
+    """A txn that consists of micro-operations."""
+
+    steps: list[MicroOperation]
+    """Their values are encoded as strings."""
+    appends: dict[str, str]
+    """What the txn appends to each key, after its reads."""
+    misread: str | None = None
+    """A key whose read contradicts the earlier steps of this txn."""
+
+    @property
+    def all_keys(self) -> tuple[str, ...]:
+        """The keys that the operation reads or writes."""
+        return tuple({step.key: None for step in self.steps})
+
+
+def looks_like_steps(value: object) -> bool:
+    """Return whether a value begins like a list of micro-operations."""
+    return isinstance(value, tuple | list) and len(value) > 0 and _verb(value[0]) is not None
+
+
+def parse(value: Any) -> list[MicroOperation]:
+    """Return the micro-operations in the value of an event. Raises `ValueError`."""
+    steps = []
+    for each in value if isinstance(value, tuple | list) else [value]:
+        if (verb := _verb(each)) is None:
+            got = shown(marked(each))
+            raise ValueError(f"expected a txn to have [:r key value], [:w key value] or [:append key value], got {got}")
+        steps.append(MicroOperation(verb, encoded(each[1]), each[2]))
+    return steps
+
+
+def _verb(step: object) -> Verb | None:
+    match step:
+        case [str(verb), _, _]:
+            return VERBS.get(verb.removeprefix(":"))
+    return None
+
+
+def are_same(asked: Sequence[MicroOperation], done: Sequence[MicroOperation]) -> bool:
+    """Return whether two lists of micro-operations differ only in the results of their reads."""
+    return len(asked) == len(done) and all(
+        one[:2] == other[:2] and (one.verb == "read" or literal(one.value) == literal(other.value))
+        for one, other in zip(asked, done, strict=True)
+    )
+
+
+def transaction(
+    client: str, steps: Sequence[MicroOperation], call: float, end: float | None, registers: Collection[str]
+) -> Transaction:
+    """Sum up micro-operations. All keys but the `registers` hold lists. Raises `ValueError`."""
+    steps = [MicroOperation(step.verb, step.key, _encoded(step, step.key in registers)) for step in steps]
+    reads: dict[str, str | None] = {}
+    writes: dict[str, str] = {}
+    found = Transaction(client, "txn", steps[0].key if steps else "", call=call, return_=end, steps=steps, appends={})
+    for verb, key, value in steps:
+        own = found.appends.get(key, "")
+        if verb == "write":
+            writes[key] = value
+        elif verb == "append":
+            found.appends[key] = own + value
+        elif end is not None:
+            right = writes[key] if key in writes else f"{reads.setdefault(key, value.removesuffix(own))}{own}"
+            if value != right:
+                found.misread = key
+    found.reads, found.writes = reads or None, writes or None
+    return found
+
+
+def _encoded(step: MicroOperation, is_register: bool) -> str:
+    if step.verb == "append":
+        if is_register:
+            raise ValueError(f"key {shown(step.key)} has both writes and appends. Check each workload on its own")
+        return listed([step.value])
+    return listed(step.value) if not is_register and isinstance(step.value, tuple | list) else encoded(step.value)
