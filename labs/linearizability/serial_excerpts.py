@@ -9,7 +9,7 @@ all swaps that may have moved its values.
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import chain, pairwise, takewhile
@@ -110,10 +110,11 @@ def needs_of(operation: Operation) -> dict[str, str]:
 
 
 class Excerpt:
-    """Some operations of a history. None of them is a swap."""
+    """Some operations of a history. None of them is a swap. Only the reads of the `readers` count, by their `id`."""
 
-    def __init__(self, sources: Sources, operations: Sequence[Operation]) -> None:
+    def __init__(self, sources: Sources, operations: Sequence[Operation], readers: Container[int]) -> None:
         self.sources = sources
+        self.readers = readers
         self.operations = operations
         self._ids = set(map(id, operations))
         first = min(map(_call, operations))
@@ -131,7 +132,9 @@ class Excerpt:
         return [*filter(None, map(self._reduced, self.operations)), *self.swaps]
 
     def own_part(self, reader: Operation, key: str, value: str) -> str | None:
-        """Return a value without the appends of others, or None if others may have caused any more of it."""
+        """Return a value without the appends of others, or None if this read does not count."""
+        if id(reader) not in self.readers:
+            return None
         origin = self.sources.origin(key, value)
         if not all(each in self for each in origin.head.before(reader)):
             return None

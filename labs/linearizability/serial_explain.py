@@ -115,7 +115,7 @@ def _reads(proof: Excerpt, reader: Operation) -> list[Read]:
 def _named(proof: Excerpt) -> Finding:
     """Name the anomaly. The finding has all operations of the proof, whether its reason mentions them or not."""
     readers = [each for each in proof.operations if reads_of(each) or (each.op == "cas" and each.result)]
-    readers.sort(key=end, reverse=True)
+    readers.sort(key=lambda each: (id(each) in proof.readers, end(each)), reverse=True)
     for rule in (_impossible_values, _fractured_reads, _mixed_writes, _missed_updates, _stale_reads):
         for reader in readers:
             for finding in rule(_reads(proof, reader)):

@@ -46,12 +46,16 @@ def small_proof(sources: Sources, history: Sequence[Operation], near: float, wor
     def has_order(operations: list[Operation]) -> bool | None:
         if 2 * len(operations) > work.left:
             return None
-        return _has_order(Excerpt(sources, operations).history(), work) if operations else True
+        return _has_order(Excerpt(sources, operations, readers).history(), work) if operations else True
 
     nearest = sorted((each for each in history if each.op != "swap"), key=distance)
-    size = 1
-    while (found := has_order(proof := _with_writers(sources, nearest[:size]))) and size < len(nearest):
-        size *= 2
+    chosen: list[Operation] = []
+    proof: list[Operation] = []
+    found: bool | None = True
+    while found and len(chosen) < len(nearest):
+        chosen = nearest[: 2 * len(chosen) or 1]
+        readers = set(map(id, chosen))
+        found = has_order(proof := _with_writers(sources, chosen))
     if found is not False:
         return None
     size = len(proof)
@@ -62,7 +66,7 @@ def small_proof(sources: Sources, history: Sequence[Operation], near: float, wor
                 proof = fewer
         if len(proof) > SMALL * size:  # each part that is left has an operation that is needed
             return None
-    return Excerpt(sources, proof)
+    return Excerpt(sources, proof, readers)
 
 
 def _with_writers(sources: Sources, readers: list[Operation]) -> list[Operation]:

@@ -89,7 +89,7 @@ def shown(value: str, start: int = 0) -> str:
     """Format a value, from character `start` on. Only strings get quotes. Of a long list, show the end."""
     if value.startswith(OPEN) and value.endswith(END_OF_ITEM):
         items = bare(value[:-1]).replace(END_OF_ITEM, ", ")
-        return f"[{items}]" if len(items) <= text.SHOWN else f"[…{items[-text.SHOWN :]}]"
+        return f"[{items}]" if len(items) <= text.SHOWN else f"[…, {items[-text.SHOWN :].split(', ', 1)[-1]}]"
     return text.shown_part(bare(value)) if value.startswith(OPEN) else text.shown(value, start)
 
 

@@ -54,7 +54,9 @@ def compare(seeds):
         assert verdict.ok is any_order_fits(history), seed
         verdicts[verdict.ok] += 1
         if verdict.ok and len(answers := [each for each in history if each.op != "swap"]) > 1:
-            assert any_order_fits(Excerpt(Sources(history), answers[seed % 2 :: 2]).history()), seed
+            assert any_order_fits(Excerpt(Sources(history), answers[seed % 2 :: 2], {*map(id, history)}).history()), (
+                seed
+            )
     return verdicts
 
 
