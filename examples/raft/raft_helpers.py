@@ -92,6 +92,16 @@ class Group:
         """Check what the peers have done since the last look."""
         await self.cluster.gather(*(self._look_at(name) for name in self._asked if self.cluster.running(name)))
 
+    @asynccontextmanager
+    async def with_last_look(self) -> AsyncIterator[None]:
+        """Look at the peers after this block, also if it has waited in vain."""
+        try:
+            yield
+        except NotInTime:
+            await self.look()  # a broken safety property explains more
+            raise
+        await self.look()
+
     async def _look_at(self, name: str) -> None:
         asked = self._asked[name]
         try:
@@ -220,9 +230,5 @@ async def peers(cluster: Cluster, count: int, disks: bool = False, snapshot_ever
     group = Group(cluster, [f"s{number}" for number in range(1, count + 1)])
     for name in group.names:
         await group.start(name, disks, snapshot_every)
-    try:
+    async with group.with_last_look():
         yield group
-    except NotInTime:
-        await group.look()  # a broken safety property explains more
-        raise
-    await group.look()

@@ -23,7 +23,7 @@ from raft_messages import (
     Vote,
 )
 
-from labs.testing import ANSWER_WITHIN, Cluster, DiskFaults, NotInTime, Remains
+from labs.testing import ANSWER_WITHIN, Cluster, DiskFaults, Remains
 
 REAL: Final = "s1"
 GAP: Final = 10
@@ -214,12 +214,8 @@ async def stage(cluster: Cluster, count: int = 3, disk: bool = False, snapshot_e
     await it.group.start(REAL, disk, snapshot_every)
     if disk:
         cluster.disturb_disk(REAL, FORGETFUL)
-    try:
+    async with it.group.with_last_look():
         yield it
-    except NotInTime:
-        await it.group.look()  # a broken safety property explains more
-        raise
-    await it.group.look()
 
 
 async def die_while_saving(it: Stage, change: Callable[[int], Coroutine[Any, Any, object]]) -> AsyncIterator[str]:

@@ -229,7 +229,7 @@ def _check_names(found: Course) -> None:
     owners: dict[str, Path | None] = dict.fromkeys(found.settings.checkpoints, found.file)
     for lab in found.labs:
         file = lab.folder / MANIFEST
-        for name in (lab.name, *(suite.name for suite in lab.suites)):
+        for name in sorted(lab.names):
             if owners.setdefault(name, file) != file:
                 raise BadUsage(f"both {owners[name]} and {file} use the name {name!r}. Change one of them.")
         if (code := lab.file(lab.messages)) and owners.setdefault(code.name, code.resolve()) != code.resolve():

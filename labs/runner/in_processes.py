@@ -292,6 +292,7 @@ class ProcessRunner:
             return "inconclusive" if is_excused else "error"
         else:
             return "passed"
+        # A lab's own check may depend on times, or expect a finished test. So it counts like any assertion of the test.
         if complaint and not cluster.rules.check and (verdict := linearizability.check(cluster.history)).ok is False:
             complaint = ""  # no delay explains a wrong answer
             failure.message += f"\n{verdict.explanation}"
