@@ -27,7 +27,7 @@ The other modules explain the result and read histories from files:
 * `picture`: Draws the explanation as a page.
 * `reading`: Reads histories from files, with `json_history` for our format, and `jepsen` for others.
 * `initial`: Keys that do not start empty.
-* `judging`: The commands `lab linearizable` and `lab recheck`.
+* `judging`: The commands `lab linearizable` and `lab recheck`. `file_result` puts their results into words.
 
 The search gives up after a number of steps, not after a time, so a history has the same verdict on every machine. If
 it gives up, the verdict is "inconclusive", never "passed".

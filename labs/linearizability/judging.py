@@ -5,29 +5,25 @@ import math
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final
 
 import msgspec
 
 from labs.course import Course
-from labs.linearizability import Verdict, check, check_lazily, has_transactions, initial, legal_prefix, no_collections
-from labs.linearizability.micro_operations import Transaction
-from labs.linearizability.phrases import describe
+from labs.linearizability import Verdict, check, check_lazily, initial, legal_prefix, no_collections
+from labs.linearizability.file_result import VERSION, FileResult, facts
 from labs.linearizability.reading import load
 from labs.linearizability.recording import LARGEST, BadLine, Recording
-from labs.linearizability.values import bare, plain, shown
+from labs.linearizability.values import bare
 from labs.support.paths import short
-from labs.support.text import counted, shown_part, visible
+from labs.support.text import counted, visible
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
 from labs.traces import saved_calls
 from labs.traces.history import Operation
 
-VERSION: Final = 1
-"""The version of the format that `--json` prints."""
 LONG: Final = 10.0
 """Seconds after which the user is told why a search takes long."""
 PATIENCE: Final = (
@@ -37,12 +33,6 @@ PATIENCE: Final = (
 EXPLAINING: Final = "still looking for an explanation. Press Ctrl-C to stop, or use --verdict-only"
 HISTORY: Final = "history.jsonl"
 """The name of a saved history, in the folder of its test or seed."""
-STRICT: Final = (
-    "This verdict is about strict serializability only. It does not check weaker promises, such as serializability or"
-    " snapshot isolation."
-)
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,35 +46,31 @@ class Options:
     verdict_only: bool = False
 
 
-class Judged(NamedTuple):
-    """The result for one file."""
-
-    verdict: Verdict
-    model: str
-    """What a correct history is called: linearizable, or strictly serializable."""
-    report: dict[str, Any]
-    """The result for `--json`. Empty without that option."""
-
-
 def judge_files(files: Sequence[Path], options: Options) -> int:
     """Check histories and print the results. Return the exit status. Raises `BadUsage`."""
     _check_options(files, options)
-    results: list[Judged] = []
+    verdicts: list[Verdict] = []
+    models: set[str] = set()
+    reports: list[dict[str, Any]] = []
     unreadable: dict[str, str] = {}
     for file in files:
         try:
-            results.append(_within_memory(file, partial(_judge_file, file, options)))
+            result = _within_memory(file, options)
         except BadUsage as error:
             if len(files) == 1:
                 raise
             unreadable[visible(str(file))] = visible(str(error))
             say(visible(str(error)))
-    verdicts = [each.verdict for each in results]
+        else:
+            verdicts.append(result.verdict)
+            models.add(result.model)
+            reports += [result.as_json()] if options.json else []
+            del result  # the next file may need its memory
     if options.json:
-        several = {"version": VERSION, "histories": [each.report for each in results], "unreadable": unreadable}
-        _print_json(results[0].report if len(files) == 1 else several)
+        several = {"version": VERSION, "histories": reports, "unreadable": unreadable}
+        _print_json(reports[0] if len(files) == 1 else several)
     elif len(files) > 1:
-        print(_summary(verdicts, " or ".join(sorted({each.model for each in results})) or "linearizable"), flush=True)
+        print(_summary(verdicts, " or ".join(sorted(models)) or "linearizable"), flush=True)
     if unreadable:
         raise BadUsage(f"{len(unreadable):,} of {len(files):,} files could not be read")
     return _status(verdicts)
@@ -101,17 +87,16 @@ def _check_options(files: Sequence[Path], options: Options) -> None:
         raise BadUsage(f"--html {options.html} would overwrite the history itself. Choose another file")
 
 
-def _within_memory(file: Path, action: Callable[[], T]) -> T:
-    """Return the result of the work on a file. Raises `BadUsage` if the memory is not enough."""
+def _within_memory(file: Path, options: Options) -> FileResult:
+    """Like `_judge_file`, but raise `BadUsage` if the memory is not enough."""
     with contextlib.suppress(MemoryError), no_collections():
-        return action()
-    # Only now is the memory free again: the exception kept all variables of the action alive.
-    raise BadUsage(
-        f"{file}: out of memory. Split the history by key, limit the search with --steps N, or allow more memory"
-    )
+        return _judge_file(file, options)
+    # Only now is the memory free again: the exception kept all variables of the check alive.
+    advice = "Split the history by key, limit the search with --steps N, or allow more memory"
+    raise BadUsage(f"{file}: out of memory. {advice}")
 
 
-def _judge_file(file: Path, options: Options) -> Judged:
+def _judge_file(file: Path, options: Options) -> FileResult:
     """Check one history. Print the result, unless it is wanted as JSON."""
     began = time.perf_counter()
     recording = _load(file)
@@ -123,36 +108,20 @@ def _judge_file(file: Path, options: Options) -> Judged:
     is_thorough = bool(options.json or options.html)
     with _patience_asked():
         ok, explained = check_lazily(operations, options.steps or math.inf, is_thorough)
-    seconds = time.perf_counter() - began
-    model = "strictly serializable" if has_transactions(operations) else "linearizable"
+    result = FileResult(file, recording, Verdict(ok), time.perf_counter() - began)
     if not options.json:
-        print(
-            visible(
-                _headline(file, recording, {True: model, False: f"not {model}", None: "inconclusive"}[ok], seconds)
-            ),
-            flush=True,
-        )
-    verdict, notes = Verdict(ok), [*_notes(recording)]
+        print(visible(result.headline()), flush=True)
     if ok is None or (ok is False and not options.verdict_only):
         with _patience_asked(EXPLAINING):
-            verdict = explained()
-            if ok is False and (other := initial.that_fits(recording.operations, start)) is not None:
-                notes.insert(0, _hint(other, model))
-    prefix = legal_prefix(operations, verdict) if verdict.operations and is_thorough else []
-    if not options.json:
-        for line in (*_details(recording, verdict), *notes):
-            print(visible(bare(line)), flush=True)
+            result.verdict = explained()
+            result.other_start = None if ok is None else initial.that_fits(recording.operations, start)
+    if result.verdict.operations and is_thorough:
+        result.prefix = legal_prefix(operations, result.verdict)
+    for line in () if options.json else result.details():
+        print(visible(bare(line)), flush=True)
     if options.html is not None:
-        from labs.linearizability.picture import page
-
-        if not operations:
-            raise BadUsage(f"there is nothing to draw: all operations of {file} failed")
-        _write(options.html, bare(page(file.name, operations, verdict, prefix, notes)))
-    if not options.json:
-        return Judged(verdict, model, {})
-    return Judged(
-        verdict, model, _as_json(file, recording, verdict, prefix) | {"notes": notes, "seconds": round(seconds, 3)}
-    )
+        _draw(options.html, result, operations)
+    return result
 
 
 def judge_run(course: Course, run: str, json: bool, steps: int | None) -> int:
@@ -181,7 +150,7 @@ def judge_run(course: Course, run: str, json: bool, steps: int | None) -> int:
             print(visible(name))
             print(visible(f"  {'' if verdict.ok is False else 'inconclusive: '}{verdict.explanation}"), flush=True)
     if json:
-        histories = [{"history": name, **_facts(verdict)} for name, verdict in verdicts.items()]
+        histories = [{"history": name, **facts(verdict)} for name, verdict in verdicts.items()]
         found = {"version": VERSION, "run": str(folder), "operations": operations, "histories": histories}
         _print_json({**found, "unreadable": unreadable})
     else:
@@ -243,85 +212,20 @@ def _load(file: Path) -> Recording:
     return recording
 
 
-def _write(file: Path, text: str) -> None:
+def _draw(file: Path, result: FileResult, operations: list[Operation]) -> None:
+    from labs.linearizability.picture import page
+
+    if not operations:
+        raise BadUsage(f"there is nothing to draw: all operations of {result.file} failed")
+    text = page(result.file.name, operations, result.verdict, result.prefix, [*result.notes()])
     try:
-        file.write_text(text, encoding="utf-8", errors="backslashreplace")
+        file.write_text(bare(text), encoding="utf-8", errors="backslashreplace")
     except OSError as error:
         raise BadUsage(f"cannot write {file}: {error.strerror}") from None
 
 
-# --- words and JSON --------------------------------------------------------------------------------------------------
-
-
 def _summary(verdicts: Sequence[Verdict], good: str) -> str:
     return f"{sum(each.ok is True for each in verdicts):,} of {counted(len(verdicts), 'history')} {good}"
-
-
-def _sizes(operations: list[Operation]) -> dict[str, int]:
-    keys = {key for each in operations for key in each.all_keys}
-    return {"operations": len(operations), "keys": len(keys), "clients": len({each.client for each in operations})}
-
-
-def _headline(file: Path, recording: Recording, answer: str, seconds: float) -> str:
-    sizes = [counted(number, things[:-1]) for things, number in _sizes(recording.operations).items()]
-    if recording.failed:
-        sizes[0] += f" and {recording.failed:,} that failed"
-    return f"{file}: {answer} ({', '.join(sizes)}, {seconds:.2f} s)"
-
-
-def _details(recording: Recording, verdict: Verdict) -> Iterator[str]:
-    if verdict.explanation:
-        yield verdict.explanation
-    for place in sorted(_places(recording, verdict.operations)):
-        yield f"  line {recording.lines[place]}: {describe(recording.operations[place])}"
-
-
-def _hint(value: str, model: str) -> str:
-    if not value:
-        return f"The history is {model} if each key starts empty. If that is so, leave out --initial."
-    return (
-        f"The history is {model} if each key starts as {shown(value)}. If that is so, pass this value with --initial."
-    )
-
-
-def _notes(recording: Recording) -> Iterator[str]:
-    """Yield the limits of the verdict."""
-    if any(isinstance(each, Transaction) for each in recording.operations):
-        yield STRICT
-    if recording.ignored:
-        names = shown_part(", ".join(sorted(recording.ignored)))
-        yield f"This verdict holds only if these ignored fields do not matter: {names}"
-
-
-def _as_json(file: Path, recording: Recording, verdict: Verdict, prefix: list[Operation] | None) -> dict[str, Any]:
-    found: dict[str, Any] = {"version": VERSION, "file": visible(str(file)), **_facts(verdict)}
-    found |= _sizes(recording.operations)
-    found |= {"failed": recording.failed, "ignored_fields": sorted(recording.ignored)}
-    sources, lines = recording.sources or recording.text.split(b"\n"), recording.lines
-    found["witness"] = [
-        {**_plain(sources[place]), "line": lines[place]} for place in _places(recording, verdict.operations)
-    ]
-    found["legal_prefix"] = None if prefix is None else [lines[place] for place in _places(recording, prefix)]
-    return found
-
-
-def _facts(verdict: Verdict) -> dict[str, Any]:
-    return {
-        "linearizable": verdict.ok,
-        "anomaly": verdict.anomaly or None,
-        "key": verdict.key and bare(verdict.key),
-        "explanation": bare(verdict.explanation),
-    }
-
-
-def _places(recording: Recording, wanted: Sequence[Operation]) -> list[int]:
-    """Return the position of each wanted operation. The puts of --initial have none."""
-    places = {id(each): place for place, each in enumerate(recording.operations)} if wanted else {}
-    return [places[id(each)] for each in wanted if id(each) in places]
-
-
-def _plain(source: bytes | dict[str, Any]) -> Any:
-    return msgspec.json.decode(source) if isinstance(source, bytes) else plain(source)
 
 
 def _print_json(found: dict[str, Any]) -> None:

@@ -124,6 +124,11 @@ class Excerpt:
         self.swaps = sorted(swaps, key=_call)
         """The swaps that may have moved the values of these operations."""
 
+    @cached_property
+    def swapped(self) -> set[str]:
+        """The keys of the swaps."""
+        return {key for each in self.swaps for key in each.all_keys}
+
     def __contains__(self, operation: Operation) -> bool:
         return id(operation) in self._ids
 
@@ -148,11 +153,8 @@ class Excerpt:
 
     def _reduced(self, each: Operation) -> Operation | None:
         if each.op == "cas" and each.result == "no":
-            return (
-                each
-                if all(write in self or write.call > end(each) for write in self.sources.all_of(each.key))
-                else None
-            )
+            writes = (write for write in self.sources.all_of(each.key) if write.call <= end(each))
+            return each if all(write in self for write in writes) else None  # any of them may have made it fail
         needs = {key: self.own_part(each, key, value) for key, value in needs_of(each).items()}
         if each.op == "txn":
             return replace(each, reads=needs)

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from itertools import permutations
+from itertools import combinations
 from typing import Final, NamedTuple
 
 from labs.linearizability.epochs import end
@@ -55,12 +55,10 @@ def explain(history: Sequence[Operation], near: float, work: float) -> Finding:
         return _named(proof)
     answer = first_wrong_answer(history, near, Budget(SPARE_WORK + FOR_ANSWER * work))
     if answer is None:
-        return Finding(
-            "order broken", None, (), f"no order explains all answers. {NO_PROOF}, and no single wrong answer"
-        )
-    if not answer.call <= near <= end(answer) and (
-        proof := small_proof(sources, history, end(answer), Budget(for_proof))
-    ):
+        reason = f"no order explains all answers. {NO_PROOF}, and no single wrong answer"
+        return Finding("order broken", None, (), reason)
+    is_elsewhere = not answer.call <= near <= end(answer)
+    if is_elsewhere and (proof := small_proof(sources, history, end(answer), Budget(for_proof))):
         return _named(proof)
     reason = f"no order explains that with the other answers so far. Without it, they have an order. {NO_PROOF}"
     return Finding("order broken", answer.key, (answer,), reason)
@@ -78,7 +76,7 @@ class Read(NamedTuple):
     @property
     def may_be_moved(self) -> bool:
         """Whether a swap may have brought the value."""
-        return any(self.key in each.all_keys for each in self.proof.swaps)
+        return self.key in self.proof.swapped
 
     @property
     def only_put(self) -> Operation | None:
@@ -112,13 +110,19 @@ def _reads(proof: Excerpt, reader: Operation) -> list[Read]:
     ]
 
 
+def _others(reads: list[Read]) -> list[Operation]:
+    """Return the operations of the proof, except the one with these reads."""
+    return [each for each in reads[0].proof.operations if each is not reads[0].reader]
+
+
 def _named(proof: Excerpt) -> Finding:
     """Name the anomaly. The finding has all operations of the proof, whether its reason mentions them or not."""
     readers = [each for each in proof.operations if reads_of(each) or (each.op == "cas" and each.result)]
     readers.sort(key=lambda each: (id(each) in proof.readers, end(each)), reverse=True)
-    for rule in (_impossible_values, _fractured_reads, _mixed_writes, _missed_updates, _stale_reads):
-        for reader in readers:
-            for finding in rule(_reads(proof, reader)):
+    all_reads = [reads for reader in readers if (reads := _reads(proof, reader))]
+    for rule in (_impossible_values, _fractured_reads, _copied_values, _mixed_writes, _missed_updates, _stale_reads):
+        for reads in all_reads:
+            for finding in rule(reads):
                 operations = {id(each): each for each in (*finding.operations, *proof.operations)}
                 return finding._replace(operations=tuple(operations.values()))
     others = [each for each in proof.operations if each is not readers[0]]
@@ -152,36 +156,43 @@ def _impossible_values(reads: list[Read]) -> Iterator[Finding]:
 
 
 def _fractured_reads(reads: list[Read]) -> Iterator[Finding]:
-    for new, old in permutations(reads, 2):
-        for write in new.proof.operations:
-            if write is not new.reader and new.saw(write) and old.missed(write):
-                parts = f"{shown(new.key)} is new, and {shown(old.key)} is still old"
-                reason = f"that is only a part of {describe(write)}: {parts}"
-                yield Finding("fractured read", old.key, (new.reader, write), reason)
+    for write in _others(reads):
+        new = next((read for read in reads if read.saw(write)), None)
+        old = next((read for read in reads if read is not new and read.missed(write)), None)
+        if new and old:
+            parts = f"{shown(new.key)} is new, and {shown(old.key)} is still old"
+            reason = f"that is only a part of {describe(write)}: {parts}"
+            yield Finding("fractured read", old.key, (new.reader, write), reason)
+
+
+def _copied_values(reads: list[Read]) -> Iterator[Finding]:
+    for write in _others(reads):
+        times = Counter(writes_of(write).values())
+        first: dict[str, Read] = {}
+        for read in (read for read in reads if read.only_put is write and times[read.value] == 1):
+            if (twin := first.setdefault(read.value, read)) is not read:
+                swaps = [each for each in read.proof.swaps if {*each.all_keys} == {read.key, twin.key}]
+                reason = f"{describe(write)} wrote {shown(read.value)} only once, and a swap never copies a value"
+                yield Finding("fractured read", read.key, (read.reader, write, *swaps[-1:]), reason)
 
 
 def _mixed_writes(reads: list[Read]) -> Iterator[Finding]:
-    for one, other in permutations(reads, 2):
-        reader, write, rival = one.reader, one.only_put, other.only_put
-        if write is None or rival is None or write is reader or rival is reader:
-            continue
-        written = writes_of(write)
-        if rival is write and one.value == other.value and [*written.values()].count(one.value) == 1:
-            swaps = [each for each in one.proof.swaps if {*each.all_keys} == {one.key, other.key}]
-            reason = f"{describe(write)} wrote {shown(one.value)} only once, and a swap never copies a value"
-            yield Finding("fractured read", other.key, (reader, write, *swaps[-1:]), reason)
-        is_moved = one.may_be_moved or other.may_be_moved
-        if rival is not write and other.key in written and one.key in writes_of(rival) and not is_moved:
+    def kept(write: Operation, rival: Operation) -> list[str]:
+        keys = writes_of(rival)
+        return [read.key for read in reads if read.only_put is write and read.key in keys and not read.may_be_moved]
+
+    for write, rival in combinations(_others(reads), 2):
+        if kept(write, rival) and (keys := kept(rival, write)):
             reason = f"that mixes {describe(write)} with {describe(rival)}. The later one overwrites both keys"
-            yield Finding("fractured read", other.key, (reader, write, rival), reason)
+            yield Finding("fractured read", keys[0], (reads[0].reader, write, rival), reason)
 
 
 def _missed_updates(reads: list[Read]) -> Iterator[Finding]:
-    for other in reads[0].proof.operations if reads else ():
-        reader = reads[0].reader
+    proof, reader = reads[0].proof, reads[0].reader
+    for other in _others(reads):
         mine = [read.key for read in reads if read.missed(other)]
-        theirs = [read.key for read in _reads(reads[0].proof, other) if read.missed(reader)]
-        if other is not reader and mine and theirs:
+        theirs = {read.key for read in _reads(proof, other) if read.missed(reader)}
+        if mine and theirs:
             both = [key for key in mine if key in theirs]
             reason = f"{told(other)}. One of them came second, and should have seen the write of the first"
             yield Finding("lost update" if both else "write skew", (both or mine)[0], (reader, other), reason)

@@ -6,6 +6,7 @@ import re
 import pytest
 
 from labs.linearizability import judging
+from labs.linearizability.file_result import STRICT
 from labs.linearizability.recording import BadLine
 from tests.linearizability.test_formats import as_edn, as_log, judge, verdict
 
@@ -104,12 +105,12 @@ def test_the_result_shows_the_steps_of_the_file_and_names_the_model(tmp_path, ca
         "stale read: Txn(append {1: [3]}; read 1; read 2) by 0 (3 to 4) gave {1: [3], 2: nil},"
         " but Txn(append {1: [1]}; append {1: [2]}) by 0 (1 to 2) had already changed 1"
     )
-    assert last == judging.STRICT
+    assert last == STRICT
     judge(tmp_path, text, json=True)
     found = json.loads(capsys.readouterr().out)
-    assert found["notes"] == [judging.STRICT]
+    assert found["notes"] == [STRICT]
     assert found["witness"][0]["value"] == [[":append", 1, 3], [":r", 1, [3]], [":r", 2, None]]
     judging.judge_files([tmp_path / "0"], judging.Options(html=tmp_path / "page.html"))
     page = (tmp_path / "page.html").read_text()
-    assert judging.STRICT in page
+    assert STRICT in page
     assert 'class="write marked" id="answer"' in page

@@ -172,3 +172,11 @@ def test_a_lost_append_is_found_among_many_transactions():
     verdict = check([*history, lost])
     assert verdict.anomaly == "stale read"
     assert verdict.operations[1:] == (lost,)
+
+
+def test_a_read_of_thousands_of_keys_is_explained():
+    def txn(call, **fields):
+        return Operation(str(call), "txn", "0", call=call, return_=call + 1, **fields)
+
+    old, new = ({str(key): value for key in range(3000)} for value in ("old", "new"))
+    assert check([txn(0, writes=old), txn(2, writes=new), txn(4, reads=old)]).anomaly == "stale read"
