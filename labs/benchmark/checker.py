@@ -90,7 +90,9 @@ def list_appends(random: Random, clients: int, count: int) -> Iterator[Operation
         for key in [key for key, items in lists.items() if len(items) >= 32]:
             lists[max(lists) + 1] = []
             del lists[key]
-        yield transaction(str(client), steps, call, end if random.random() < 0.99 else None, ())
+        yield transaction(
+            str(client), steps, call, end if random.random() < 0.99 else None, {step.key for step in steps}
+        )
 
 
 def executed(random: Random, clients: int, count: int, keys: int, gets: float, puts: float) -> Iterator[Operation]:

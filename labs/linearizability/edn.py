@@ -13,7 +13,7 @@ from typing import Any, Final
 from labs.linearizability.recording import DEEPEST, TOO_DEEP, BadLine
 from labs.linearizability.values import Members, Name, Number, literal
 
-COMMENT: Final = r";[^\n\v\f\x1c-\x1e\x85\u2028\u2029]*"
+COMMENT: Final = r";[^\0-\x08\n-\x1f\x85\udc85\u2028\u2029]*"
 """A comment ends at anything that some program takes for the end of a line. Otherwise it could swallow events."""
 TOKEN: Final = re.compile(COMMENT + r'|\n|"(?:[^"\\]++|\\.)*+"|#[{_]|(?:\\.|[^\s,;"()\[\]{}])[^\s,;"()\[\]{}]*|[^\s,]')
 INTEGER: Final = re.compile(r"[+-]?\d+N?")

@@ -8,10 +8,11 @@ from typing import Any, Final
 import msgspec
 
 from labs.linearizability import Verdict, has_transactions
-from labs.linearizability.micro_operations import Transaction
+from labs.linearizability.initial import Guess
 from labs.linearizability.phrases import describe
 from labs.linearizability.recording import Recording
-from labs.linearizability.values import bare, plain, shown
+from labs.linearizability.serial_steps import reads_of
+from labs.linearizability.values import END_OF_ITEM, bare, plain, shown
 from labs.support.text import counted, shown_part, visible
 from labs.traces.history import Operation
 
@@ -33,13 +34,14 @@ class FileResult:
     seconds: float
     prefix: Sequence[Operation] | None = ()
     """See `legal_prefix`."""
-    other_start: str | None = None
-    """An initial value with which the history would be correct."""
+    guess: Guess | None = None
+    """Another initial value."""
 
     @property
     def model(self) -> str:
         """What a correct history is called."""
-        return "strictly serializable" if has_transactions(self.recording.operations) else "linearizable"
+        is_serial = self.recording.has_micro_operations or has_transactions(self.recording.operations)
+        return "strictly serializable" if is_serial else "linearizable"
 
     def headline(self) -> str:
         """Return the verdict in one line."""
@@ -50,20 +52,26 @@ class FileResult:
         return f"{self.file}: {answer} ({', '.join(sizes)}, {self.seconds:.2f} s)"
 
     def details(self) -> Iterator[str]:
-        """Yield the lines below the headline."""
+        """Yield the lines of the explanation."""
         if self.verdict.explanation:
             yield self.verdict.explanation
         for place in sorted(self._places(self.verdict.operations)):
             yield f"  line {self.recording.lines[place]}: {describe(self.recording.operations[place])}"
-        yield from self.notes()
 
     def notes(self) -> Iterator[str]:
-        """Yield the limits of the verdict."""
-        if self.other_start is not None:
-            start = f"as {shown(self.other_start)}" if self.other_start else "empty"
-            advice = "pass this value with --initial" if self.other_start else "leave out --initial"
-            yield f"The history is {self.model} if each key starts {start}. If that is so, {advice}."
-        if any(isinstance(each, Transaction) for each in self.recording.operations):
+        """Yield hints, and the limits of the verdict."""
+        if undone := self._undone():
+            yield undone
+        elif self.guess:
+            start = f"as {shown(self.guess.value)}" if self.guess.value else "empty"
+            advice = "pass this value with --initial" if self.guess.value else "leave out --initial"
+            if self.guess.fits:
+                yield f"The history is {self.model} if each key starts {start}. If that is so, {advice}."
+            else:
+                yield f"If each key starts {start}, {advice}, and check again."
+        if all(each.return_ is None for each in self.recording.operations):
+            yield "No operation has succeeded, so there was nothing to check."
+        if self.recording.has_micro_operations:
             yield STRICT
         if self.recording.ignored:
             names = shown_part(", ".join(sorted(self.recording.ignored)))
@@ -86,6 +94,15 @@ class FileResult:
             "legal_prefix": None if self.prefix is None else [lines[place] for place in self._places(self.prefix)],
             "seconds": round(self.seconds, 3),
         }
+
+    def _undone(self) -> str:
+        """Name the transaction that wrote a value from nowhere, but did not commit it."""
+        if self.verdict.anomaly == "value from nowhere":
+            read = reads_of(self.verdict.operations[0]).get(self.verdict.key or "", "")
+            for (key, value), line in self.recording.undone.items():
+                if key == self.verdict.key and (value in read if value.endswith(END_OF_ITEM) else value == read):
+                    return f"The transaction on line {line} wrote {shown(value)}, but it failed or wrote the key again."
+        return ""
 
     def _sizes(self) -> dict[str, int]:
         operations = self.recording.operations

@@ -3,22 +3,23 @@
 import json
 import math
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import Final
+from itertools import islice
+from typing import Final, NamedTuple
 
 from labs.linearizability import check_lazily, edn
 from labs.linearizability.epochs import end
 from labs.linearizability.recording import BadLine
 from labs.linearizability.serial_excerpts import Sources, needs_of
-from labs.linearizability.serial_steps import appends_of
+from labs.linearizability.serial_steps import appends_of, writes_of
 from labs.linearizability.values import END_OF_ITEM, OPEN, Name, encoded, shown
 from labs.traces.history import Operation
 
 CLIENT: Final = "--initial"
 GUESSES: Final = 3
 """How many other initial values are tried."""
-STEPS: Final = 100_000
+STEPS: Final = 10_000
 """Each of them gets this many steps of the search, and ten more for each operation."""
 EARLY: Final = 10
 """The guesses come from this many of the first reads of a key."""
@@ -50,41 +51,55 @@ def starting_with(value: str, operations: Sequence[Operation]) -> list[Operation
     return [*(Operation(CLIENT, "put", key, value, None, time, time) for key in keys), *operations]
 
 
-def that_fits(operations: Sequence[Operation], tried: str) -> str | None:
-    """Return another initial value with which a refuted history would be correct, or None if none is found."""
-    for value in [each for each in _guesses(operations) if each != tried][:GUESSES]:
-        with suppress(BadLine):
-            if check_lazily(starting_with(value, operations), STEPS + 10 * len(operations), is_thorough=False)[0]:
-                return value
-    return None
+class Guess(NamedTuple):
+    """A value that the keys may have started with."""
+
+    value: str
+    fits: bool
+    """Whether the history is known to be correct with it."""
 
 
-def _guesses(operations: Sequence[Operation]) -> Iterable[str]:
-    """Return the values that the keys may have started with, the most likely one first."""
+def guess(operations: Sequence[Operation], tried: str, step_limit: float) -> Guess | None:
+    """Look for another initial value for a refuted history.
+
+    Return one that makes it correct, or else one that an early read found although nobody wrote it.
+    """
+    reads = [*_early_reads(operations)]
     tails = {tail for each in operations for tail in appends_of(each).values()}
-    if any(tail.endswith(END_OF_ITEM) for tail in tails):
-        return []  # lists always start empty
-    sources, values = Sources(operations), []
-    for reader, key, value in _early_reads(operations):
-        if not any(sources.origin(key, value).head.before(reader)):
-            return _starts(value, tails)  # nobody had written it
-        values.append(value)
-    return dict.fromkeys(start for value in values[:EARLY] for start in _starts(value, tails))
+    if any(text.endswith(END_OF_ITEM) for text in (*tails, *(value for _, _, value in reads))):
+        return None  # lists always start empty
+    sources = Sources(operations)
+    unwritten = (value for each, key, value in reads if not any(sources.origin(key, value).head.before(each)))
+    certain = next(unwritten, None)
+    seen = [value for _, _, value in reads[:EARLY]] if certain is None else [certain]
+    starts = dict.fromkeys(start for value in seen for start in _starts(value, tails) if start != tried)
+    for value in islice(starts, GUESSES):
+        with suppress(BadLine):
+            history = starting_with(value, operations)
+            if check_lazily(history, min(step_limit, STEPS + 10 * len(history)), is_thorough=False)[0]:
+                return Guess(value, fits=True)
+    return None if certain is None or certain == tried or tails else Guess(certain, fits=False)
 
 
 def _early_reads(operations: Sequence[Operation]) -> Iterator[tuple[Operation, str, str]]:
-    """Yield the first reads of each key, each with its key and value."""
+    """Yield the first reads of each key that began before a put had returned, each with its key and value."""
     counts: Counter[str] = Counter()
+    first_put: dict[str, float] = {}
     for each in sorted((each for each in operations if each.return_ is not None), key=end):
         for key, value in needs_of(each).items():
             counts[key] += 1
-            if counts[key] <= EARLY:
+            if counts[key] <= EARLY and each.call <= first_put.get(key, math.inf):
                 yield each, key, value
+        for key in writes_of(each):
+            first_put.setdefault(key, end(each))
 
 
 def _starts(value: str, tails: set[str]) -> list[str]:
-    """Return what a value was before the appends at its end. Then add the first of them, as they may be by chance."""
+    """Return what a value may have been before its appends, the shortest first.
+
+    If "1" and "2" were appended, then "x12" started as "x", as "x1", or as "x12".
+    """
     lengths, ends = sorted(set(map(len, tails)), reverse=True), [len(value)]
     while size := next((n for n in lengths if n <= ends[-1] and value[ends[-1] - n : ends[-1]] in tails), 0):
         ends.append(ends[-1] - size)
-    return [value[:each] for each in ends[: -GUESSES - 2 : -1]]
+    return [value[:each] for each in sorted(ends)[:EARLY]]

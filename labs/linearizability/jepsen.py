@@ -88,16 +88,18 @@ def read(entries: Iterable[tuple[int, Any]]) -> Recording:
     pairs = _paired(events)
     is_independent = _has_independent_keys([call for call, _ in pairs if call.f != TXN])
     asked = {call.time: _steps(call) for call, _ in pairs if call.f == TXN}
-    registers = {step.key for steps in asked.values() for step in steps if step.verb == "write"}
-    if asked:
-        registers |= {encoded(_key_and_value(call, is_independent)[0]) for call, _ in pairs if call.f != TXN}
+    lists = {step.key for steps in asked.values() for step in steps if step.verb == "append"}
+    found.has_micro_operations = bool(asked)
     for call, answer in pairs:
-        if answer is not None and answer.type == ":fail":
+        has_failed = answer is not None and answer.type == ":fail"
+        for write in micro_operations.undone(asked[call.time], has_failed) if call.f == TXN else ():
+            found.undone[write] = call.line
+        if has_failed:
             found.failed += 1
             continue
         answer = answer if answer and answer.type == ":ok" else None
         if call.f == TXN:
-            operation, source = _transaction(call, asked[call.time], answer, registers)
+            operation, source = _transaction(call, asked[call.time], answer, lists)
         else:
             operation, source = _operation(call, answer, is_independent)
         found.add(operation, call.line, source | {"call": operation.call, "return": operation.return_})
@@ -114,7 +116,7 @@ def _events(entries: Iterable[tuple[int, Any]]) -> Iterator[Event]:
         if type(fields) is not dict or not fields.keys() >= ({":type"} if is_txn else {":process", ":type", ":f"}):
             raise BadLine(f"line {line}: expected a map with :process, :type, :f and :value")
         time = max(time + 1, line)
-        process = str(fields.get(":process", "nil"))
+        process = str(fields.get(":process", "the client"))
         event = Event(line, time, process, fields[":type"], fields.get(":f", TXN), fields)
         if event.type not in TYPES:
             raise event.bad(f"expected :type to be one of {', '.join(TYPES)}, got {_text(event.type)}")
@@ -198,7 +200,7 @@ def _operation(call: Event, answer: Event | None, is_independent: bool) -> tuple
 
 
 def _transaction(
-    call: Event, steps: list[micro_operations.MicroOperation], answer: Event | None, registers: set[str]
+    call: Event, steps: list[micro_operations.MicroOperation], answer: Event | None, lists: set[str]
 ) -> tuple[Operation, dict[str, Any]]:
     """Like `_operation`, for a txn that was invoked with these steps."""
     if answer is not None:
@@ -206,13 +208,15 @@ def _transaction(
         if not micro_operations.are_same(asked, steps):
             raise answer.bad(f"the micro-operations differ from those of the invocation on line {call.line}")
     try:
-        operation = micro_operations.transaction(call.process, steps, call.time, answer and answer.time, registers)
+        operation = micro_operations.transaction(call.process, steps, call.time, answer and answer.time, lists)
     except ValueError as error:
         raise call.bad(str(error)) from None
     return operation, {"client": operation.client, "op": "txn", "value": (answer or call).value}
 
 
 def _steps(event: Event) -> list[micro_operations.MicroOperation]:
+    if ":key" in event.fields:
+        raise event.bad("a txn has its keys in its micro-operations. Remove :key, or split the history by it")
     try:
         return micro_operations.parse(event.value)
     except ValueError as error:

@@ -12,7 +12,11 @@ from labs.linearizability import edn
 from labs.linearizability.recording import BadLine
 
 LOGGED: Final = re.compile(r"(?:^|jepsen\.(?:util|print)[\s:-]+)(\d+)\s+(:.*)")
-LIKE_AN_EVENT: Final = re.compile(r"(?:\d\s+|(?<!nemesis)\t):(?:invoke|ok|fail|info)\s+:|^\{.*:type :invoke")
+LIKE_AN_EVENT: Final = re.compile(
+    r"(?:\d\s+|(?<!nemesis)\t):(?:invoke|ok|fail|info)\s+:"
+    r"|(?:^|\d)\W*(?:invoke|ok|fail|info)[\s,]+:(?:read|write|cas|txn|get|put|append|delete)\b"  # a damaged one
+    r"|^\{.*:type :invoke"
+)
 INVISIBLE: Final = re.compile(r"\x1b\[[\d;]*m|[\0\u200b\ufeff]")
 """Colours, and what remains of UTF-16 in a file that is read as UTF-8."""
 SURPLUS: Final = "the text after a value"
@@ -26,7 +30,8 @@ def entries(text: str) -> Iterator[tuple[int, Any]]:
         if len(LIKE_AN_EVENT.findall(INVISIBLE.sub("", line))) > bool(match):
             if match:
                 raise BadLine(f"line {number} has several events. Put each event on a line of its own")
-            raise BadLine(f"line {number} looks like an event, but is not from jepsen.util. Check history.edn instead")
+            reason = "but is damaged, or not from jepsen.util"
+            raise BadLine(f"line {number} looks like an event, {reason}. Check history.edn instead")
         if match:
             if match[2] not in known:
                 known[match[2]] = _fields(match[2], number)

@@ -5,7 +5,7 @@ import math
 import sys
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -98,6 +98,11 @@ def _within_memory(file: Path, options: Options) -> FileResult:
 
 def _judge_file(file: Path, options: Options) -> FileResult:
     """Check one history. Print the result, unless it is wanted as JSON."""
+
+    def tell(lines: Iterable[str]) -> None:
+        for line in () if options.json else lines:
+            print(visible(bare(line)), flush=True)
+
     began = time.perf_counter()
     recording = _load(file)
     start = initial.parse(options.initial, recording.is_edn) if options.initial else ""
@@ -105,20 +110,21 @@ def _judge_file(file: Path, options: Options) -> FileResult:
         operations = initial.starting_with(start, recording.operations)
     except BadLine as error:
         raise BadUsage(f"{file}: {error}") from None
-    is_thorough = bool(options.json or options.html)
+    steps, is_thorough = options.steps or math.inf, bool(options.json or options.html)
     with _patience_asked():
-        ok, explained = check_lazily(operations, options.steps or math.inf, is_thorough)
+        ok, explained = check_lazily(operations, steps, is_thorough)
     result = FileResult(file, recording, Verdict(ok), time.perf_counter() - began)
-    if not options.json:
-        print(visible(result.headline()), flush=True)
-    if ok is None or (ok is False and not options.verdict_only):
-        with _patience_asked(EXPLAINING):
+    tell([result.headline()])
+    is_explained = ok is False and not options.verdict_only
+    with _patience_asked(EXPLAINING):
+        if is_explained or ok is None:
             result.verdict = explained()
-            result.other_start = None if ok is None else initial.that_fits(recording.operations, start)
+            tell(result.details())
+        if is_explained:
+            result.guess = initial.guess(recording.operations, start, steps)
+    tell(result.notes())
     if result.verdict.operations and is_thorough:
         result.prefix = legal_prefix(operations, result.verdict)
-    for line in () if options.json else result.details():
-        print(visible(bare(line)), flush=True)
     if options.html is not None:
         _draw(options.html, result, operations)
     return result

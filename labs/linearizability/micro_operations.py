@@ -7,7 +7,7 @@ Other transactions cannot see what happens in between. So the checker only needs
 ([1 2] in the second example), and the last write or all appends of each key.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Container, Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
 from labs.linearizability.values import encoded, listed, literal, marked, shown
@@ -53,12 +53,14 @@ def parse(value: Any) -> list[MicroOperation]:
         if (verb := _verb(each)) is None:
             got = shown(marked(each))
             raise ValueError(f"expected a txn to have [:r key value], [:w key value] or [:append key value], got {got}")
-        steps.append(MicroOperation(verb, encoded(each[1]), each[2]))
+        steps.append(MicroOperation(verb, encoded(each[1]), each[2] if len(each) > 2 else None))
     return steps
 
 
 def _verb(step: object) -> Verb | None:
     match step:
+        case [":r" | "r", _]:
+            return "read"
         case [str(verb), _, _]:
             return VERBS.get(verb.removeprefix(":"))
     return None
@@ -73,10 +75,10 @@ def are_same(asked: Sequence[MicroOperation], done: Sequence[MicroOperation]) ->
 
 
 def transaction(
-    client: str, steps: Sequence[MicroOperation], call: float, end: float | None, registers: Collection[str]
+    client: str, steps: Sequence[MicroOperation], call: float, end: float | None, lists: Container[str]
 ) -> Transaction:
-    """Sum up micro-operations. All keys but the `registers` hold lists. Raises `ValueError`."""
-    steps = [MicroOperation(step.verb, step.key, _encoded(step, step.key in registers)) for step in steps]
+    """Sum up micro-operations. `lists` has the keys with appends. Raises `ValueError`."""
+    steps = [MicroOperation(step.verb, step.key, _encoded(step, step.key in lists)) for step in steps]
     reads: dict[str, str | None] = {}
     writes: dict[str, str] = {}
     found = Transaction(client, "txn", steps[0].key if steps else "", call=call, return_=end, steps=steps, appends={})
@@ -94,9 +96,22 @@ def transaction(
     return found
 
 
-def _encoded(step: MicroOperation, is_register: bool) -> str:
+def undone(steps: Sequence[MicroOperation], has_failed: bool) -> Iterator[tuple[str, str]]:
+    """Yield each key and value that a txn wrote in vain: it failed, or wrote the key again."""
+    last = {step.key: step for step in steps if step.verb == "write"}
+    for step in steps:
+        if step.verb != "read" and (has_failed or last.get(step.key, step) is not step):
+            yield step.key, _encoded(step, step.verb == "append")
+
+
+def _encoded(step: MicroOperation, is_list: bool) -> str:
     if step.verb == "append":
-        if is_register:
-            raise ValueError(f"key {shown(step.key)} has both writes and appends. Check each workload on its own")
         return listed([step.value])
-    return listed(step.value) if not is_register and isinstance(step.value, tuple | list) else encoded(step.value)
+    if step.verb == "write" and is_list:
+        raise ValueError(f"key {shown(step.key)} has both writes and appends. Check each workload on its own")
+    # A list without any appends is read as [] or nil.
+    return (
+        listed(step.value)
+        if isinstance(step.value, tuple | list) and (is_list or not step.value)
+        else encoded(step.value)
+    )

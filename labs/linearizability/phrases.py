@@ -5,7 +5,7 @@ from typing import Final
 
 from labs.linearizability.micro_operations import Transaction
 from labs.linearizability.ranks import original
-from labs.linearizability.values import Name, marked, shown
+from labs.linearizability.values import Name, marked, pair, shown
 from labs.traces.history import Operation
 
 CLIENT_SHOWN: Final = 60
@@ -54,7 +54,7 @@ def _arguments(operation: Operation) -> str:
 
 
 def _values(values: Iterable[tuple[str, str | None]]) -> str:
-    return "{" + ", ".join(f"{shown(key)}: {shown(value or '')}" for key, value in values) + "}"
+    return "{" + ", ".join(pair(shown(key), shown(value or "")) for key, value in dict.fromkeys(values)) + "}"
 
 
 def answer_of(operation: Operation) -> str:

@@ -28,7 +28,7 @@ def load(data: bytes) -> Recording:
         found.is_edn = True
     elif ARRAY.match(data):
         found = json_history.read_array(_limited(data))
-    elif not OBJECT.match(data) and b":invoke" in data:
+    elif not OBJECT.match(data) and (b":invoke" in data or b"jepsen." in data):
         found = jepsen.read(jepsen_log.entries(_text(data)))
         found.is_edn = True
     elif usual := json_history.read_usual(data):

@@ -35,6 +35,10 @@ class Recording:
     """The names of the fields that were not used."""
     is_edn: bool = False
     """Whether the file spells its values as EDN, and not as JSON."""
+    has_micro_operations: bool = False
+    """Whether the file has transactions in Elle's format, even if they all failed."""
+    undone: dict[tuple[str, str], int] = field(default_factory=dict)
+    """For each key and value that such a transaction wrote but did not commit, its line."""
 
     def add(self, operation: Operation | None, line: int, source: dict[str, Any]) -> None:
         """Add an operation. None stands for one that failed."""

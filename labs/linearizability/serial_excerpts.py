@@ -55,6 +55,11 @@ class Origin(NamedTuple):
     """If the value cannot be made at all, its end, from where no write fits."""
     is_ambiguous: bool = False
 
+    @property
+    def size(self) -> int:
+        """The number of writers of all parts."""
+        return sum(len(part.writers) for part in (self.head, *self.tails))
+
 
 class Sources:
     """An index of the writes of a history."""
@@ -148,7 +153,8 @@ class Excerpt:
             are_own = {each in self for each in part.before(reader)}
             if len(are_own) > 1:
                 return None
-            text += part.text * (False not in are_own)
+            if all(are_own):
+                text += part.text
         return text
 
     def _reduced(self, each: Operation) -> Operation | None:

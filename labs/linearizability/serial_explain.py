@@ -43,7 +43,7 @@ def misread(history: Sequence[Operation]) -> Finding | None:
     """Find a transaction that contradicts itself."""
     for each in history:
         if isinstance(each, Transaction) and each.misread is not None:
-            reason = f"its read of {shown(each.misread)} contradicts its own earlier steps"
+            reason = f"its read of key {shown(each.misread)} contradicts its own earlier steps"
             return Finding("inconsistent transaction", each.misread, (each,), reason)
     return None
 
@@ -60,7 +60,7 @@ def explain(history: Sequence[Operation], near: float, work: float) -> Finding:
     is_elsewhere = not answer.call <= near <= end(answer)
     if is_elsewhere and (proof := small_proof(sources, history, end(answer), Budget(for_proof))):
         return _named(proof)
-    reason = f"no order explains that with the other answers so far. Without it, they have an order. {NO_PROOF}"
+    reason = f"no order explains that with the other answers so far. They agree without it. {NO_PROOF}"
     return Finding("order broken", answer.key, (answer,), reason)
 
 
@@ -88,18 +88,18 @@ class Read(NamedTuple):
         """Return whether the value certainly comes from this write, at least in part."""
         return self.only_put is write or any([*map(id, part.writers)] == [id(write)] for part in self.origin.tails)
 
+    def was_put_before(self, write: Operation) -> bool:
+        """Return whether all puts that the value may begin with had returned when this write was called."""
+        return all(end(each) < write.call for each in self.origin.head.before(self.reader))
+
     def missed(self, write: Operation) -> bool:
         """Return whether the write changes the key, and the value is certainly from before that."""
         tail = appends_of(write).get(self.key)
-        if self.may_be_moved or (tail in self.value if tail else self.key not in writes_of(write)):
-            return False
-        if all(end(each) < write.call for each in self.origin.head.before(self.reader)):
-            return True
-        return (
-            len(self.origin.head.writers) == 1
-            and self.only_put is not None
-            and reads_of(write).get(self.key) == self.value
-        )
+        would_show = tail not in self.value if tail else self.key in writes_of(write)
+        # If the write has read the same value, and nobody else writes it, then the value cannot have come back.
+        is_unique = self.only_put is not None and len(self.origin.head.writers) == 1
+        has_replaced = is_unique and reads_of(write).get(self.key) == self.value
+        return would_show and not self.may_be_moved and (has_replaced or self.was_put_before(write))
 
 
 def _reads(proof: Excerpt, reader: Operation) -> list[Read]:
@@ -130,8 +130,8 @@ def _named(proof: Excerpt) -> Finding:
     named = sorted([*others, *swaps], key=lambda each: each.call)
     texts = [*map(told, named)]
     if more := len(proof.swaps) - len(swaps):
-        texts.append(f"and {counted(more, 'earlier swap')}. {NO_PROOF}")
-    reason = f"no order of these operations explains that: {'; '.join(texts)}" if texts else "no write explains that"
+        texts.append(f"This leaves out {counted(more, 'earlier swap')}. {NO_PROOF}")
+    reason = f"no order of these operations explains that: {'. '.join(texts)}" if texts else "no write explains that"
     return Finding("order broken", readers[0].key, (readers[0], *named), reason)
 
 
@@ -141,14 +141,16 @@ def _impossible_values(reads: list[Read]) -> Iterator[Finding]:
             item = origin.rest[: origin.rest.index(END_OF_ITEM) + 1]
             for tail, (write, *_) in proof.sources.appends[proof.sources.pools[key]].writers.items():
                 if item in tail and write is not reader:
-                    reason = f"{describe(write)} appended {shown(tail)} to {shown(key)} in one piece"
+                    reason = f"{describe(write)} appended {shown(tail)} to key {shown(key)} in one piece"
                     yield Finding("fractured read", key, (reader, write), reason)
-            yield Finding("value from nowhere", key, (reader,), f"nobody had committed {shown(item)} to {shown(key)}")
+            yield Finding(
+                "value from nowhere", key, (reader,), f"nobody had committed {shown(item)} to key {shown(key)}"
+            )
         times = Counter(part.text for part in origin.tails)
         for part in (origin.head, *origin.tails):
             writers = [each for each in part.before(reader) if each is not reader]
             if part.text and not writers:
-                reason = f"nobody had committed {shown(part.text)} to {shown(key)}"
+                reason = f"nobody had committed {shown(part.text)} to key {shown(key)}"
                 yield Finding("value from nowhere", key, (reader,), reason)
             if part is not origin.head and len(writers) == 1 < times[part.text]:
                 reason = f"only {describe(writers[0])} wrote {shown(part.text)}"
@@ -202,5 +204,7 @@ def _stale_reads(reads: list[Read]) -> Iterator[Finding]:
     for read in reads:
         for write in read.proof.operations:
             if end(write) < read.reader.call and read.missed(write):
-                reason = f"{describe(write)} had already changed {shown(read.key)}"
+                reason = f"{describe(write)} had already changed key {shown(read.key)}"
+                if read.origin.head.text and read.was_put_before(write):
+                    reason += f", after the last write of {shown(read.origin.head.text)}"
                 yield Finding("stale read", read.key, (read.reader, write), reason)

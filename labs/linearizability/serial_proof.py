@@ -2,7 +2,7 @@
 
 import math
 from bisect import bisect_left
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import islice
 from typing import Final
 
@@ -10,7 +10,7 @@ from labs.linearizability.epochs import end
 from labs.linearizability.explain import unanswered, until
 from labs.linearizability.search import Budget, LimitExceeded
 from labs.linearizability.serial_excerpts import Excerpt, Sources, needs_of
-from labs.linearizability.serial_search import require_order
+from labs.linearizability.serial_search import LOOKS_A_STEP, require_order
 from labs.linearizability.serial_steps import NoOrder, appends_of, reads_of, writes_of
 from labs.traces.history import Operation
 
@@ -44,7 +44,8 @@ def small_proof(sources: Sources, history: Sequence[Operation], near: float, wor
         return max(each.call - near, near - (each.call if each.return_ is None else each.return_), 0), end(each)
 
     def has_order(operations: list[Operation]) -> bool | None:
-        if 2 * len(operations) > work.left:
+        reading = (each for each in operations if id(each) in readers)
+        if 2 * len(operations) > work.left or not _pay_for(sources, reading, work):
             return None
         return _has_order(Excerpt(sources, operations, readers).history(), work) if operations else True
 
@@ -55,7 +56,7 @@ def small_proof(sources: Sources, history: Sequence[Operation], near: float, wor
     while found and len(chosen) < len(nearest):
         chosen = nearest[: 2 * len(chosen) or 1]
         readers = set(map(id, chosen))
-        found = has_order(proof := _with_writers(sources, chosen))
+        found = has_order(proof := _with_writers(sources, chosen)) if _pay_for(sources, chosen, work) else None
     if found is not False:
         return None
     size = len(proof)
@@ -67,6 +68,16 @@ def small_proof(sources: Sources, history: Sequence[Operation], near: float, wor
         if len(proof) > SMALL * size:  # each part that is left has an operation that is needed
             return None
     return Excerpt(sources, proof, readers)
+
+
+def _pay_for(sources: Sources, readers: Iterable[Operation], work: Budget) -> bool:
+    """Count the work of looking at all writers of these reads. Return False as soon as it is too much."""
+    for reader in readers:
+        for key, value in needs_of(reader).items():
+            work.left -= sources.origin(key, value).size / LOOKS_A_STEP
+            if work.left < 0:
+                return False
+    return True
 
 
 def _with_writers(sources: Sources, readers: list[Operation]) -> list[Operation]:

@@ -59,8 +59,13 @@ def literal(value: object) -> str:
         case Members():
             return f"#{{{', '.join(sorted(value))}}}"
         case dict():
-            return f"{{{', '.join(sorted(f'{literal(key)}: {literal(each)}' for key, each in value.items()))}}}"
+            return f"{{{', '.join(sorted(pair(literal(key), literal(each)) for key, each in value.items()))}}}"
     return json.dumps(value, ensure_ascii=False)
+
+
+def pair(key: str, value: str) -> str:
+    """Join the texts of a key and its value. A keyword has a colon already."""
+    return f"{key} {value}" if key.startswith(":") else f"{key}: {value}"
 
 
 def plain(value: object) -> Any:

@@ -30,6 +30,7 @@ HISTORIES = {
     "nil and an empty list": ("", in_turn("ok [:r 1 []] [:r 1 nil] [:r 2 []]", "ok [:append 1 1]")),
     "a register with a list": ("", in_turn("ok [:w 1 [1 2]]", "ok [:r 1 [1 2]]")),
     "no answer, and a late effect": ("", in_turn("info [:r 1 [9]] [:append 1 1]", "ok [:r 1 []]", "ok [:r 1 [1]]")),
+    "a read without nil": ("", "0 invoke txn [[:r 1]]; 0 ok txn [[:r 1 []]]"),
     "an empty transaction": ("", "0 invoke txn []; 0 ok txn []"),
     "1 and 2 are not 12": ("value from nowhere", in_turn("ok [:append 1 1]", "ok [:append 1 2]", "ok [:r 1 [12]]")),
     "its own write missed": ("inconsistent transaction", together("ok [:w 1 6] [:r 1 nil]")),
@@ -88,6 +89,7 @@ def test_other_spellings_of_a_transaction(changes):
         ("0 invoke txn [[:r 1 nil]]; 0 ok txn nil", "line 2: expected a txn to have"),
         ("0 invoke txn [[:w 1 1]]; 0 ok txn [[:w 1 2]]", "line 2: the micro-operations differ"),
         ("0 invoke txn [[:r 1 nil] [:w 1 1]]; 0 ok txn [[:r 1 nil]]", "line 2: the micro-operations differ"),
+        ("0 invoke txn [[:r 1 nil]] :key 2", "Remove :key"),
         (together("ok [:w 1 1] [:append 1 2]"), "has both writes and appends"),
         (in_turn('ok [:append 1 1] [:r 1 "1"]'), "must hold lists"),
     ],
@@ -103,7 +105,7 @@ def test_the_result_shows_the_steps_of_the_file_and_names_the_model(tmp_path, ca
     _, explanation, *_, last = capsys.readouterr().out.splitlines()
     assert explanation == (
         "stale read: Txn(append {1: [3]}; read 1; read 2) by 0 (3 to 4) gave {1: [3], 2: nil},"
-        " but Txn(append {1: [1]}; append {1: [2]}) by 0 (1 to 2) had already changed 1"
+        " but Txn(append {1: [1]}; append {1: [2]}) by 0 (1 to 2) had already changed key 1"
     )
     assert last == STRICT
     judge(tmp_path, text, json=True)
@@ -114,3 +116,19 @@ def test_the_result_shows_the_steps_of_the_file_and_names_the_model(tmp_path, ca
     page = (tmp_path / "page.html").read_text()
     assert STRICT in page
     assert 'class="write marked" id="answer"' in page
+
+
+@pytest.mark.parametrize(("name", "value"), [("aborted read (G1a)", "[1]"), ("intermediate write (G1b)", "1")])
+def test_the_writer_of_a_value_that_was_not_committed_is_named(tmp_path, capsys, name, value):
+    judge(tmp_path, as_edn(HISTORIES[name][1]))
+    printed = capsys.readouterr().out
+    assert f"The transaction on line 1 wrote {value}, but it failed or wrote the key again" in printed
+    assert "--initial" not in printed
+
+
+@pytest.mark.parametrize("outcome", ["fail", "info"])
+def test_a_run_without_any_success_says_so(tmp_path, capsys, outcome):
+    assert judge(tmp_path, as_edn(together(f"{outcome} [:append 1 1]"))) == 0
+    headline, *notes = capsys.readouterr().out.splitlines()
+    assert ": strictly serializable" in headline
+    assert notes == ["No operation has succeeded, so there was nothing to check.", STRICT]

@@ -10,6 +10,7 @@ from labs.linearizability import check, serial_explain, serial_proof
 from labs.linearizability.explain import unanswered, until
 from labs.linearizability.micro_operations import MicroOperation, transaction
 from labs.linearizability.picture import page
+from labs.linearizability.serial_excerpts import Part
 from labs.linearizability.serial_explain import NO_PROOF
 from labs.traces.history import Operation
 from tests.linearizability.all_orders import any_order_fits, execute
@@ -71,14 +72,16 @@ def spoiled_micro_operations(random):
     for now, steps in enumerate(planned):
         call, end = times(random, now)
         end = end if now == spoiled or random.random() < 0.85 else None
-        history.append(transaction(str(now), [MicroOperation(*each) for each in steps], call, end, registers))
+        history.append(
+            transaction(str(now), [MicroOperation(*each) for each in steps], call, end, {*"ab"} - {*registers})
+        )
     return history, history[spoiled]
 
 
 def assert_true(verdict, history):
     """Check what an explanation claims, by trying all orders."""
     shown = set(map(id, verdict.operations))
-    if "Without it" in verdict.explanation:
+    if "without it" in verdict.explanation:
         (answer,) = verdict.operations
         ends = sorted(each.return_ for each in history if each.return_ is not None)
         known = next(part for time in ends if not any_order_fits(part := until(history, time)))
@@ -101,7 +104,7 @@ def test_the_operations_that_are_shown_contradict_each_other(make, effort):
         if not verdict.ok:
             names[verdict.anomaly] += 1
             assert_true(verdict, history)
-            assert "Without it" in verdict.explanation or any(each is spoiled for each in verdict.operations), seed
+            assert "without it" in verdict.explanation or any(each is spoiled for each in verdict.operations), seed
     assert names.total() > 60 * effort
     assert names.keys() >= {"stale read", "fractured read", "value from nowhere", "order broken"}
 
@@ -168,7 +171,7 @@ def test_a_lost_append_is_found_among_many_transactions():
     history = [*list_appends(Random(1), 10, 3000)]
     assert check(history, step_limit=3000).ok
     read = next(each for each in history[2000:] if each.reads and not each.appends and each.return_)
-    lost = transaction("lost", [MicroOperation("append", read.key, -1)], read.call - 2, read.call - 1, ())
+    lost = transaction("lost", [MicroOperation("append", read.key, -1)], read.call - 2, read.call - 1, [read.key])
     verdict = check([*history, lost])
     assert verdict.anomaly == "stale read"
     assert verdict.operations[1:] == (lost,)
@@ -180,3 +183,16 @@ def test_a_read_of_thousands_of_keys_is_explained():
 
     old, new = ({str(key): value for key in range(3000)} for value in ("old", "new"))
     assert check([txn(0, writes=old), txn(2, writes=new), txn(4, reads=old)]).anomaly == "stale read"
+
+
+def test_looking_at_the_writers_of_repeated_items_counts_as_work(monkeypatch):
+    items, history = [], []
+    for now in range(300):
+        items.append(now % 5)
+        history.append(transaction("a", [MicroOperation("append", "k", items[-1])], 4 * now, 4 * now + 1, "k"))
+        seen = items[: len(items) // 2] if now == 250 else items
+        history.append(transaction("b", [MicroOperation("read", "k", seen)], 4 * now + 2, 4 * now + 3, "k"))
+    looks, before = [], Part.before
+    monkeypatch.setattr(Part, "before", lambda part, reader: looks.append(len(part.writers)) or before(part, reader))
+    assert check(history).operations[0] is history[501]
+    assert sum(looks) < 100 * serial_explain.SPARE_WORK * 2

@@ -201,6 +201,23 @@ def test_only_the_values_of_a_log_must_be_utf_8():
         read(log.replace(b"nil caf", b":caf"))
 
 
+@pytest.mark.parametrize("damaged", [b"1\xff:ok\t:read\t2", b"1\tok\t:read\t2", b"1, :ok, :read, 2", b"1\n:ok :read 2"])
+def test_a_damaged_last_event_is_not_skipped(damaged):
+    with pytest.raises(BadLine, match="looks like an event"):
+        read(b"1\t:invoke\t:read\tnil\n" + damaged)
+
+
+@pytest.mark.parametrize("end", [b"\x85", b"\0"])
+def test_a_comment_does_not_swallow_the_file(end):
+    with pytest.raises(BadLine):
+        read(as_edn(STALE).encode().replace(b"\n", b" ; more" + end))
+
+
+def test_a_log_without_events_is_not_taken_for_json(tmp_path):
+    with pytest.raises(BadUsage, match="has no operations"):
+        judge(tmp_path, "INFO jepsen.core - Running test")
+
+
 def test_a_log_that_goes_on_in_utf_16_is_refused():
     first, last = TEXTS[0].rsplit("\n", 1)
     with pytest.raises(BadLine, match="line 6 looks like an event"):

@@ -32,6 +32,8 @@ def txn(**fields):
         (as_edn("0 invoke read nil; 0 ok read :none"), ":none", ":none"),
         (as_edn("0 invoke read nil; 0 ok read 1.0"), "1.0", "1.0"),
         (as_edn('0 invoke read nil; 0 ok read "two words"'), "two words", '"two words"'),
+        (as_edn("0 invoke read nil; 0 ok read {:n 0}"), "{:n 0}", "{:n 0}"),
+        (as_edn("0 invoke txn [[:r :x nil]]; 0 ok txn [[:r :x [0 0]]]"), "[0, 0]", "[0, 0]"),
         (in_turn(get("0")), '"0"', '"0"'),
         (in_turn(get({"a": [1]})), '{"a":[1]}', '{"a": [1]}'),
         (in_turn(put("1;", op="append"), put("2;", op="append"), get("start1;2;")), "start", '"start"'),
@@ -45,12 +47,16 @@ def test_the_hint_names_the_initial_value_that_makes_a_history_correct(run, text
     assert run(text, initial=typed)[0] == 0
 
 
-@pytest.mark.parametrize(
-    "text", [in_turn(get(0), get(1)), in_turn(put(1), get(0)), in_turn(get(None), get(0, key="other"))]
-)
+@pytest.mark.parametrize("text", [in_turn(put(1), get(0)), in_turn(get(None), get(0, key="other"))])
 def test_there_is_no_hint_if_no_initial_value_helps(run, text):
     status, printed = run(text)
     assert (status, "--initial" in printed) == (1, False)
+
+
+def test_a_history_with_another_mistake_gets_the_hint_too(run):
+    text = in_turn(get(0), put(1), get(0))
+    assert "If each key starts as 0, pass this value with --initial, and check again." in run(text)[1]
+    assert "If each key" not in run(text, initial="0")[1]
 
 
 def test_a_wrong_initial_value_is_pointed_out(run):
