@@ -67,7 +67,7 @@ class Event(NamedTuple):
 
 def is_json_event(fields: object) -> bool:
     """Return whether a JSON value is an event of Jepsen, and not an operation in our own format."""
-    return isinstance(fields, dict) and "op" not in fields and "type" in fields and ("f" in fields or "value" in fields)
+    return isinstance(fields, dict) and "op" not in fields and _keyword(str(fields.get("type"))) in TYPES
 
 
 def from_json(fields: object) -> object:
@@ -77,8 +77,12 @@ def from_json(fields: object) -> object:
     event = {f":{name}": value for name, value in fields.items()}
     for name in (":type", ":f", ":process"):
         if isinstance(word := event.get(name), str) and (name != ":process" or word == "nemesis"):
-            event[name] = Name(":" + word.removeprefix(":"))
+            event[name] = _keyword(word)
     return event
+
+
+def _keyword(word: str) -> Name:
+    return Name(":" + word.removeprefix(":"))
 
 
 def read(entries: Iterable[tuple[int, Any]]) -> Recording:

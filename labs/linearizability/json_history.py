@@ -24,6 +24,8 @@ from labs.linearizability.values import encoded
 from labs.traces.history import Operation, OperationKind
 
 KINDS: Final = ("get", "put", "append", "delete", "cas", "txn", "swap")
+SHORTEST: Final = 60
+"""An operation has at least about this many bytes."""
 TO_SHOW: Final = 60
 """Longer values are cut after this many characters in an error message."""
 
@@ -99,7 +101,8 @@ def read_array(data: bytes) -> Recording:
 
 def _reserve(data: bytes, for_each_object: int) -> None:
     """Raise `MemoryError` unless there is room for the decoded data. Without room, msgspec may crash the process."""
-    bytes(len(data) + for_each_object * data.count(b"{"))  # this only asks for the memory, and does not touch it
+    objects = min(data.count(b"{"), len(data) // SHORTEST)  # strings may have braces, too
+    bytes(len(data) + for_each_object * objects)  # this only asks for the memory, and does not touch it
 
 
 def _decoded(text: bytes) -> Any:

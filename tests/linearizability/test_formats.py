@@ -249,6 +249,7 @@ REFUSED = {
     "line 2: the key or the value differs": as_edn("0 invoke write 1; 0 ok write true"),
     "a map has a key twice": as_edn("0 invoke write {1.5M 1, 1.50M 2}"),
     "cannot check the .* workload": "{:process 0, :type :invoke, :f {}}",
+    'expected "op"': in_turn({"type": "put", "value": 1}),
     "which nobody wrote": in_turn(get(False)),
     "needs its value": in_turn(get(None, value="a")),
     "does not go with": in_turn(put("a", writes={"l": "b"})),
