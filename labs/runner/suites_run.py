@@ -62,7 +62,7 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
             console, heading, expected, report, total, simplify, table, out_of_100, options.seeds_by_time
         )
         reporter.animated &= not prompt
-        code = pytest.main([*_arguments(options, files, workers), *prompt], plugins=[reporter])
+        code = _pytest([*_arguments(options, files, workers), *prompt], reporter)
         if options.coverage:
             reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)
     results = reporter.results()
@@ -72,6 +72,12 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     if reporter.interrupted:
         return INTERRUPTED
     return FAILED if reporter.problems else _status(results, code)
+
+
+def _pytest(arguments: list[str], plugin: object) -> int:
+    """Run pytest without the user's usual options. With `-x`, for example, the first failure would end a grading."""
+    os.environ.pop("PYTEST_ADDOPTS", None)
+    return pytest.main(arguments, plugins=[plugin])
 
 
 def _build_ahead(options: TestOptions, suites: list[Suite]) -> None:
@@ -333,7 +339,7 @@ def _list(options: TestOptions, files: list[str]) -> dict[str, Attempt]:
     """Return the selected tests by id. Raises `BadUsage` if there are none, or if pytest cannot read them."""
     listing = _Listing()
     with redirect_stderr(StringIO()) as said:
-        code = pytest.main([*_arguments(options, files, _Workers(0, 1)), "--collect-only"], plugins=[listing])
+        code = _pytest([*_arguments(options, files, _Workers(0, 1)), "--collect-only"], listing)
     if listing.errors:  # in this case, pytest also reports an interruption
         raise BadUsage("these tests have an error:\n" + "\n".join(listing.errors))
     if listing.interrupted:

@@ -46,7 +46,8 @@ def graded(tmp_path_factory: pytest.TempPathFactory) -> Path:
         "id,name,path,Lab 1\nalice,Alice,alice,\nbob,Bob,bob,\ncarol,=1+1,carol,\n"
         f'dave,"{EVIL.replace(chr(34), chr(34) * 2)}",dave,\nerin,Erin,erin.tar.gz,\nfrank,Frank,,\n'
     )
-    done = lab("grade", "--roster", folder / "class.csv", "--out", folder / "out", *QUICK, status=0)
+    words = "--roster", folder / "class.csv", "--out", folder / "out", *QUICK
+    done = lab("grade", *words, status=0, PYTEST_ADDOPTS="-k of_another_project")  # it must have no effect
     assert "6 submissions, 3 tests: 0 to 6 of 6 points" in done.stdout
     return folder / "out"
 
