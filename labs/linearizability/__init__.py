@@ -44,6 +44,7 @@ from labs.linearizability.deciding import Undecided, decide
 from labs.linearizability.explain import explain, order_before
 from labs.linearizability.search import Budget, LimitExceeded
 from labs.linearizability.values import shown
+from labs.support.garbage import no_collection
 from labs.traces.history import Operation
 
 STEP_LIMIT: Final = 2_000_000
@@ -86,21 +87,9 @@ def check(operations: Iterable[Operation], step_limit: float = STEP_LIMIT) -> Ve
     An operation without a return may have taken effect at any time after its call, or never. Events with the same
     time count as concurrent.
     """
-    with no_collections():
+    with no_collection():  # a check makes many objects but no cycles, so collections would only cost time
         _, explained = check_lazily(list(operations), step_limit, is_thorough=True)
         return explained()
-
-
-@contextmanager
-def no_collections() -> Iterator[None]:
-    """Pause the garbage collector. A check makes many objects but no cycles, so collections would only cost time."""
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_enabled:
-            gc.enable()
 
 
 def check_lazily(operations: list[Operation], step_limit: float, is_thorough: bool) -> LazyVerdict:

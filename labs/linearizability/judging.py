@@ -13,11 +13,12 @@ from typing import Any, Final
 import msgspec
 
 from labs.course import Course
-from labs.linearizability import Verdict, check, check_lazily, initial, legal_prefix, no_collections
+from labs.linearizability import Verdict, check, check_lazily, initial, legal_prefix
 from labs.linearizability.file_result import VERSION, FileResult, facts
 from labs.linearizability.reading import load
 from labs.linearizability.recording import LARGEST, BadLine, Recording
 from labs.linearizability.values import bare
+from labs.support.garbage import no_collection
 from labs.support.paths import short
 from labs.support.text import counted, visible
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
@@ -89,7 +90,7 @@ def _check_options(files: Sequence[Path], options: Options) -> None:
 
 def _within_memory(file: Path, options: Options) -> FileResult:
     """Like `_judge_file`, but raise `BadUsage` if the memory is not enough."""
-    with contextlib.suppress(MemoryError), no_collections():
+    with contextlib.suppress(MemoryError), no_collection():
         return _judge_file(file, options)
     # Only now is the memory free again: the exception kept all variables of the check alive.
     advice = "Split the history by key, limit the search with --steps N, or allow more memory"

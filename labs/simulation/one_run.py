@@ -2,8 +2,8 @@
 
 import gc
 import traceback
-from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 from time import perf_counter
 from typing import Any, Final, Literal
@@ -23,6 +23,7 @@ from labs.simulation.digest import Digest
 from labs.simulation.errors import Deadlock, ForgottenAwait, NotSimulated, Runaway, SimulationError, TimeLimit
 from labs.simulation.event_loop import SimLoop
 from labs.simulation.sim_cluster import SimCluster
+from labs.support.garbage import no_collection
 from labs.traces import saved_calls
 from labs.traces.events import FILE, Header
 from labs.traces.history import Operation
@@ -136,7 +137,8 @@ def run(
     forgotten = False
     output: list[str] = []
     loop.on_error = _Errors(loop, output)
-    with _no_collection(), guard.active(loop, output.append, note_origins):
+    # A collection would run `finally` blocks of killed processes, at unpredictable times.
+    with no_collection(), guard.active(loop, output.append, note_origins):
         cluster = SimCluster(package, seed, loop, checksum, folder, patience, stage.recorder)
         cluster.rules = rules or cluster.rules
         if note_choices or schedule is not None:
@@ -209,18 +211,6 @@ _SHARED: Final = (
     "changed during the run: {}\nIn a simulation all servers share the variables of modules and classes, but each real"
     " process has its own. Keep this state in an object that the role creates."
 )
-
-
-@contextmanager
-def _no_collection() -> Iterator[None]:
-    """Turn garbage collection off. It would run `finally` blocks of killed processes, at unpredictable times."""
-    was_on = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_on:
-            gc.enable()
 
 
 async def _checked(test: Test, cluster: SimCluster, outcome: Outcome) -> None:
