@@ -33,10 +33,8 @@ The search gives up after a number of steps, not after a time, so a history has 
 it gives up, the verdict is "inconclusive", never "passed".
 """
 
-import gc
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final
 

@@ -48,6 +48,10 @@ HISTORIES = {
     ),
     "write skew (G2)": ("write skew", together("ok [:append 1 1] [:r 2 []]", "ok [:append 2 1] [:r 1 []]")),
     "lost update": ("lost update", together("ok [:r 1 nil] [:w 1 1]", "ok [:r 1 nil] [:w 1 2]")),
+    "an append after another list than it read": (
+        "order broken",
+        together("info [:append 1 1]", "ok [:r 1 []] [:append 1 2]", "ok [:r 1 [1 2]]"),
+    ),
     "duplicate": ("applied twice", together("ok [:append 1 1]", "ok [:r 1 [1 1]]")),
     "two orders": (
         "order broken",

@@ -67,6 +67,16 @@ def test_the_verdict_is_that_of_trying_all_orders(effort):
 
 BOTH = txn(0, 1, writes={"a": "1", "b": "2"})
 ANOMALIES = [
+    # The value of "a" is older than the last write to "a", but it is right: the swap has brought it.
+    (
+        "order broken",
+        [
+            BOTH,
+            txn(2, 3, writes={"a": "3"}),
+            Operation("ck", "swap", "a", "b", None, 4, 5),
+            txn(6, 7, {"a": "2", "b": "1"}),
+        ],
+    ),
     ("fractured read", [txn(0, None, writes={"a": "1", "b": "2"}), txn(2, 3, {"a": "1", "b": ""})]),
     ("fractured read", [BOTH, txn(1, 2, writes={"a": "3", "b": "4"}), txn(3, 4, {"a": "1", "b": "4"})]),
     ("fractured read", [BOTH, Operation("ck", "swap", "a", "b", None, 2, 5), txn(3, 4, {"a": "2", "b": "2"})]),
