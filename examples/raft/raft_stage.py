@@ -23,7 +23,7 @@ from raft_messages import (
     Vote,
 )
 
-from labs.testing import ANSWER_WITHIN, Cluster, DiskFaults, Remains
+from labs.testing import ANSWER_WITHIN, Cluster, DiskFaults, Remains, expect_equal
 
 REAL: Final = "s1"
 GAP: Final = 10
@@ -31,6 +31,7 @@ GAP: Final = 10
 MOMENT: Final = 0.4
 """Seconds for which a test waits to see that a message has no wrong effect."""
 FORGETFUL: Final = DiskFaults(loses_unsynced=True)
+SLOW: Final = DiskFaults(delay=0.05, loses_unsynced=True)
 
 
 @dataclass(slots=True)
@@ -72,6 +73,16 @@ class Stage:
         """Return the state of the real peer."""
         await self.group.look()
         return await self.group.state(REAL)
+
+    async def expect_log(self, commands: str, hint: str) -> None:
+        """Check the commands in the real peer's log."""
+        expect_equal(f"the log of {REAL}", commands_of((await self.state()).log), [*commands], hint)
+
+    async def crash(self) -> None:
+        """Kill the real peer at once, and restart it with a disk that is fast again."""
+        await self.cluster.kill(REAL)
+        self.cluster.disturb_disk(REAL, FORGETFUL)
+        await self.group.restart(REAL)
 
     async def new_term(self) -> int:
         """Move to a term that the real peer has not seen."""
@@ -235,7 +246,5 @@ async def die_while_saving(it: Stage, change: Callable[[int], Coroutine[Any, Any
         await cluster.sleep(0.01)  # it makes all changes that come before this sync
         cluster.cancel(changing)
         disk.keep_only(remains)
-        await cluster.kill(REAL)
-        cluster.disturb_disk(REAL, FORGETFUL)
-        await it.group.restart(REAL)
+        await it.crash()
         yield f"after {synced} syncs, and of later changes, the disk kept: {remains}"

@@ -161,11 +161,6 @@ async def test_long_wrong_logs(cluster: Cluster) -> None:
 # --- a follower among puppets ----------------------------------------------------------------------------------------
 
 
-async def expect_log(it: Stage, commands: str, hint: str) -> None:
-    """Check the commands in the real peer's log."""
-    expect_equal(f"the log of {REAL}", commands_of((await it.state()).log), [*commands], hint)
-
-
 @graded(part="B", points=2, within=60.0, rules="B2")
 async def test_logs_are_compared(cluster: Cluster) -> None:
     """A follower refuses whatever does not continue its log.
@@ -201,10 +196,10 @@ async def test_late_request(cluster: Cluster) -> None:
         await it.give(entries(1, "abcd"))
         for late in entries(1, "b"), []:
             assert (await it.append((1, 1), late)).success, f"{REAL} refused a request that matches its log (§5.3)"
-            await expect_log(it, "abcd", "only a conflict removes entries (Figure 2, AppendEntries, step 3)")
+            await it.expect_log("abcd", "only a conflict removes entries (Figure 2, AppendEntries, step 3)")
         await it.new_term()
         await it.append((1, 1), [Entry(1, "b"), Entry(2, "x")])
-        await expect_log(it, "abx", "a conflict removes the entry and all after it (Figure 2, AppendEntries, step 3)")
+        await it.expect_log("abx", "a conflict removes the entry and all after it (Figure 2, AppendEntries, step 3)")
 
 
 @graded(part="B", points=2, within=60.0, rules="B3")

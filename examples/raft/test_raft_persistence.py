@@ -4,12 +4,11 @@ import asyncio
 
 from raft_helpers import Group, peers
 from raft_messages import AppendEntries, Entry, RequestVote
-from raft_stage import FORGETFUL, MOMENT, REAL, commands_of, die_while_saving, entries, stage
+from raft_stage import MOMENT, REAL, SLOW, commands_of, die_while_saving, entries, stage
 
 from labs.testing import EVIL, UNRELIABLE, Cluster, DiskFaults, Faults, Storm, expect_equal, graded
 
 SUITE = "raft"
-SLOW = DiskFaults(delay=0.05, loses_unsynced=True)
 
 
 # --- real peers ------------------------------------------------------------------------------------------------------
@@ -190,7 +189,7 @@ async def test_acknowledged_entries_survive(cluster: Cluster) -> None:
         await it.give(entries(1, "ab"))
         await it.group.restart(REAL)
         hint = "they were acknowledged before the restart (Figure 2, State)"
-        expect_equal(f"the log of {REAL}", commands_of((await it.state()).log), ["a", "b"], hint)
+        await it.expect_log("ab", hint)
         await it.new_term()
         await it.append((1, 1))
         cluster.disturb_disk(REAL, SLOW)
@@ -199,14 +198,14 @@ async def test_acknowledged_entries_survive(cluster: Cluster) -> None:
         cluster.cancel(*copies)
         await cluster.kill(REAL)
         await it.group.restart(REAL)
-        expect_equal(f"the log of {REAL}", commands_of((await it.state()).log), ["a", "x"], hint)
+        await it.expect_log("ax", hint)
         await it.append((2, 2))
         first = cluster.spawn(it.append((2, 2), entries(2, "y")))
         await cluster.sleep(SLOW.delay / 2)
         await it.append((2, 2), entries(2, "yz"))
         await first
         await it.group.restart(REAL)
-        expect_equal(f"the log of {REAL}", commands_of((await it.state()).log), [*"axyz"], hint)
+        await it.expect_log("axyz", hint)
 
 
 @graded(part="C", points=1, within=60.0, rules="C1")
@@ -219,9 +218,7 @@ async def test_candidate_saves_before_it_asks(cluster: Cluster) -> None:
         await it.append((0, 0))
         cluster.disturb_disk(REAL, SLOW)
         asked = await it.wait_for(lambda call: call.request.term > it.term, "an election (§5.2)", "p2")
-        await cluster.kill(REAL)
-        cluster.disturb_disk(REAL, FORGETFUL)
-        await it.group.restart(REAL)
+        await it.crash()
         term = asked.request.term
         assert not (await it.ask_vote(term, "p3")).granted, (
             f"{REAL} was a candidate in term {term}, restarted, and voted for p3 in that term (Figure 2, State)"
@@ -245,9 +242,7 @@ async def test_leader_saves_before_it_counts_itself(cluster: Cluster) -> None:
         await cluster.sleep(0.15)
         await it.submit("c")
         await it.follow("p2", log, lambda: "c" in it.group.watch.commands.values(), f'{REAL} to commit "c" (§5.3)')
-        await cluster.kill(REAL)
-        cluster.disturb_disk(REAL, FORGETFUL)
-        await it.group.restart(REAL)
+        await it.crash()
         assert "c" in commands_of((await it.state()).log), (
             f'{REAL} applied "c" and restarted. Now only p2 has it, which is no majority (Figure 2, State)'
         )

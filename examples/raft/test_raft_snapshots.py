@@ -2,9 +2,9 @@
 
 from raft_helpers import Group, peers
 from raft_messages import Entry, InstallSnapshot
-from raft_stage import MOMENT, REAL, Call, Stage, commands_of, die_while_saving, entries, stage
+from raft_stage import MOMENT, REAL, SLOW, Call, Stage, commands_of, die_while_saving, entries, stage
 
-from labs.testing import NONE, UNRELIABLE, Cluster, DiskFaults, Faults, expect_equal, graded, random_text
+from labs.testing import NONE, UNRELIABLE, Cluster, Faults, expect_equal, graded, random_text
 
 SUITE = "raft"
 EVERY = 10
@@ -205,7 +205,7 @@ async def test_death_while_saving_a_snapshot(cluster: Cluster) -> None:
     """
     async with stage(cluster, disk=True) as it:
         await it.append((0, 0))
-        cluster.disturb_disk(REAL, DiskFaults(delay=0.05, loses_unsynced=True))
+        cluster.disturb_disk(REAL, SLOW)
         await it.install(10, 1, "up to 10")
         await it.group.restart(REAL)
         await expect_after_snapshot(it, 10, "", "it was acknowledged before the restart (Figure 13, step 5)")

@@ -126,10 +126,15 @@ def legal_order(history: Iterable[Operation]) -> list[Operation]:
     blocks: list[Epoch | Operation] = [*divided.epochs, *divided.unseen]
     for block in blocks:
         operations = _operations(block)
-        first_return, last_call = min(map(end, operations)), max(map(_call, operations))
+        first_return, last_call = min(map(end, operations)), max(map(called, operations))
         order.append((min(first_return, last_call), first_return < last_call, operations))
     order.sort(key=lambda each: each[:2])
     return [operation for *_, operations in order for operation in operations if operation is not START]
+
+
+def called(operation: Operation) -> float:
+    """Return the time when the operation was called."""
+    return operation.call
 
 
 def end(operation: Operation) -> float:
@@ -267,7 +272,7 @@ def _sorted_out(history: Iterable[Operation]) -> tuple[list[Operation], _Tokens,
     puts = [each for each in operations["put"] if each.value]
     appends = [each for each in operations["append"] if each.value]
     if len(puts) < len(operations["put"]):
-        first_write = min(map(_call, puts + appends), default=math.inf)  # the key was empty until then
+        first_write = min(map(called, puts + appends), default=math.inf)  # the key was empty until then
         puts += [each for each in operations["put"] if not each.value and end(each) >= first_write]
     return gets, _Tokens(puts), _Tokens(appends)
 
@@ -460,7 +465,7 @@ def _crossing(one: Block, other: Block) -> Flaw:
                     return _in_the_middle(outer, each)
     these, those = _operations(one[2]), _operations(other[2])
     first, third = min(these, key=end), min(those, key=end)
-    second, fourth = max(those, key=_call), max(these, key=_call)
+    second, fourth = max(those, key=called), max(these, key=called)
     involved = [first, second, third, fourth]
     for (*_, block), operations in ((one, (first, fourth)), (other, (second, third))):
         if isinstance(block, Epoch):
@@ -498,7 +503,3 @@ def _operations(block: Epoch | Operation) -> list[Operation]:
 def _gave(get: Operation, contradicted: Operation) -> str:
     came, _ = contrast(get.result or "", contradicted.result or "")
     return f"{describe(get)} had given {came}"
-
-
-def _call(operation: Operation) -> float:
-    return operation.call

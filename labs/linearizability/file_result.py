@@ -12,7 +12,7 @@ from labs.linearizability.initial import Guess
 from labs.linearizability.phrases import describe
 from labs.linearizability.recording import Recording
 from labs.linearizability.serial_steps import reads_of
-from labs.linearizability.values import END_OF_ITEM, bare, plain, shown
+from labs.linearizability.values import bare, is_list, plain, shown
 from labs.support.text import counted, shown_part, visible
 from labs.traces.history import Operation
 
@@ -60,9 +60,9 @@ class FileResult:
 
     def notes(self) -> Iterator[str]:
         """Yield hints, and the limits of the verdict."""
-        if undone := self._undone():
+        if undone := self.undone():
             yield undone
-        elif self.guess:
+        if self.guess:
             start = f"as {shown(self.guess.value)}" if self.guess.value else "empty"
             advice = "pass this value with --initial" if self.guess.value else "leave out --initial"
             if self.guess.fits:
@@ -95,12 +95,12 @@ class FileResult:
             "seconds": round(self.seconds, 3),
         }
 
-    def _undone(self) -> str:
-        """Name the transaction that wrote a value from nowhere, but did not commit it."""
+    def undone(self) -> str:
+        """Name the transaction that wrote a value from nowhere, but did not commit it. Otherwise return ""."""
         if self.verdict.anomaly == "value from nowhere":
             read = reads_of(self.verdict.operations[0]).get(self.verdict.key or "", "")
             for (key, value), line in self.recording.undone.items():
-                if key == self.verdict.key and (value in read if value.endswith(END_OF_ITEM) else value == read):
+                if key == self.verdict.key and (value in read if is_list(value) else value == read):
                     return f"The transaction on line {line} wrote {shown(value)}, but it failed or wrote the key again."
         return ""
 

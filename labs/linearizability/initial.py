@@ -13,7 +13,7 @@ from labs.linearizability.epochs import end
 from labs.linearizability.recording import BadLine
 from labs.linearizability.serial_excerpts import Sources, needs_of
 from labs.linearizability.serial_steps import appends_of, writes_of
-from labs.linearizability.values import END_OF_ITEM, OPEN, Name, encoded, shown
+from labs.linearizability.values import OPEN, Name, encoded, is_list, shown
 from labs.traces.history import Operation
 
 CLIENT: Final = "--initial"
@@ -43,7 +43,7 @@ def starting_with(value: str, operations: Sequence[Operation]) -> list[Operation
     if not value or not operations:
         return [*operations]
     for key, tail in (append for each in operations for append in appends_of(each).items()):
-        if tail.endswith(END_OF_ITEM) or value.startswith(OPEN):
+        if is_list(tail) or value.startswith(OPEN):
             raise BadLine(f"key {shown(key)} has appends, so it cannot start as {shown(value)}. Leave out --initial")
     first = min(each.call for each in operations)
     time = first - 1 if first - 1 < first else math.nextafter(first, -math.inf)
@@ -66,7 +66,7 @@ def guess(operations: Sequence[Operation], tried: str, step_limit: float) -> Gue
     """
     reads = [*_early_reads(operations)]
     tails = {tail for each in operations for tail in appends_of(each).values()}
-    if any(text.endswith(END_OF_ITEM) for text in (*tails, *(value for _, _, value in reads))):
+    if any(is_list(text) for text in (*tails, *(value for _, _, value in reads))):
         return None  # lists always start empty
     sources = Sources(operations)
     unwritten = (value for each, key, value in reads if not any(sources.origin(key, value).head.before(each)))

@@ -116,13 +116,12 @@ def _judge_file(file: Path, options: Options) -> FileResult:
         ok, explained = check_lazily(operations, steps, is_thorough)
     result = FileResult(file, recording, Verdict(ok), time.perf_counter() - began)
     tell([result.headline()])
-    is_explained = ok is False and not options.verdict_only
-    with _patience_asked(EXPLAINING):
-        if is_explained or ok is None:
+    if ok is None or (ok is False and not options.verdict_only):
+        with _patience_asked(EXPLAINING):
             result.verdict = explained()
             tell(result.details())
-        if is_explained:
-            result.guess = initial.guess(recording.operations, start, steps)
+            if ok is False and not result.undone():
+                result.guess = initial.guess(recording.operations, start, steps)
     tell(result.notes())
     if result.verdict.operations and is_thorough:
         result.prefix = legal_prefix(operations, result.verdict)

@@ -7,7 +7,7 @@ from typing import Final
 from labs.linearizability import edn, jepsen, jepsen_log, json_history
 from labs.linearizability.micro_operations import Transaction
 from labs.linearizability.recording import LARGEST_PARSED, BadLine, Recording
-from labs.linearizability.values import END_OF_ITEM, OPEN, shown
+from labs.linearizability.values import OPEN, is_list, shown
 from labs.traces.history import Operation
 
 EDN: Final = re.compile(rb"(?:\s|;.*+)*+[\[(]?(?:\s|;.*+)*+(#[\w.]+\s*)?\{\s*:")
@@ -67,6 +67,6 @@ def _check_appends(recording: Recording) -> None:
     for line, each in zip(recording.lines, recording.operations, strict=True):
         written = [] if each.op == "swap" else [(each.key, each.value), (each.key, each.result)]
         for key, value in (*written, *(each.reads or {}).items(), *(each.writes or {}).items()):
-            if value and (value.startswith(OPEN) if key in strings else key in lists and value[-1] != END_OF_ITEM):
+            if value and (value.startswith(OPEN) if key in strings else key in lists and not is_list(value)):
                 kind = "strings" if key in strings else "lists"
                 raise BadLine(f"line {line}: key {shown(key)} has appends, so it must hold {kind}; got {shown(value)}")

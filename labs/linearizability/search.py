@@ -128,7 +128,7 @@ class Search:
         self.answers_left = sum(each.op in ("get", "cas") and each.return_ is not None for each in self.operations)
         self.twins = _twins(self.operations, self.returns)
         """For each write, the number of an equal write that the search places first (see `_twins`), or -1."""
-        self.is_register = not any(each.op == "append" or _has_failed(each) for each in self.operations)
+        self.is_register = not any(each.op == "append" or is_failed_cas(each) for each in self.operations)
         """Whether each operation needs either one certain value, or none at all."""
         self.is_left = [True] * len(self.operations)
         self.end = 0
@@ -323,7 +323,8 @@ def _secret_prime() -> int:
             return number
 
 
-def _has_failed(operation: Operation) -> bool:
+def is_failed_cas(operation: Operation) -> bool:
+    """Return whether this is a cas that found another value, and so wrote nothing."""
     return operation.op == "cas" and operation.result == "no"
 
 
@@ -336,7 +337,7 @@ def _that_matter(operations: list[Operation], results: set[str]) -> list[Operati
     cas fail.
     """
     told = results | {each.expected or "" for each in operations if each.op == "cas" and each.result == "yes"}
-    anything = any(map(_has_failed, operations))
+    anything = any(map(is_failed_cas, operations))
     pending = [each for each in operations if each.return_ is None and each.op != "get"]
     chosen = {id(each) for each in operations if each.return_ is not None}
     while pending:

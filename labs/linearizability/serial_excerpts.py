@@ -17,7 +17,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from labs.linearizability.epochs import Ambiguous, cut, end
+from labs.linearizability.epochs import Ambiguous, called, cut, end
+from labs.linearizability.search import is_failed_cas
 from labs.linearizability.serial_steps import Pool, appends_of, pools_of, reads_of, writes_of
 from labs.traces.history import Operation
 
@@ -70,9 +71,8 @@ class Sources:
         self.appends: defaultdict[Pool, Writes] = defaultdict(Writes)
         self.swaps: defaultdict[Pool, list[Operation]] = defaultdict(list)
         self._origins: dict[tuple[str, str], Origin] = {}
-        for each in sorted(history, key=_call):
-            may_write = each.op == "cas" and each.result != "no"
-            for key, value in ({each.key: each.value or ""} if may_write else writes_of(each)).items():
+        for each in sorted(history, key=called):
+            for key, value in ({each.key: each.value or ""} if _may_match(each) else writes_of(each)).items():
                 self.puts[self.pools[key]].writers[value].append(each)
             for key, value in appends_of(each).items():
                 self.appends[self.pools[key]].writers[value].append(each)
@@ -97,21 +97,30 @@ def _origin(value: str, puts: Writes, appends: Writes) -> Origin:
     except Ambiguous:
         writers = [each for size in (0, *puts.lengths) for each in puts.writers.get(value[:size], ())]
         writers += [each for text, same in appends.writers.items() if text in value for each in same]
-        return Origin(Part(value, sorted(writers, key=_call)), [], is_ambiguous=True)
+        return Origin(Part(value, sorted(writers, key=called)), [], is_ambiguous=True)
     if ends[-1] < len(value):
         return Origin(Part(value, ()), [], value[ends[-1] :])
     tails = [Part(value[begin:finish], appends.writers[value[begin:finish]]) for begin, finish in pairwise(ends)]
     return Origin(Part(value[: ends[0]], puts.writers.get(value[: ends[0]], ())), tails)
 
 
-def _call(operation: Operation) -> float:
-    return operation.call
-
-
 def needs_of(operation: Operation) -> dict[str, str]:
     """Return the values that an operation must have found, if it took effect."""
-    is_comparison = operation.op == "cas" and operation.result != "no"
-    return {operation.key: operation.expected or ""} if is_comparison else reads_of(operation)
+    return {operation.key: operation.expected or ""} if _may_match(operation) else reads_of(operation)
+
+
+def _may_match(operation: Operation) -> bool:
+    return operation.op == "cas" and not is_failed_cas(operation)
+
+
+def has_found_something(operation: Operation) -> bool:
+    """Return whether an operation has an answer that depends on the values of its keys."""
+    return bool(reads_of(operation) or (operation.op == "cas" and operation.result))
+
+
+def last_seen(operation: Operation) -> float:
+    """Return the time of the answer, or that of the call if there is none."""
+    return operation.call if operation.return_ is None else operation.return_
 
 
 class Excerpt:
@@ -122,11 +131,11 @@ class Excerpt:
         self.readers = readers
         self.operations = operations
         self._ids = set(map(id, operations))
-        first = min(map(_call, operations))
-        last = max(each.call if each.return_ is None else each.return_ for each in operations)
+        first = min(map(called, operations))
+        last = max(map(last_seen, operations))
         pools = dict.fromkeys(sources.pools[key] for each in operations for key in each.all_keys)
         swaps = [each for pool in pools for each in sources.swaps[pool] if first <= end(each) and each.call <= last]
-        self.swaps = sorted(swaps, key=_call)
+        self.swaps = sorted(swaps, key=called)
         """The swaps that may have moved the values of these operations."""
 
     @cached_property
@@ -158,7 +167,7 @@ class Excerpt:
         return text
 
     def _reduced(self, each: Operation) -> Operation | None:
-        if each.op == "cas" and each.result == "no":
+        if is_failed_cas(each):
             writes = (write for write in self.sources.all_of(each.key) if write.call <= end(each))
             return each if all(write in self for write in writes) else None  # any of them may have made it fail
         needs = {key: self.own_part(each, key, value) for key, value in needs_of(each).items()}

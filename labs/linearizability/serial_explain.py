@@ -9,10 +9,10 @@ from labs.linearizability.epochs import end
 from labs.linearizability.micro_operations import Transaction
 from labs.linearizability.phrases import describe, told
 from labs.linearizability.search import Budget
-from labs.linearizability.serial_excerpts import Excerpt, Origin, Sources
+from labs.linearizability.serial_excerpts import Excerpt, Origin, Sources, has_found_something
 from labs.linearizability.serial_proof import SMALL, first_wrong_answer, small_proof
 from labs.linearizability.serial_steps import appends_of, reads_of, writes_of
-from labs.linearizability.values import END_OF_ITEM, shown
+from labs.linearizability.values import END_OF_ITEM, is_list, shown
 from labs.support.text import counted
 from labs.traces.history import Operation
 
@@ -117,7 +117,7 @@ def _others(reads: list[Read]) -> list[Operation]:
 
 def _named(proof: Excerpt) -> Finding:
     """Name the anomaly. The finding has all operations of the proof, whether its reason mentions them or not."""
-    readers = [each for each in proof.operations if reads_of(each) or (each.op == "cas" and each.result)]
+    readers = [*filter(has_found_something, proof.operations)]
     readers.sort(key=lambda each: (id(each) in proof.readers, end(each)), reverse=True)
     all_reads = [reads for reader in readers if (reads := _reads(proof, reader))]
     for rule in (_impossible_values, _fractured_reads, _copied_values, _mixed_writes, _missed_updates, _stale_reads):
@@ -137,7 +137,7 @@ def _named(proof: Excerpt) -> Finding:
 
 def _impossible_values(reads: list[Read]) -> Iterator[Finding]:
     for proof, reader, key, _, origin in reads:
-        if origin.rest.endswith(END_OF_ITEM):
+        if is_list(origin.rest):
             item = origin.rest[: origin.rest.index(END_OF_ITEM) + 1]
             for tail, (write, *_) in proof.sources.appends[proof.sources.pools[key]].writers.items():
                 if item in tail and write is not reader:

@@ -9,9 +9,9 @@ from typing import Final
 from labs.linearizability.epochs import end
 from labs.linearizability.explain import unanswered, until
 from labs.linearizability.search import Budget, LimitExceeded
-from labs.linearizability.serial_excerpts import Excerpt, Sources, needs_of
+from labs.linearizability.serial_excerpts import Excerpt, Sources, has_found_something, last_seen, needs_of
 from labs.linearizability.serial_search import LOOKS_A_STEP, require_order
-from labs.linearizability.serial_steps import NoOrder, appends_of, reads_of, writes_of
+from labs.linearizability.serial_steps import NoOrder, appends_of, writes_of
 from labs.traces.history import Operation
 
 SMALL: Final = 9
@@ -41,7 +41,7 @@ def small_proof(sources: Sources, history: Sequence[Operation], near: float, wor
     """
 
     def distance(each: Operation) -> tuple[float, float]:
-        return max(each.call - near, near - (each.call if each.return_ is None else each.return_), 0), end(each)
+        return max(each.call - near, near - last_seen(each), 0), end(each)
 
     def has_order(operations: list[Operation]) -> bool | None:
         reading = (each for each in operations if id(each) in readers)
@@ -98,7 +98,7 @@ def first_wrong_answer(history: Sequence[Operation], near: float, work: Budget) 
     That need not be the answer of this time. Until a transfer has returned, it may have written its values over any
     others. So its correct answer may be what reveals an earlier wrong one. Return None if the work is used up.
     """
-    answers = sorted((each for each in history if reads_of(each) or (each.op == "cas" and each.result)), key=end)
+    answers = sorted(filter(has_found_something, history), key=end)
     low, high = 0, len(answers) - 1
     likely = bisect_left(answers, near, key=end)
     while low < high:

@@ -151,7 +151,8 @@ def _origins(
     pool: Pool, appends: Mapping[str, list[tuple[Step, str]]]
 ) -> dict[tuple[Step, str], tuple[str, str]] | None:
     """Return the values before and after each append that was seen, or None if a value has several origins."""
-    put = {step.writes.get(key) for step in pool.writers for key in pool.keys}
+    keys = set(pool.keys)  # the first step writes all keys, and a pool may have many: `&` goes through the smaller one
+    put = {step.writes[key] for step in pool.writers for key in step.writes.keys() & keys}
     lengths = set(map(len, appends))
 
     def cuts(value: str) -> list[tuple[str, str]]:

@@ -47,6 +47,11 @@ def listed(items: Iterable[object]) -> str:
     return "".join([f"{OPEN}{literal(item)}{END_OF_ITEM}" for item in items])
 
 
+def is_list(value: str) -> bool:
+    """Return whether this is a result of `listed`, with at least one item."""
+    return value.endswith(END_OF_ITEM)
+
+
 def literal(value: object) -> str:
     """Return a text that is the same for two values only if they are equal."""
     if type(value) is int or isinstance(value, Name):
@@ -92,7 +97,7 @@ def bare(value: str) -> str:
 
 def shown(value: str, start: int = 0) -> str:
     """Format a value, from character `start` on. Only strings get quotes. Of a long list, show the end."""
-    if value.startswith(OPEN) and value.endswith(END_OF_ITEM):
+    if value.startswith(OPEN) and is_list(value):
         items = bare(value[:-1]).replace(END_OF_ITEM, ", ")
         return f"[{items}]" if len(items) <= text.SHOWN else f"[…, {items[-text.SHOWN :].split(', ', 1)[-1]}]"
     return text.shown_part(bare(value)) if value.startswith(OPEN) else text.shown(value, start)
