@@ -409,7 +409,7 @@ def up(**options: Any) -> int:
 @click.argument("test", metavar="TEST")
 @click.option("--seed", type=int, required=True, metavar="K", help="The seed with which the test fails.")
 @click.option("--out", type=NEW_FILE, required=True, metavar="FILE", help="File for the shrunk run.")
-@with_options("submission")
+@with_options("submission", "episode")
 @click.option(
     "--runs", type=click.IntRange(min=1), default=2000, show_default=True, metavar="N", help="Stop after N runs."
 )
@@ -445,7 +445,7 @@ def replay(course: Course, **options: Any) -> int:
 @lab.command()
 @click.argument("test", metavar="TEST", required=False)
 @click.option("--seed", type=int, metavar="K", help="The seed of the run.  [default: 1]")
-@with_options("submission")
+@with_options("submission", "episode")
 @click.option("--schedule", type=EXISTING_FILE, metavar="FILE", help="A run that `lab shrink` or `save` has saved.")
 @hidden_patience
 def debug(course: Course, **options: Any) -> int:

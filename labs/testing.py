@@ -16,6 +16,7 @@ from labs.cluster import (
 from labs.cluster.actors import Actor, Stream, held_request
 from labs.cluster.attack import Attack
 from labs.cluster.disks import DiskFaults, Remains, ServerDisk
+from labs.cluster.episodes import Episode, Step
 from labs.cluster.faults import EVIL, NONE, UNRELIABLE, Faults
 from labs.cluster.grading import (
     Inconclusive,
@@ -41,6 +42,8 @@ from labs.cluster.operations import (
     use_shared_keys,
 )
 from labs.cluster.storm import Storm, expect_dead
+from labs.cluster.sweep import Routine, Stage, StoreStage
+from labs.cluster.traps import Message, Trap
 from labs.course.mistakes import Edit, Mistake, MistakeKind
 from labs.support.text import shown
 from labs.traces.history import HarnessCall, History, Operation
@@ -66,6 +69,14 @@ __all__ = [  # noqa: RUF022  # the reference page has this order, and these head
     "Storm",
     "Attack",
     "expect_dead",
+    # Traps and sweeps
+    "Trap",
+    "Message",
+    "Stage",
+    "StoreStage",
+    "Routine",
+    "Episode",
+    "Step",
     # Disks
     "ServerDisk",
     "DiskFaults",

@@ -6,6 +6,8 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
 * `cluster`: The interface that both worlds implement: servers, clerks and calls. It builds on `timing`, `recording`
   and `links`, and raises the `errors`.
 * `faults`: The odds that a message is lost, delayed, duplicated or reordered.
+* `traps`: Catch a single request or reply, and release, drop or repeat it later.
+* `sweep`: Stops each step of a solution in turn. `episodes` names and orders these runs.
 * `grading`: The `@graded` decorator, with a test's part, points and time limit, and common assertions.
 * `disks`: The disks of servers, and their faults.
 * `stored_files`: Decides which changes to a disk's files survive when the server dies.
@@ -21,7 +23,7 @@ How it works, and why:
   fail.
 * Every test starts its own servers, so one failure does not hide the next.
 * Tests wait for conditions, not for a fixed time. If messages must arrive in a certain order, the test stops the later
-  message with `hold` and lets it arrive with `release`. So the assertions are true for every correct solution.
+  message with `hold` or a trap, and releases it. So the assertions are true for every correct solution.
 * The harness has its own connection to each server, which no fault affects. So a test can also send requests to a
   server whose links are cut.
 * A test can name a situation that it is meant to cause: `cluster.sometimes("a reply was lost", …)`. If the situation

@@ -98,6 +98,11 @@ class Cluster(Links):
         """What the lab adds to every test. Set this before the first server starts."""
         self.unhurried = False
         """Whether operations may take long while the service makes progress. See `graded`."""
+        self.episode = ""
+        """The name of the episode that this run of a sweep plays. Empty in the run that learns the steps."""
+        self.episode_arose = False
+        self.episodes: list[str] = []
+        """The names of all episodes of a sweep, in order, once its first run has learned them."""
         self.marks: dict[str, Situation] = {}
         self.restarted: set[str] = set()
         """The servers and clerks that were started again after they had died."""

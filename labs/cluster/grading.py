@@ -67,6 +67,8 @@ class GradingInfo:
     """Whether single operations have no time limit, as long as the service answers some."""
     long: bool = False
     """Whether the test takes long even with a correct solution. Such tests start first, so the run ends sooner."""
+    episodes: int = 0
+    """If the test is a sweep, how many of its episodes give the points, and how many a simulated seed plays."""
 
     @property
     def hint(self) -> str:
@@ -93,6 +95,7 @@ def graded(
     essential: bool = False,
     unhurried: bool = False,
     long: bool = False,
+    episodes: int = 0,
 ) -> Callable[[T], T]:
     """Mark a coroutine as a graded test.
 
@@ -102,6 +105,9 @@ def graded(
 
     With `unhurried`, a slow solution passes: `Waiting` gives up only if the service answers nothing for a long time.
     Set `long` if a correct solution needs fifteen seconds or more.
+
+    With `episodes`, the test is a sweep (see `Stage`). It runs once to learn the solution's steps, and then once for
+    each of this many episodes. `within` is then the limit for each of these runs.
     """
 
     def mark(test: T) -> T:
@@ -109,8 +115,8 @@ def graded(
         if not title:
             raise ValueError(f"{test.__name__} needs a docstring. Its first line is the title that students see.")
         catches = " ".join((test.__doc__ or "").partition("Catches:")[2].split())
-        grade = GradingInfo(title, part, points, within, catches, tuple(rules.split()), essential, unhurried, long)
-        cast(HasGrade, test).grade = grade
+        marks = essential, unhurried, long, episodes
+        cast(HasGrade, test).grade = GradingInfo(title, part, points, within, catches, tuple(rules.split()), *marks)
         return test
 
     return mark
@@ -145,6 +151,17 @@ def _copy(test: Any, part: str) -> GradedTest:
     return copy
 
 
+def in_episode(test: Any, episode: str) -> GradedTest:
+    """Return a sweep as a test that plays only this episode."""
+
+    @wraps(test)
+    async def one(cluster: Cluster) -> None:
+        cluster.episode = episode
+        await test(cluster)
+
+    return one
+
+
 def grade_of(test: object) -> GradingInfo | None:
     """Return the `GradingInfo` of a test, or None if it is not graded."""
     grade = getattr(test, "grade", None)
@@ -155,6 +172,8 @@ async def play(test: Callable[[Cluster], Awaitable[None]], cluster: Cluster) -> 
     """Run a test on a cluster, with the rules for waiting that its mark asks for."""
     grade = grade_of(test)
     cluster.unhurried = grade is not None and grade.unhurried
+    if grade is not None and grade.episodes:
+        cluster.tap_everything()
     await test(cluster)
 
 

@@ -1,6 +1,8 @@
 """The links between servers: their state, and the faults that a test causes. The two worlds carry them out."""
 
+import math
 from abc import abstractmethod
+from collections import Counter
 from collections.abc import (
     AsyncIterator,
     Callable,
@@ -11,7 +13,7 @@ from collections.abc import (
     Sequence,
 )
 from contextlib import asynccontextmanager, contextmanager
-from itertools import permutations
+from itertools import permutations, product
 from typing import Any, Final
 
 import msgspec
@@ -19,6 +21,7 @@ import msgspec
 from labs.cluster.errors import ForbiddenReply
 from labs.cluster.faults import NONE, Faults, Slowdown
 from labs.cluster.recording import Recording
+from labs.cluster.traps import MOST_CAUGHT, Catcher, Message, Trap
 from labs.traces.recorder import Recorder
 
 CLOSED_WITHIN: Final = 0.05
@@ -42,13 +45,14 @@ class Link(msgspec.Struct, frozen=True):
 
 
 class Held(msgspec.Struct):
-    """A request that a tap holds back."""
+    """A request or a reply that a link holds back."""
 
     number: int
-    """The number of the request on this link, counted from 1 over the whole run."""
+    """The number of the message on this link, counted from 1 over the whole run."""
     method: str
     params: str
-    """The parameters as readable text."""
+    """The parameters, or the fields of the reply, as readable text."""
+    is_reply: bool = False
 
 
 class Links(Recording):
@@ -66,6 +70,15 @@ class Links(Recording):
 
         They also apply to servers that are started later.
         """
+        self._usual_tap: Faults | None = None
+        """The tap that all other new links get."""
+        self._catchers: list[Catcher] = []
+        """Both worlds offer each message on a tapped link to these."""
+        self._traps: list[Trap] = []
+        self._holding: set[tuple[str, str, bool]] = set()
+        """The links that hold messages back, each with True for replies or False for requests."""
+        self._held: dict[tuple[str, str], dict[int, tuple[Held, Message]]] = {}
+        self._held_ever: Counter[tuple[str, str]] = Counter()
         self._restricted: dict[str, ReplyCheck] = {}
         self._forbidden = ""
         """A message about the first reply that was not allowed."""
@@ -77,7 +90,8 @@ class Links(Recording):
         for other in (*others, name):
             for src, dst in ((name, other), (other, name)):
                 up = self.may_call(src, dst)
-                self._links[src, dst] = link = Link(up, self._taps.get(dst) if up and src != dst else None)
+                tap = self._taps.get(dst, self._usual_tap) if up and src != dst else None
+                self._links[src, dst] = link = Link(up, tap)
                 self._record_link(src, dst, Link(up), link)
 
     def may_call(self, src: str, dst: str) -> bool:
@@ -171,6 +185,10 @@ class Links(Recording):
             if src != dst:
                 self._change(src, dst, tap=faults)
 
+    def tap_everything(self) -> None:
+        """Put a tap without faults on the links of all servers and clerks that start from now on."""
+        self._usual_tap = NONE
+
     def untap(self, dst: str) -> None:
         """Remove the taps from the links to `dst`, and release what they hold. The counts of the taps are kept."""
         self._taps.pop(dst, None)
@@ -182,9 +200,51 @@ class Links(Recording):
         """Hold back all new requests from src to dst until `release`, even if src or dst dies in the meantime."""
         self._change(src, dst, tap=self._links[src, dst].tap or NONE, held=True)
 
+    def hold_replies(self, src: str, dst: str) -> None:
+        """Let new requests from src to dst arrive, but hold back their replies until `release`."""
+        self._change(src, dst, tap=self._links[src, dst].tap or NONE)
+        self._set_holding(src, dst, True, True)
+
+    def holds_replies(self, src: str, dst: str) -> bool:
+        """Whether the replies to requests from src to dst are held back."""
+        return (src, dst, True) in self._holding
+
     def release(self, src: str, dst: str) -> None:
-        """Let the held requests arrive, and hold back no further requests."""
+        """Let the held requests and replies of a link arrive, and hold back no further ones."""
         self._change(src, dst, held=False)
+        self._set_holding(src, dst, True, False)
+
+    def trap(
+        self,
+        src: str | Iterable[str],
+        dst: str | Iterable[str],
+        method: str = "",
+        replies: bool = False,
+        count: float = 1,
+        holds: bool = True,
+    ) -> Trap:
+        """Catch the next request from `src` to `dst`, or the next reply to one. Both can be several servers.
+
+        `method` is the name of the request; by default, any will do. The trap catches `count` messages, which may be
+        `math.inf`. If `holds` is false, they go on at once, and the test can wait for them or repeat them later.
+
+        The links get taps. A reply is caught only if its request has passed a tap, so tap a link before its first call
+        if a server may keep that call waiting. If several traps want a message, the oldest one holds it.
+        """
+        links = dict.fromkeys(product(*([each] if isinstance(each, str) else each for each in (src, dst))))
+        for link in links:
+            if link[0] != link[1]:
+                self._change(*link, tap=self._links[link].tap or NONE)
+        return self.trap_if(
+            lambda each: each.is_reply == replies and (each.src, each.dst) in links and method in ("", each.method),
+            count,
+            holds,
+        )
+
+    def trap_if(self, wants: Callable[[Message], bool], count: float = math.inf, holds: bool = True) -> Trap:
+        """Like `trap`, for the messages on all tapped links for which `wants` is true."""
+        self._traps.append(trap := Trap(self, self._catchers, wants, count, holds))
+        return trap
 
     @contextmanager
     def silence(self, servers: Sequence[str]) -> Iterator[None]:
@@ -232,38 +292,61 @@ class Links(Recording):
     def _slow_down(self, src: str, dst: str, slowdown: Slowdown | None) -> None:
         """Begin or end a slowdown of the requests from src to dst, and of the replies to them. The link has a tap."""
 
-    @abstractmethod
     def held(self, src: str, dst: str) -> list[Held]:
-        """Return the requests that are held back on a link, oldest first."""
+        """Return the messages that `hold` and `hold_replies` keep on a link, oldest first."""
+        return [held for held, _ in self._held.get((src, dst), {}).values()]
+
+    def all_held(self) -> list[Message]:
+        """Return the messages that all links and traps hold."""
+        on_links = [message for held in self._held.values() for _, message in held.values()]
+        return on_links + [message for trap in self._traps for message in trap.held]
 
     def deliver(self, src: str, dst: str, number: int) -> None:
-        """Let one held request arrive, even before older ones. Raises `ValueError` if there is no such request.
+        """Let one held message arrive, even before older ones. Raises `ValueError` if there is no such message.
 
-        The faults of the tap can still affect this request.
+        The faults of the tap can still affect a request.
         """
-        with self._if_held(src, dst, number):
-            self._deliver(src, dst, number)
+        self._take(src, dst, number).release()
 
     def drop(self, src: str, dst: str, number: int) -> None:
-        """Drop one held request, and tell `src` that no reply will come. Raises `ValueError` as `deliver` does."""
-        with self._if_held(src, dst, number):
-            self._drop(src, dst, number)
+        """Drop one held message, and tell `src` that no reply will come. Raises `ValueError` as `deliver` does."""
+        self._take(src, dst, number).drop()
 
-    @contextmanager
-    def _if_held(self, src: str, dst: str, number: int) -> Iterator[None]:
-        try:
-            yield
-        except KeyError:
-            there = ", ".join(str(each.number) for each in self.held(src, dst)) or "none"
-            raise ValueError(f"request {number} is not held from {src} to {dst}. Held requests: {there}.") from None
+    def _take(self, src: str, dst: str, number: int) -> Message:
+        held = self._held.get((src, dst), {})
+        if number not in held:
+            there = ", ".join(map(str, held)) or "none"
+            raise ValueError(f"request {number} is not held from {src} to {dst}. Held requests: {there}.")
+        return held.pop(number)[1]
 
-    @abstractmethod
-    def _deliver(self, src: str, dst: str, number: int) -> None:
-        """Deliver a held request. Raises `KeyError` if it is not held."""
+    def _set_holding(self, src: str, dst: str, replies: bool, holds: bool) -> None:
+        """Let a link hold its requests or its replies, or else release them."""
+        if holds == ((src, dst, replies) in self._holding):
+            return
+        if self._holding:
+            self._catchers.remove(self._hold_back)
+        self._holding ^= {(src, dst, replies)}
+        if self._holding:  # without catchers, the network is faster
+            self._catchers.insert(0, self._hold_back)
+        if replies:
+            self.record("note", "", text=f"the replies of {dst} to {src} are {'held back' if holds else 'released'}")
+        for each in self.held(src, dst):
+            if each.is_reply == replies:
+                self.deliver(src, dst, each.number)
 
-    @abstractmethod
-    def _drop(self, src: str, dst: str, number: int) -> None:
-        """Drop a held request. Raises `KeyError` if it is not held."""
+    def _hold_back(self, message: Message) -> bool:
+        link = message.src, message.dst
+        if (*link, message.is_reply) not in self._holding:
+            return False
+        message.hold()
+        held = self._held.setdefault(link, {})
+        if len(held) >= MOST_CAUGHT:
+            message.drop()
+            return True
+        self._held_ever[link] += 1
+        number = self._held_ever[link]
+        held[number] = Held(number, message.method, message.text(), message.is_reply), message
+        return True
 
     @abstractmethod
     def calls(self, dst: str, src: str = "") -> int:
@@ -318,6 +401,9 @@ class Links(Recording):
             self._links[src, dst] = new
             self._record_link(src, dst, old, new)
             self._relink(src, dst)
+            self._set_holding(src, dst, False, new.held)
+            if new.tap is None:
+                self._set_holding(src, dst, True, False)
 
     @abstractmethod
     def _relink(self, src: str, dst: str) -> None:

@@ -18,7 +18,6 @@ from labs.debugger.divergence import TurningPoint, simple, turning_point
 from labs.debugger.schedules import (
     NOTHING,
     STEPS,
-    VERSION,
     Schedule,
     count,
     find_test,
@@ -71,7 +70,7 @@ def simplify(
     Return None if the failure cannot be repeated. `told` is called with the progress, in words.
     """
     try:
-        item = find_test(course, test)
+        item = find_test(course, test).playing(failure.episode)
         path = path_of(course, submission, item)
     except BadUsage:
         return None
@@ -92,9 +91,7 @@ def simplify(
     simplest.catches, simplest.debug = failure.catches, failure.debug
     simplest.parting = "" if found.turning is None else _parting(found.turning, events.read(place / events.FILE)[1])
     keep(outcome, place, simplest)
-    names = item.suite.name, item.name
-    schedule = Schedule(VERSION, *names, failure.seed, patience, simplest.message, outcome.digest, outcome.choices)
-    schedule.write(place / SCHEDULE)
+    Schedule.of(item, patience, simplest.message, outcome).write(place / SCHEDULE)
     return simplest
 
 

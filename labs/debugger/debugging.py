@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -12,12 +12,13 @@ from rich.text import Text
 
 from labs.course import Course
 from labs.debugger.player import WorkerPlayer
-from labs.debugger.schedules import VERSION, Schedule, find_test, path_of
+from labs.debugger.schedules import Schedule, find_test, path_of, run
 from labs.debugger.session import CommandRefused, DebugSession
 from labs.debugger.shell import Shell
 from labs.prompt.loop import converse
 from labs.runner.failures import parse_traceback
-from labs.runner.one_test import GradedItem
+from labs.runner.graded_item import NOT_ARISEN, GradedItem
+from labs.simulation.workers import SimWorker
 from labs.support.paths import command, short
 from labs.support.text import visible
 from labs.support.usage import BadUsage
@@ -59,10 +60,15 @@ def debug(
     submission: Path | None = None,
     schedule: Path | None = None,
     patience: float = 1.0,
+    episode: str | None = None,
 ) -> int:
     """Let the user step through a run. Return the exit status: 1 if a command has failed. Raises `BadUsage`."""
     subject = DebuggedRun.of(course, test, seed, schedule, patience)
     path = path_of(course, submission, subject.item)
+    if subject.schedule is None:
+        subject = replace(subject, item=subject.item.playing(episode or _failing_episode(subject, path)))
+    elif episode not in (None, subject.item.episode):
+        raise BadUsage(f"{schedule} is a run of another episode. Leave --episode out")
     console = Console(highlight=False, markup=False, soft_wrap=not sys.stdout.isatty())
     choices = None if subject.schedule is None else subject.schedule.choices
     with WorkerPlayer(subject.item, subject.seed, path, subject.patience, choices) as player:
@@ -76,12 +82,8 @@ def debug(
             """Save the run as a schedule. Return the command that replays it. Raises `CommandRefused`."""
             outcome = session.timeline.outcome
             message, _ = parse_traceback(outcome.message)
-            suite, name = subject.item.suite.name, subject.item.name
-            schedule = Schedule(
-                VERSION, suite, name, subject.seed, subject.patience, message, outcome.digest, outcome.choices
-            )
             try:
-                schedule.write(file)
+                Schedule.of(subject.item, subject.patience, message, outcome).write(file)
             except BadUsage as error:
                 raise CommandRefused(str(error)) from None
             whose = f" --submission {short(submission)}" if submission else ""
@@ -92,6 +94,14 @@ def debug(
         # With `asyncio.run`, Ctrl-C would end the whole session, and not only the current command.
         with contextlib.closing(asyncio.new_event_loop()) as loop:
             return loop.run_until_complete(converse(shell.do, shell.prompt, shell.complete, HISTORY))
+
+
+def _failing_episode(subject: DebuggedRun, path: list[Path]) -> str:
+    """Return the first episode of a sweep that fails with this seed. Return "" if there is none."""
+    if not subject.item.grade.episodes:
+        return ""
+    with SimWorker() as worker:
+        return run(worker, subject.item, subject.seed, path, subject.patience).episode
 
 
 def _introduce(console: Console, subject: DebuggedRun, session: DebugSession) -> None:
@@ -108,5 +118,7 @@ def _introduce(console: Console, subject: DebuggedRun, session: DebugSession) ->
     message, _ = parse_traceback(outcome.message)
     for line in message.splitlines():
         console.print(Text(visible(line), "red"))
+    if subject.item.episode:
+        console.print(Text(subject.item.with_episode("" if outcome.episode else NOT_ARISEN).strip()))
     first = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""
     console.print(Text(f"{first}`help` lists the commands", "dim"))

@@ -15,7 +15,7 @@ from labs.debugger.messages import MessageInFlight, ServerLook, StoppedRun, Task
 from labs.linearizability.phrases import describe
 from labs.simulation.choices import Choice
 from labs.simulation.event_loop import OWNER, SimHandle, all_tasks
-from labs.simulation.network import Network, SimCall, SimHost, SimProcess
+from labs.simulation.network import Network, SimCall, SimHost, SimMessage, SimProcess
 from labs.simulation.sim_cluster import SimCluster
 from labs.support.text import visible
 
@@ -125,19 +125,10 @@ def _flights(handles: Iterable[tuple[float, SimHandle, bool]], chosen: Chosen) -
 
 
 def _held(cluster: SimCluster) -> Iterator[MessageInFlight]:
-    for (src, dst), calls in cluster.network._held.items():
-        for call in calls.values():
-            yield MessageInFlight(
-                call.id,
-                "request",
-                src,
-                dst,
-                call.request.__name__,
-                0.0,
-                float("inf"),
-                None,
-                "held back by the test",
-            )
+    for each in cluster.all_held():
+        assert isinstance(each, SimMessage)
+        kind, src, dst = ("reply", each.dst, each.src) if each.is_reply else ("request", each.src, each.dst)
+        yield MessageInFlight(each.call.id, kind, src, dst, each.method, 0.0, inf, None, "held back by the test")
 
 
 def _timers(cluster: SimCluster, handles: Iterable[tuple[float, SimHandle, bool]]) -> Iterator[Timer]:

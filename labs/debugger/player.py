@@ -40,6 +40,7 @@ class WorkerPlayer:
             patience,
             item.grade.within * patience,
             schedule=None if schedule is None else list(schedule),
+            episode=item.episode,
         )
         self._child = Child("labs.debugger.debug_worker")
         self._decoder = msgspec.json.Decoder(Answer)

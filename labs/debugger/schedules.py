@@ -45,6 +45,14 @@ class Schedule(msgspec.Struct):
     digest: str
     """A checksum of the run. It shows whether a repeated run is the same as the saved one."""
     choices: list[Choice]
+    episode: str = ""
+    """The name of the episode, if the test is a sweep."""
+
+    @classmethod
+    def of(cls, item: GradedItem, patience: float, failure: str, outcome: Outcome) -> "Schedule":
+        """Return the schedule of a run whose choices were recorded."""
+        names = item.suite.name, item.name
+        return cls(VERSION, *names, outcome.seed, patience, failure, outcome.digest, outcome.choices, item.episode)
 
     def write(self, file: Path) -> None:
         """Save the schedule. Raises `BadUsage`."""
@@ -69,7 +77,7 @@ class Schedule(msgspec.Struct):
 
     def item(self, course: Course) -> GradedItem:
         """Return the graded test. Raises `BadUsage` if it no longer exists."""
-        return find_test(course, f"{self.suite}::{self.test}")
+        return find_test(course, f"{self.suite}::{self.test}").playing(self.episode)
 
     def play(self, course: Course, worker: SimWorker, path: Sequence[Path] = (), folder: Path | None = None) -> Outcome:
         """Run the test with this schedule. If there is a `folder`, save the trace in its subfolder for the seed."""
@@ -113,9 +121,8 @@ def run(
     """Run a graded test once with these choices. If `choices` is None, the seed makes them. Record all choices."""
     limit = item.grade.within * patience
     header = header_of(item, "sim", seed)
-    (outcome,) = worker.run(
-        item.file, item.name, item.suite.package, [seed], path, patience, limit, folder, True, choices, header=header
-    )
+    about = item.file, item.name, item.suite.package, [seed], path, patience, limit, folder, True, choices
+    (outcome,) = worker.run(*about, header=header, episode=item.episode)
     return outcome
 
 

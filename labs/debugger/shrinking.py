@@ -20,7 +20,7 @@ from typing import Any, Final
 from rich.console import Console
 
 from labs.course import Course
-from labs.debugger.schedules import VERSION, Schedule, count, find_test, kind_of, listing, path_of, run
+from labs.debugger.schedules import Schedule, count, find_test, kind_of, listing, path_of, run
 from labs.runner.failures import parse_traceback
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
@@ -41,6 +41,7 @@ def shrink(
     runs: int = 2000,
     seconds: float = 300.0,
     patience: float = 1.0,
+    episode: str | None = None,
 ) -> int:
     """Find a simpler run that fails in the same way as the run with this seed, and save it in `out`.
 
@@ -49,7 +50,7 @@ def shrink(
     After Ctrl-C, the smallest run so far is saved. Return the exit status: 0 if the search ended without an error.
     Raises `BadUsage`.
     """
-    item = find_test(course, test)
+    item = find_test(course, test).playing(episode)
     path = path_of(course, submission, item)
     if not out.absolute().parent.is_dir():
         raise BadUsage(f"cannot write {out}: there is no folder {out.absolute().parent}")
@@ -62,6 +63,7 @@ def shrink(
         first = trial(None)
         if first.status != "failed":
             raise BadUsage(_NOT_FAILED.format(item.name, seed, first.status, f"\n{first.message}".rstrip()))
+        item = item.playing(first.episode)
         if trial(first.choices).digest != first.digest:
             console.print(
                 "Repeating the run gave a different run, so it cannot be shrunk. Something in it does not depend on the"
@@ -80,8 +82,8 @@ def shrink(
         console.print("Repeating the shrunk run gave a different run, so nothing was saved.")
         return FAILED
     message, _ = parse_traceback(best.message)
-    schedule = Schedule(VERSION, item.suite.name, item.name, seed, patience, message, best.digest, best.choices)
-    schedule.write(out)
+    message = item.with_episode(message)
+    Schedule.of(item, patience, message, best).write(out)
     console.print(f"before  {count(first.choices)}; {first.messages} messages in {first.virtual_seconds:.1f} s")
     console.print(f"after   {count(best.choices)}; {best.messages} messages in {best.virtual_seconds:.1f} s")
     how_far = "" if shrinker.done else " (interrupted)" if interrupted else " (the limit)"

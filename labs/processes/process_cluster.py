@@ -23,7 +23,7 @@ from common.host import CallFailed
 from common.mistakes import BLOCKED
 from common.snapshot import Snapshot
 from common.wire import Request
-from labs.cluster import Cluster, Held, NotInTime, ServerStopped
+from labs.cluster import Cluster, NotInTime, ServerStopped
 from labs.cluster.faults import NONE, Slowdown
 from labs.processes import files, logs, snapshots, system
 from labs.processes.busyness import NO_TRAFFIC
@@ -524,16 +524,6 @@ class ProcessCluster(Cluster):
     def bytes_to(self, dst: str, src: str = "") -> int:
         return sum(tap.seen_bytes for link, tap in self._tapped.items() if link[1] == dst and src in ("", link[0]))
 
-    def held(self, src: str, dst: str) -> list[Held]:
-        tap = self._tapped.get((src, dst))
-        return [] if tap is None else tap.held()
-
-    def _deliver(self, src: str, dst: str, number: int) -> None:
-        self._tapped[src, dst].deliver(number)
-
-    def _drop(self, src: str, dst: str, number: int) -> None:
-        self._tapped[src, dst].drop(number)
-
     def _slow_down(self, src: str, dst: str, slowdown: Slowdown | None) -> None:
         self._tapped[src, dst].slowdown = slowdown
 
@@ -547,10 +537,6 @@ class ProcessCluster(Cluster):
         if tap is not None:
             tap.faults, tap.counts, tap.is_cut = link.tap or NONE, link.tap is not None, not link.up
             tap.records = self._is_watched(src, dst)
-            if link.held:
-                tap.hold()
-            else:
-                tap.release()
         self._write_link(src, dst)
 
     def _target(self, src: str, dst: str) -> links.Endpoint | None:
@@ -589,7 +575,7 @@ class ProcessCluster(Cluster):
         random = Random(f"tap {self.seed} {src} {dst}")
         tap = Tap(self.net, src, dst, lambda: self._servers[dst].endpoint, random, partial(self._is_right, dst))
         tap.on_reply = partial(self._check_reply, src, dst)
-        tap.recorder, tap.now = self.recorder, self.now
+        tap.recorder, tap.now, tap.catchers = self.recorder, self.now, self._catchers
         return tap
 
 

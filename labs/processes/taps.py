@@ -30,8 +30,8 @@ from common.wire import (
     encode,
     encode_error,
 )
-from labs.cluster import Held
-from labs.cluster.faults import LOSE, NONE, Fate, Faults, Slowdown
+from labs.cluster.faults import NONE, Fate, Faults, Slowdown
+from labs.cluster.traps import Catcher, Message, is_caught
 from labs.processes.pacing import PacedChannel
 from labs.support.text import params_text
 from labs.traces.bodies import MOST, body_of, cut_text
@@ -47,8 +47,6 @@ Further requests are lost, so that they cannot fill our memory.
 """
 SMALLEST: Final = 400
 """The memory that a waiting request needs besides its method and its params, in bytes."""
-MOST_HELD: Final = 2000
-"""How many requests a tap holds back. Further ones are lost, because a longer list would block the event loop."""
 MOST_CALLERS: Final = 100
 """How many connections a tap accepts. An honest server needs one."""
 UNHARMED: Final = NONE.simplest
@@ -96,39 +94,13 @@ class Tap:
         self.is_right = is_right
         self.slowdown: Slowdown | None = None
         self._upstream: Upstream | None = None
-        self._held: dict[int, TappedCall] = {}
-        self._holds = False
-        self._held_ever = 0
+        self.catchers: list[Catcher] = []
+        """They can catch the counted requests, and the replies to these."""
         listener = socket.create_server(("127.0.0.1", 0), backlog=1024)
         self.endpoint = links.Endpoint(*listener.getsockname())
         links.publish(net / FOLDER, src, dst, self.endpoint)
         self._loop = asyncio.get_running_loop()
         self._listening = self._loop.create_task(self._loop.create_server(lambda: Caller(self), sock=listener))
-
-    def hold(self) -> None:
-        """Hold back all requests that arrive from now on, until `release`."""
-        self._holds = True
-
-    def release(self) -> None:
-        """Forward the held requests, in the order in which they arrived."""
-        self._holds = False
-        held, self._held = self._held, {}
-        for call in held.values():
-            self._carry_out(call)
-
-    def held(self) -> list[Held]:
-        """Return the held requests, oldest first."""
-        return [Held(number, call.method, call.params_text) for number, call in self._held.items()]
-
-    def deliver(self, number: int) -> None:
-        """Forward one held request. Raises `KeyError`."""
-        self._carry_out(self._held.pop(number))
-
-    def drop(self, number: int) -> None:
-        """Lose one held request, and tell the caller. Raises `KeyError`."""
-        call = self._held.pop(number)
-        call.fate = LOSE
-        call.lost("lose request")
 
     def arrived(self, caller: "Caller", frame: RequestFrame) -> None:
         """Handle a request or notification from src."""
@@ -139,13 +111,9 @@ class Tap:
         call.tell("request", frame.params)
         if self.is_cut:
             call.fail()
-        elif self.waiting > MOST_WAITING or len(self._held) >= MOST_HELD:
+        elif self.waiting > MOST_WAITING:
             call.lost("lose request")
-        elif self._holds:
-            call.params_text = params_text(frame.params)  # in `held`, all requests together could block the event loop
-            self._held_ever += 1
-            self._held[self._held_ever] = call
-        else:
+        elif not call.is_caught():
             self._carry_out(call)
 
     def _carry_out(self, call: "TappedCall") -> None:
@@ -213,13 +181,9 @@ class Tap:
 class TappedCall:
     """One request that passes through a tap."""
 
-    __slots__ = ("_caller", "_over", "_size", "_tap", "_told", "fate", "frame", "id", "method", "params_text", "silent")
-
     def __init__(self, tap: Tap, caller: "Caller", frame: RequestFrame) -> None:
         self.frame = frame
         self.method = cut_text(frame.method, MOST)
-        self.params_text = ""
-        """The parameters as readable text, if the request is held."""
         self.fate: Fate
         """The faults that were drawn for this request. Not set while the request is held."""
         self.silent = False
@@ -229,6 +193,8 @@ class TappedCall:
         self._tap = tap
         self._caller = caller
         self._told = tap.records
+        self._counted = tap.counts
+        self._has_reply = False
         self._over = frame.msgid is None
         # `params` is a view of the received frame. So the whole frame stays in memory, with a second copy of the
         # method's name.
@@ -238,6 +204,17 @@ class TappedCall:
     def __del__(self) -> None:
         """Python calls this when nothing refers to the request any more."""
         self._tap.waiting -= self._size
+
+    def is_caught(self, reply: ResponseFrame | None = None) -> bool:
+        """Offer the request, or its reply, to the catchers. Return whether one of them has taken it."""
+        tap = self._tap
+        return bool(tap.catchers) and self._counted and is_caught(TappedMessage(tap, self, reply), tap.catchers)
+
+    def copy(self) -> "TappedCall":
+        """Return the same request, for which no caller waits."""
+        copy = TappedCall(self._tap, self._caller, self.frame)
+        copy.id, copy._told, copy._over = self.id, self._told, True
+        return copy
 
     def tell(self, kind: Kind, encoded: msgspec.Raw | None = None, text: str = "") -> None:
         """Record one event of this call."""
@@ -262,12 +239,25 @@ class TappedCall:
 
     def replied(self, frame: ResponseFrame) -> None:
         """Handle a reply from dst. Only the first reply to a request is forwarded."""
-        if self._over:
+        if self._over or self._has_reply:
             return
+        self._has_reply = True
         self.tell("reply", frame.result, cut_text(frame.error or "", MOST))
         self._tap.on_reply(frame.error, frame.result)
+        size = len(memoryview(frame.result)) + sys.getsizeof(frame.error)
+        self._size += size  # a trap may keep the reply
+        self._tap.waiting += size
+        if self.fate.reply_lost:
+            self.lost("lose reply")
+        elif not self.is_caught(frame):
+            self.forward(frame)
+
+    def forward(self, frame: ResponseFrame) -> None:
+        """Send a reply on to the caller, unless it has been told that none will come."""
+        if self._over:
+            return
         answer = encode((RESPONSE, self.frame.msgid, frame.error, frame.result))
-        if self.fate.reply_lost or len(answer) > MAX_FRAME:  # the caller's message id can be longer than ours
+        if len(answer) > MAX_FRAME:  # the caller's message id can be longer than ours
             self.lost("lose reply")
             return
         self._over = True
@@ -280,6 +270,35 @@ class TappedCall:
     def _lose_answer(self) -> None:
         self._over = False
         self.lost("lose reply")
+
+
+class TappedMessage(Message):
+    """A request, or its reply, while it passes a tap."""
+
+    def __init__(self, tap: Tap, call: TappedCall, reply: ResponseFrame | None) -> None:
+        super().__init__(tap._src, tap._dst, call.method, reply is not None)
+        self._tap = tap
+        self._call = call
+        self._reply = reply
+
+    def hang_up(self) -> None:
+        self._call.fail()
+
+    def text(self) -> str:
+        return params_text(self._call.frame.params if self._reply is None else self._reply.result)
+
+    def _pass_on(self) -> None:
+        if self._reply is None:
+            self._tap._carry_out(self._call)
+        else:
+            self._call.forward(self._reply)
+
+    def _lose(self) -> None:
+        self._call.tell("lose reply" if self.is_reply else "lose request")
+        self._call.fail()
+
+    def _copy(self) -> None:
+        self._tap._forward(self._call.copy(), self._tap._server())
 
 
 class TapConnections(PacedChannel):

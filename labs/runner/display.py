@@ -193,11 +193,12 @@ class Reporter:
     def _line(self, attempt: Attempt) -> None:
         failed = f", {len(attempt.failed_seeds)} failed" if attempt.failed_seeds else ""
         rate = f" at {attempt.runs / attempt.seconds:.1f} a second" if attempt.runs > 1 and attempt.seconds else ""
+        episodes = f", {attempt.episodes[0]} episodes" if attempt.episodes[0] > 1 else ""
         seeds = f", {attempt.runs} seed{'s' * (attempt.runs != 1)}{rate}{failed}" if attempt.world == "sim" else ""
         self.console.print(
             Text.assemble(
                 (f"{attempt.status:12}", COLOURS[attempt.status]),
-                f" {attempt.world:7} {attempt.suite:11} {attempt.title} ({attempt.seconds:.1f} s{seeds})",
+                f" {attempt.world:7} {attempt.suite:11} {attempt.title} ({attempt.seconds:.1f} s{seeds}{episodes})",
             ),
             soft_wrap=True,
         )
@@ -265,6 +266,8 @@ class Reporter:
             if lab in self._out_of_100:
                 self.console.print(summary.out_of_100(lab, self.selected(lab)))
         if self._counts_seeds and (line := summary.seeds(self.attempts())):
+            self.console.print(Text(line), soft_wrap=True)
+        if line := summary.sweeps(each.episodes for each in self.attempts() if each.world == "sim"):
             self.console.print(Text(line), soft_wrap=True)
         for remark in remarks(self.attempts()):
             self.console.print(Text(f"* {remark}", "yellow"), soft_wrap=True)

@@ -29,7 +29,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
         message, frames = outcome.message.strip(), []
     stopped = "\nTraceback (most recent call last):" in message  # then the server's own traceback is enough
     return Failure(
-        message=message,
+        message=item.with_episode(message),
         seed=outcome.seed,
         replay=replay,
         folder=folder,
@@ -37,6 +37,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
         logs={} if stopped else log_tails(outcome.logs),
         stuck="" if outcome.runaway else stuck.summary(outcome.stuck),
         cause=cause,
+        episode=item.episode,
     )
 
 

@@ -3,14 +3,16 @@
 import shlex
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Literal
+from typing import Final, Literal
 
+from labs.cluster.episodes import Episode
 from labs.cluster.grading import GradedTest, GradingInfo
 from labs.course.manifest import Suite
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Decision
 from labs.scoring.results import Failure, Status, worst
 from labs.support.paths import command, short
+from labs.support.usage import BadUsage
 
 World = Literal["process", "sim"]
 
@@ -25,6 +27,18 @@ class GradedItem:
     function: GradedTest
     grade: GradingInfo
     suite: Suite
+    episode: str = ""
+    """If the test is a sweep, the name of the only episode to play."""
+
+    def playing(self, episode: str | None) -> "GradedItem":
+        """Return this sweep with only this episode, if one is given. Raises `BadUsage` if the test is no sweep."""
+        if episode and not self.grade.episodes:
+            raise BadUsage(f"{self.name} is no sweep, so it has no episodes. Name a sweep, or leave --episode out")
+        return replace(self, episode=episode) if episode else self
+
+    def with_episode(self, message: str) -> str:
+        """Add the description of the episode, if there is one, to the message of a failure."""
+        return f"{message}\nThe episode: {Episode.named(self.episode).in_words()}." if self.episode else message
 
     def is_own(self) -> bool:
         """Whether the test is in a file that the user has written, and not part of a suite."""
@@ -34,18 +48,25 @@ class GradedItem:
         """Return the command that repeats a run."""
         file = shlex.quote(short(self.file))
         where = f"{file}::{self.name}" if self.is_own() else f"{self.suite.name} -k {self.name}"
-        again = _again(options, seed, "sandbox", "limits", "reference", "race")
+        again = self._again(options, seed, "sandbox", "limits", "reference", "race")
         return f"{command()} test {where} --world {world} {again}"
 
     def debug(self, options: TestOptions, seed: int) -> str:
         """Return the command that steps through a run. Empty for a user's own test, which `lab debug` cannot find."""
-        return "" if self.is_own() else f"{command()} debug {self.suite.name}::{self.name} {_again(options, seed)}"
+        again = self._again(options, seed)
+        return "" if self.is_own() else f"{command()} debug {self.suite.name}::{self.name} {again}"
+
+    def _again(self, options: TestOptions, seed: int, *more: str) -> str:
+        """Return the options with which a command repeats the run of this seed."""
+        submission = options.submission and Path(short(options.submission))
+        options = replace(options, seed=seed, submission=submission, episode=self.episode or None)
+        return shlex.join(options.words("seed", "submission", "patience", *more, "episode"))
 
 
-def _again(options: TestOptions, seed: int, *more: str) -> str:
-    """Return the options with which a command repeats the run of this seed."""
-    submission = options.submission and Path(short(options.submission))
-    return shlex.join(replace(options, seed=seed, submission=submission).words("seed", "submission", "patience", *more))
+NOT_ARISEN: Final = (
+    "this episode did not arise: the solution did not send its message, or the sweep has no such episode. If you have"
+    " changed your messages, leave --episode out."
+)
 
 
 @dataclass(slots=True)
@@ -63,6 +84,16 @@ class WorldReport:
     decision: Decision = ""
     earlier_seconds: float = 0.0
     """The real time of the first seed, if it ran ahead of the others."""
+    episodes: tuple[int, int] = 0, 0
+    """Of a sweep: how many episodes were tried, and how many there are."""
+    passed_again: bool = False
+    """Whether an essential test has failed, but passed when it was repeated."""
+
+    @classmethod
+    def not_arisen(cls, item: GradedItem, options: TestOptions, world: World, seed: int, folder: Path) -> "WorldReport":
+        """Return the result of an episode that the user has asked for, but whose step did not come."""
+        failure = Failure(item.with_episode(NOT_ARISEN), seed, item.replay(options, world, seed), str(folder))
+        return cls("inconclusive", 1, [], failure, undecided=1)
 
     def add(self, run: "WorldReport") -> None:
         """Add the result of another run."""

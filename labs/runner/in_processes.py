@@ -2,9 +2,11 @@
 
 import asyncio
 import os
+import shutil
 import time
 import traceback
 from contextlib import AbstractContextManager, nullcontext, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -13,7 +15,7 @@ from common.main import STAMP_OUTPUT
 from common.snapshot import Snapshot
 from labs import linearizability
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, stuck
-from labs.cluster.grading import Inconclusive, NoStart, play
+from labs.cluster.grading import Inconclusive, NoStart, in_episode, play
 from labs.course.submission import SubmissionCommand, commands, module_path
 from labs.processes.building import BuildFailed, NotBuilt, built
 from labs.processes.busyness import Watch, wait_for_ports, wait_for_tcp_memory
@@ -50,6 +52,8 @@ PROOF: Final = 5
 Take a solution that is right in 40 % of its runs. If one pass were enough, this solution would pass 78 % of its tests
 on a busy machine. Because it needs five passes in a row, it passes only 41 %. A correct solution always passes.
 """
+TRIES_OF_AN_EPISODE: Final = 2
+"""If the step of an episode does not come, the episode is tried again. Servers race, so a step can be missing."""
 PAUSE: Final = 3.0
 """Seconds to wait before a run that failed on a busy machine is repeated."""
 LARGE_TRACE: Final = 1024**2
@@ -83,6 +87,10 @@ class ProcessRunner:
         self._programs: dict[str, SubmissionCommand | None] = {}
         """The command of each lab so far, or None if the lab is in Python."""
         self._not_built: NotBuilt | None = None
+        self._learned: list[str] = []
+        """The episodes that the latest run has learned."""
+        self._arose = False
+        """Whether the episode of the latest run has arisen."""
         if options.show_output:
             os.environ[STAMP_OUTPUT] = "1"
 
@@ -103,7 +111,8 @@ class ProcessRunner:
                 return WorldReport("inconclusive", 1, [], failure, undecided=1)
             failure.cause = "not loaded"
             return WorldReport("failed", 1, [seed], failure)
-        report = self._conclusively(item, seed, folder)
+        once = self._sweep if item.grade.episodes else self._conclusively
+        report = once(item, seed, folder)
         if not self.options.until_confident:
             return report
         with noting(folder / "progress", MOST_RUNS) as progress:
@@ -113,8 +122,16 @@ class ProcessRunner:
                 report.decision = decide(RunCounts(report.runs - failed, failed, starved=report.starved))
                 if report.decision or report.runs == MOST_RUNS:
                     break
-                report.add(self._conclusively(item, seed + report.runs, folder / str(report.runs + 1)))
+                report.add(once(item, seed + report.runs, folder / str(report.runs + 1)))
         return report
+
+    def repeat(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
+        """Run a test once more after `run`, only for its verdict."""
+        options, self.options = self.options, replace(self.options, record=False, until_confident=False)
+        try:
+            return self.run(item, seed, folder)
+        finally:
+            self.options = options
 
     def _build(self, package: str) -> None:
         """Find the command of a lab, and build it if necessary. Raises `BuildFailed` and `NotBuilt`."""
@@ -130,6 +147,30 @@ class ProcessRunner:
             except NotBuilt as error:  # it may have taken long
                 self._not_built = error
                 raise
+
+    def _sweep(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
+        """Learn the steps of a sweep, and play its first episodes until one fails. Keep only the last run's files."""
+        room, starved = self._room, 0
+
+        def play(one: GradedItem) -> WorldReport:
+            nonlocal starved
+            for _ in range(TRIES_OF_AN_EPISODE if one.episode else 1):
+                shutil.rmtree(folder, ignore_errors=True)
+                self._room = room
+                report = self._conclusively(one, seed, folder)
+                starved += report.starved
+                if report.status != "passed" or self._arose:
+                    break
+            return report
+
+        report = play(item)
+        if item.episode and report.status == "passed" and not self._arose:
+            return WorldReport.not_arisen(item, self.options, "process", seed, folder)
+        order, tried = self._learned, 0
+        while report.status == "passed" and tried < min(len(order), item.grade.episodes):
+            report = play(item.playing(order[tried]))
+            tried += 1
+        return replace(report, starved=starved, episodes=(tried, len(order)))
 
     def _conclusively(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
         """Run the test once. If it fails on a busy machine, repeat it `PROOF` times, while no other test runs."""
@@ -147,7 +188,7 @@ class ProcessRunner:
                     status: Status = "inconclusive"
                     failure.message = "the test was not started, because the machine had no free ports."
                 else:
-                    status = self._once(item, seed, place, failure, self.options.record is True)
+                    status = self._once(item, seed, place, failure, self._records_all(item))
             tried += 1
             if status == "passed":
                 needed -= 1
@@ -160,10 +201,15 @@ class ProcessRunner:
             return WorldReport(status, 1, [], failure, undecided=1, starved=starved - 1)
         if status == "passed":
             return WorldReport(status, 1, starved=starved)
-        if status == "failed" and self.options.record is None and self._recorded_again < RECORDED_AGAIN:
+        lacks_messages = self.options.record is None and not self._records_all(item)
+        if status == "failed" and lacks_messages and self._recorded_again < RECORDED_AGAIN:
             self._recorded_again += 1
             failure = self._recorded(item, seed, folder, failure)
         return WorldReport(status, 1, [seed], failure, starved=starved)
+
+    def _records_all(self, item: GradedItem) -> bool:
+        """Whether every link has a tap. A sweep needs them anyway."""
+        return self.options.record is True or item.grade.episodes > 0
 
     def _recorded(self, item: GradedItem, seed: int, folder: Path, failure: Failure) -> Failure:
         """Run a failed test once more to record all its messages.
@@ -202,7 +248,9 @@ class ProcessRunner:
         cluster.rules = self.options.course.rules(package)
         try:
             status = await self._play(item, cluster, folder, failure)
+            self._learned, self._arose = cluster.episodes, cluster.episode_arose
             failure.tidy()
+            failure.message, failure.episode = item.with_episode(failure.message), item.episode
             original_paths = self._launcher.original_paths
             failure.message, failure.stuck = original_paths(failure.message), original_paths(failure.stuck)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}
@@ -309,7 +357,7 @@ class ProcessRunner:
         limit = item.grade.within * self.options.patience
         try:
             async with asyncio.timeout(limit) as timeout:
-                await play(item.function, cluster)
+                await play(in_episode(item.function, item.episode), cluster)
         except TimeoutError as error:
             if not timeout.expired():
                 raise

@@ -41,6 +41,24 @@ class SeedsLeft(KeyboardInterrupt):
     """The user stopped a test between two seeds. The text says how to run the other seeds."""
 
 
+class Swept:
+    """The episodes of one sweep that its seeds have tried so far."""
+
+    def __init__(self) -> None:
+        self._tried: set[str] = set()
+        self._all = 0
+
+    def add(self, outcome: Outcome) -> None:
+        """Add the episodes of a seed."""
+        self._tried.update(outcome.episodes)
+        self._all = max(self._all, outcome.all_episodes)
+
+    @property
+    def counts(self) -> tuple[int, int]:
+        """How many episodes were tried, and how many there are."""
+        return len(self._tried), self._all
+
+
 class SimRunner:
     """Runs tests in the simulation. They share its worker processes."""
 
@@ -91,9 +109,12 @@ class SimRunner:
         failed: list[Outcome] = []
         tried: set[int] = set()
         marks: dict[str, Situation] = {}
+        swept, arose = Swept(), False
         with noting(folder / "progress", len(seeds)) as progress, self._interruptible(item, seeds, tried, failed):
             for outcome in self._simulate(item, seeds, folder):
                 tried.add(outcome.seed)
+                swept.add(outcome)
+                arose |= bool(outcome.episode)
                 if self.options.show_output and outcome.seed == seeds[0]:
                     output.write(folder, outcome.seed, outcome.output)
                 if outcome.status != "passed":
@@ -105,7 +126,9 @@ class SimRunner:
                     marks[what] = mark
                 progress.note(len(failed))
         report = self._failed(item, failed, seeds, folder) if failed else self._passed(item, marks, seeds, folder)
-        return replace(report, earlier_seconds=earlier)
+        if item.episode and not arose:
+            report = WorldReport.not_arisen(item, self.options, "sim", seeds[0], folder)
+        return replace(report, earlier_seconds=earlier, episodes=swept.counts)
 
     def _passed(self, item: GradedItem, marks: dict[str, Situation], seeds: Sequence[int], folder: Path) -> WorldReport:
         """Return the result of a test in which all seeds passed."""
@@ -122,6 +145,7 @@ class SimRunner:
         Other processes may have run higher seeds meanwhile. They do not count, so every machine gets the same result.
         """
         first = min(failed, key=lambda outcome: (not outcome.is_wrong, outcome.seed))
+        item = item.playing(first.episode)
         replay = item.replay(self.options, "sim", first.seed)
         if first.message.startswith(NOT_REPEATABLE):  # only a second run with the same seed shows this
             replay += f" --seeds {MANY_SEEDS}"
@@ -182,5 +206,6 @@ class SimRunner:
             until_failure=True,
             terminal=self._terminal,
             note_output=self.options.show_output,
+            episode=item.episode,
             coverage=[str(self.coverage), *(path or [str(packages_folder())])] if self.coverage else [],
         )

@@ -14,6 +14,7 @@ from typing import Any, Final, Literal, TypeVar
 
 import click
 
+from labs.cluster.episodes import Episode
 from labs.course import Course, inherited_course
 from labs.course.submission import own_code
 from labs.scoring.confidence import POLICIES, Policy
@@ -46,6 +47,16 @@ class _Duration(click.ParamType):  # type: ignore[type-arg]  # it takes no type 
         found = re.fullmatch(r"(\d+(?:\.\d+)?)([smh]?)", value)
         seconds = float(found[1]) * {"": 1, "s": 1, "m": 60, "h": 3600}[found[2]] if found else 0.0
         return seconds or self.fail(f"{value!r} is not a time above 0. Write for example 90s, 5m or 2h.", param, ctx)
+
+
+class _EpisodeName(click.types.StringParamType):
+    """The name of an episode of a sweep."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        try:
+            return Episode.named(value).name
+        except ValueError as error:
+            self.fail(str(error), param, ctx)
 
 
 def lab_names(reference: str | None) -> tuple[str, ...]:
@@ -106,6 +117,9 @@ class TestOptions:
         help=f"Simulate each test with N seeds, or until one fails.  [default: 1 to {DEFAULT_SEEDS}, as time allows]",
     )
     seed: int | None = _option("--seed", type=int, metavar="K", help="The first seed. Without --seeds, the only one.")
+    episode: str | None = _option(
+        "--episode", type=_EpisodeName(), metavar="NAME", help="Play only this episode of a sweep."
+    )
     repeat: int | None = _option(
         "--repeat", type=AT_LEAST_ONE, metavar="N", help="Run each test N times in real processes.  [default: 1]"
     )

@@ -259,7 +259,7 @@ def _is_wanted(config: pytest.Config, item: pytest.Item) -> bool:
     if not isinstance(item, pytest.Function) or not grade_of(item.function):
         return True
     test = _graded(item)
-    if config.stash[ASKED].original and test.grade.part.endswith("+"):
+    if (config.stash[ASKED].original and test.grade.part.endswith("+")) or (test.episode and not test.grade.episodes):
         return False
     # Late work runs the tests of its grading folder by name, also those that the course has left out since.
     is_named = any(target.endswith(f"{test.file.name}::{test.name}") for target in config.args)
@@ -348,7 +348,7 @@ def _graded(item: pytest.Function) -> GradedItem:
         suite = tests_of(item.config.stash[ASKED].course, item.module).suite
     except BadUsage as error:
         raise pytest.UsageError(str(error)) from None
-    return GradedItem(item.originalname, item.path, item.function, grade, suite)
+    return GradedItem(item.originalname, item.path, item.function, grade, suite, item.config.stash[ASKED].episode or "")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -374,6 +374,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     attempt.seconds += report.earlier_seconds
     attempt.failed_seeds, attempt.failure = report.failed_seeds, report.failure
     attempt.undecided, attempt.starved, attempt.decision = report.undecided, report.starved, report.decision
+    attempt.episodes, attempt.passed_again = report.episodes, report.passed_again
     pyfuncitem.stash[ATTEMPT] = attempt
     if attempt.failure is not None:
         pytest.fail(f"{grade.title}: {attempt.status}\n{attempt.failure.text()}", pytrace=False)

@@ -6,7 +6,8 @@ failure, the same test runs with the same seed once more, as an ordinary `lab te
 
 import os
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from dataclasses import replace
 from itertools import count, cycle
@@ -17,9 +18,10 @@ from rich.console import Console
 
 from labs.course.submission import module_path
 from labs.processes import quota, system
-from labs.runner import suites_run
+from labs.runner import suites_run, summary
 from labs.runner.discovery import read_tests
 from labs.runner.display import Simplify
+from labs.runner.in_simulation import Swept
 from labs.runner.one_test import GradedItem
 from labs.runner.options import TestOptions
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
@@ -30,7 +32,7 @@ from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage, interrupti
 PROGRESS_EVERY: Final = 0.2
 """Seconds between two updates of the progress."""
 EXTRA: Final = 3
-"""How often storms and attacks run again in each round. More of them would delay the other tests too much."""
+"""How often storms, attacks and sweeps run again in each round. More of them would delay the other tests too much."""
 
 
 def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
@@ -51,6 +53,7 @@ def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
     # With only one seed, a run that cannot be repeated might pass.
     seeds = MANY_SEEDS if outcome.message.startswith(NOT_REPEATABLE) else None
     again = replace(options, targets=(str(options.course.locate(test)),), keyword=None, seed=outcome.seed, seeds=seeds)
+    again = replace(again, episode=outcome.episode or None)
     return suites_run.run(again, simplify) or FAILED
 
 
@@ -77,14 +80,17 @@ def _selected(options: TestOptions) -> dict[str, GradedItem]:
     return found
 
 
-def turns(tests: Sequence[str], first: int) -> Iterator[tuple[str, int]]:
-    """Yield the test and the seed of each run, without an end. Every run has a new seed.
+def turns(tests: Sequence[str], first: int, sweeps: Collection[str] = ()) -> Iterator[tuple[str, int]]:
+    """Yield the test and the seed of each run, without an end. No test gets the same seed twice.
 
-    In each round, all tests run once, and then the storms and attacks run `EXTRA` times more. Some rare mistakes are
-    only noticed by these, because the others do not combine several faults.
+    In each round, all tests run once, and then the storms, attacks and sweeps run `EXTRA` times more. Some rare
+    mistakes are only noticed by these, because the others do not combine several faults. A sweep skips no seed, so that
+    it skips no episode.
     """
-    random = [test for test in tests if "storm" in test or "attack" in test]
-    return zip(cycle([*tests, *random * EXTRA]), count(first), strict=False)
+    random = [test for test in tests if "storm" in test or "attack" in test or test in sweeps]
+    shared = count(first)
+    own = {test: count(first) for test in sweeps}
+    return ((test, next(own.get(test, shared))) for test in cycle([*tests, *random * EXTRA]))
 
 
 class _Search:
@@ -95,7 +101,9 @@ class _Search:
         self._items = _selected(options)
         self._first = self._newest = options.seeds_from()[0]
         """The first seed, and the newest one."""
-        self._turns = turns(list(self._items), self._first)
+        sweeps = [test for test, item in self._items.items() if item.grade.episodes]
+        self._turns = turns(list(self._items), self._first, sweeps)
+        self._swept: defaultdict[str, Swept] = defaultdict(Swept)
         self._lock = Lock()
         """Held while a thread takes the next turn."""
         self._over = False
@@ -127,10 +135,11 @@ class _Search:
             while not self._over:
                 with self._lock:
                     test, seed = next(self._turns)
-                    self._newest = seed
+                    self._newest = max(self._newest, seed)
                 outcome = self._simulate(worker, self._items[test], seed)
                 if self._over:
                     return
+                self._swept[test].add(outcome)
                 if outcome.status == "passed":
                     self._passed.append(test)
                 else:
@@ -141,15 +150,17 @@ class _Search:
         patience, package = self._options.patience, item.suite.package
         path = module_path(self._options.course, self._options.submission, package)
         limit = item.grade.within * patience
-        (outcome,) = worker.run(item.file, item.name, package, [seed], path, patience, limit)
+        episode = self._options.episode or ""
+        (outcome,) = worker.run(item.file, item.name, package, [seed], path, patience, limit, episode=episode)
         return outcome
 
     def summary(self) -> str:
-        """Return in one line how many runs passed, and with which seeds."""
+        """Say how many runs passed, and with which seeds."""
         number = len(set(self._passed))
         tests = counted(number, "test")
         end = ", and one failed" if self.failed else ""
-        return (
+        swept = summary.sweeps(each.counts for each in self._swept.values())
+        return (swept and f"{swept}\n") + (
             f"{len(self._passed):,} runs of {tests} passed{end}, with seeds {self._first} to {self._newest}."
             f" To go on with new seeds, add --seed {self._newest + 1}."
         )

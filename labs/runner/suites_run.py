@@ -350,6 +350,7 @@ def _list(options: TestOptions, files: list[str]) -> dict[str, Attempt]:
         raise BadUsage(f"pytest could not list the tests, and ended with status {int(code)}. {said.getvalue()}".strip())
     if not listing.tests:
         wanted = [f"matches -k {options.keyword!r}"] * bool(options.keyword) + ["is from 2015"] * options.original
+        wanted += ["is a sweep, as --episode needs"] * bool(options.episode)
         wanted += ["is in this course"] * bool(options.course.settings.leave_out)
         raise BadUsage(f"no test of {' '.join(options.targets) or 'any lab'} {' and '.join(wanted) or 'was found'}")
     return listing.tests

@@ -1,7 +1,7 @@
 """The parts of the screen at the end of `lab test`: the points, one failure, and the causes of the others."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from rich.console import Group, RenderableType
@@ -60,6 +60,14 @@ def seeds(attempts: list[Attempt]) -> str:
         return ""
     count = f"{min(runs)} to " * (min(runs) < max(runs)) + counted(max(runs), "seed")
     return f"Each passed test ran with {count}. More seeds find rarer mistakes: add --seeds 200, or --for 5m."
+
+
+def sweeps(counts: Iterable[tuple[int, int]]) -> str:
+    """Say how many episodes the sweeps have tried, given the counts of each. Empty if there are none."""
+    tried, there = map(sum, zip((0, 0), *counts, strict=True))
+    if tried == there:
+        return f"The sweeps tried all their {there:,} episodes." if there else ""
+    return f"The sweeps tried {tried:,} of their {there:,} episodes. More seeds try the next ones."
 
 
 def table_of_tests(lab: str, tests: list[list[Attempt]], selected: list[TestResult], label: str) -> Table:

@@ -71,6 +71,8 @@ class Failure(msgspec.Struct):
     Empty in the simulation.
     """
     cause: Cause = ""
+    episode: str = ""
+    """The name of the episode, if the test is a sweep."""
 
     def tidy(self) -> None:
         """Shorten long texts, and make control characters visible, because servers may have written them."""
@@ -123,6 +125,10 @@ class Attempt(msgspec.Struct):
     """Names a measurement that the test left out, because the system cannot make it."""
     essential: bool = False
     """Whether a failure limits the points of the suite, see `labs.scoring.points`."""
+    passed_again: bool = False
+    """Whether an essential test has failed, but passed when it was repeated."""
+    episodes: tuple[int, int] = 0, 0
+    """Of a sweep: how many episodes were tried, and how many there are."""
 
 
 class TestResult(msgspec.Struct):
@@ -150,11 +156,13 @@ class TestResult(msgspec.Struct):
     replay: str
     essential: bool = False
     cause: Cause = ""
+    passed_again: bool = False
+    """Whether an essential test passed whenever it was repeated after a failure. Then it loses only its own points."""
 
     @property
     def limits_suite(self) -> bool:
         """Whether this result limits its suite to half. A busy machine or an error of the harness limits nothing."""
-        return self.essential and self.status == "failed"
+        return self.essential and self.status == "failed" and not self.passed_again
 
 
 class RunResult(msgspec.Struct):
@@ -208,6 +216,7 @@ def summarise(attempts: list[Attempt]) -> TestResult:
         replay=failure.replay if failure else "",
         essential=first.essential,
         cause=failure.cause if failure else "",
+        passed_again={attempt.passed_again for attempt in attempts if attempt.status == "failed"} == {True},
     )
 
 

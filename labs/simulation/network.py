@@ -33,8 +33,9 @@ from common.wire import (
     request_frame,
     response_frame,
 )
-from labs.cluster import Held, Link, MessageCounts
+from labs.cluster import Link, MessageCounts
 from labs.cluster.faults import NONE, Fate, Faults, Slowdown, as_json
+from labs.cluster.traps import Catcher, Message, is_caught
 from labs.course.tracebacks import own_traceback
 from labs.simulation.choices import Choices
 from labs.simulation.digest import Digest
@@ -169,6 +170,10 @@ class SimCall(msgspec.Struct, Generic[R], eq=False):
     timer: SimHandle | None = None
     id: int = 0
     """The number of this call in the trace, or 0 if nothing is recorded."""
+    tapped: bool = False
+    """Whether the request has passed a tap, so that its reply can be caught."""
+    hung_up: bool = False
+    """Whether the test has told the caller that no reply will come."""
 
     def fail(self, why: str) -> None:
         """Tell the caller that no reply will come."""
@@ -220,9 +225,7 @@ class Network:
         """Called for each reply that does not go to the harness."""
         self._randoms: dict[tuple[str, str], Random] = {}
         self.slowdowns: dict[tuple[str, str], Slowdown] = {}
-        self._held: dict[tuple[str, str], dict[int, SimCall[Any]]] = {}
-        """For each link, the requests that are held back. They are numbered from 1."""
-        self._held_ever: dict[tuple[str, str], int] = {}
+        self.catchers: list[Catcher] = []
         self._unheard: dict[SimProcess, tuple[int, type[Request[Any]]]] = {}
         """The processes, such as clerks, that may repeat a request because its reply was lost.
 
@@ -316,9 +319,8 @@ class Network:
         if link.tap is not None:
             self.counted[src.name, dst] += 1
             self.counted_bytes[src.name, dst] += len(params)
-            if link.held:
-                self._hold(call)
-            else:
+            call.tapped = True
+            if not (self.catchers and is_caught(SimMessage(self, call), self.catchers)):
                 self._send_through_tap(call, link.tap)
             return call
         self._send(call, self.delay(src.name, dst))
@@ -461,8 +463,8 @@ class Network:
     def _reply(self, call: SimCall[Any], result: bytes, error: str | None = None) -> None:
         process = call.dst
         assert process is not None
-        if process.incoming.pop(call.number, None) is None:
-            return  # this was a duplicate of a request that has already been answered
+        if process.incoming.pop(call.number, None) is None or call.hung_up:
+            return  # nobody waits for this reply, for example because it answers a duplicate
         self.messages += 1
         if self.recorder is not None:
             self.tell_of(call, "reply", result, error or "")
@@ -476,8 +478,11 @@ class Network:
             if task is not None:
                 self._unheard[call.src] = task, call.request
             self._lose(call)
-            return
-        delay = CONTROL_DELAY if call.control else call.reply_delay + self.delay(process.name, call.src.name)
+        elif not (self.catchers and call.tapped and is_caught(SimMessage(self, call, (result, error)), self.catchers)):
+            self._send_reply(call, result, error)
+
+    def _send_reply(self, call: SimCall[Any], result: bytes, error: str | None) -> None:
+        delay = CONTROL_DELAY if call.control else call.reply_delay + self.delay(call.dst_name, call.src.name)
         if self.digest is not None:
             self._note_reply("reply", call, result, error)
         slowdown = self._slowdown(call) if self.slowdowns else None
@@ -520,40 +525,54 @@ class Network:
             if task == _task_of(call.src):
                 self.seen.repeated += 1
 
-    # --- held links --------------------------------------------------------------------------------------------------
-
-    def _hold(self, call: SimCall[Any]) -> None:
-        self._note_request("hold", call)
-        link = call.src.name, call.dst_name
-        self._held_ever[link] = number = self._held_ever.get(link, 0) + 1
-        self._held.setdefault(link, {})[number] = call
-
-    def held(self, src: str, dst: str) -> list[Held]:
-        """Return the requests that are held back on a link, oldest first."""
-        held = self._held.get((src, dst), {})
-        return [Held(number, call.request.__name__, params_text(call.params)) for number, call in held.items()]
-
-    def deliver(self, src: str, dst: str, number: int) -> None:
-        """Send one held request."""
-        call = self._held[src, dst].pop(number)
-        self._send_through_tap(call, self.links[src, dst].tap or NONE)
-
-    def drop(self, src: str, dst: str, number: int) -> None:
-        """Lose one held request."""
-        call = self._held[src, dst].pop(number)
-        self._note_request("lose request", call)
-        self.tell_of(call, "lose request")
-        self.fail(call, "the request was dropped")
-
     def set_link(self, src: str, dst: str, link: Link) -> None:
-        """Set the state of a link. If it no longer holds requests back, send the requests that it has held."""
-        if self.links.get((src, dst)) == link:
-            return
-        self.links[src, dst] = link
-        self.note("link", src, dst, str(link))
-        if not link.held and self._held:
-            for call in self._held.pop((src, dst), {}).values():
-                self._send_through_tap(call, link.tap or NONE)
+        """Set the state of a link."""
+        if self.links.get((src, dst)) != link:
+            self.links[src, dst] = link
+            if self.digest is not None:
+                self.note("link", src, dst, str(link))
+
+
+class SimMessage(Message):
+    """A request, or its reply with the result and the error, while it passes a tap."""
+
+    def __init__(self, network: Network, call: SimCall[Any], reply: tuple[bytes, str | None] | None = None) -> None:
+        super().__init__(call.src.name, call.dst_name, call.request.__name__, reply is not None)
+        self.call = call
+        self._network = network
+        self._reply = reply
+
+    def hold(self) -> None:
+        super().hold()
+        self._network._note_request("hold", self.call)
+
+    def hang_up(self) -> None:
+        if not self.call.hung_up:
+            self.call.hung_up = True
+            self._network.fail(self.call, "the connection was closed")
+
+    def text(self) -> str:
+        return params_text(self._reply[0] if self._reply else self.call.params)
+
+    def _pass_on(self) -> None:
+        network, call = self._network, self.call
+        if self._reply is None:
+            network._send_through_tap(call, network.links[self.src, self.dst].tap or NONE)
+        elif not call.hung_up:
+            network._send_reply(call, *self._reply)
+
+    def _lose(self) -> None:
+        kind: Kind = "lose reply" if self.is_reply else "lose request"
+        self._network._note_request(kind, self.call)
+        self._network.tell_of(self.call, kind)
+        self._network.fail(self.call, f"the {kind.removeprefix('lose ')} was dropped")
+
+    def _copy(self) -> None:
+        network, target = self._network, self._network.processes[self.dst]
+        if target.alive and target.handlers is not None:
+            copy = msgspec.structs.replace(self.call, number=0, dst=target)  # no caller waits under this number
+            when = network.loop.now + network.delay(self.src, self.dst)
+            network.loop.call_at(when, network._arrive, copy, context=target.context)
 
 
 class SimHost:

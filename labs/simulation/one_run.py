@@ -80,6 +80,12 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     """If the run failed, the end of each server's log. The entry `test` is the end of the test's own output."""
     output: list[tuple[float, str, str]] = []
     """The time, server and text of each line that the servers wrote. Only recorded on request."""
+    episode: str = ""
+    """The episode of a sweep that this run has played. Empty if its step did not arise."""
+    episodes: list[str] = []
+    """The episodes that a run of a sweep has learned. For a whole seed, only those that it has tried."""
+    all_episodes: int = 0
+    """For a whole seed of a sweep, the number of episodes in its order."""
 
     @property
     def is_wrong(self) -> bool:
@@ -163,6 +169,8 @@ def run(
         outcome.operations = cluster.history.operations
         outcome.calls = saved_calls.as_text(package, cluster.history) if cluster.rules.check else ""
         outcome.marks = cluster.marks
+        outcome.episodes = cluster.episodes
+        outcome.episode = cluster.episode if cluster.episode_arose or outcome.status != "passed" else ""
         if checksum is not None:
             checksum.add(loop.now, outcome.status)
             outcome.digest = str(checksum)

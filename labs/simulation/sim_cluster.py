@@ -17,7 +17,7 @@ import msgspec
 from common.links import check_name
 from common.snapshot import Snapshot, Waiting, places_of
 from common.wire import Request
-from labs.cluster import Cluster, Held, ServerStopped
+from labs.cluster import Cluster, ServerStopped
 from labs.cluster.disks import MemoryDisk
 from labs.cluster.faults import Slowdown
 from labs.simulation.choices import Choices
@@ -59,6 +59,7 @@ class SimCluster(Cluster):
         self.network.on_crash = self._on_crash
         self.network.on_reply = self._check_reply
         self.network.seen = self.seen
+        self.network.catchers = self._catchers
         self.network.recorder = recorder
         roles = importlib.import_module(f"{package}.roles")
         self._roles = roles.ROLES
@@ -252,15 +253,6 @@ class SimCluster(Cluster):
 
     def bytes_to(self, dst: str, src: str = "") -> int:
         return sum(size for link, size in self.network.counted_bytes.items() if link[1] == dst and src in ("", link[0]))
-
-    def held(self, src: str, dst: str) -> list[Held]:
-        return self.network.held(src, dst)
-
-    def _deliver(self, src: str, dst: str, number: int) -> None:
-        self.network.deliver(src, dst, number)
-
-    def _drop(self, src: str, dst: str, number: int) -> None:
-        self.network.drop(src, dst, number)
 
     def _slow_down(self, src: str, dst: str, slowdown: Slowdown | None) -> None:
         if slowdown is None:

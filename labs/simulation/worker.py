@@ -13,13 +13,15 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext
 from pathlib import Path
+from time import perf_counter
 from typing import Any, BinaryIO, Final, NoReturn
 
 import msgspec
+from msgspec.structs import replace
 
 from common import platforms
-from labs.cluster import Cluster
-from labs.cluster.grading import Inconclusive
+from labs.cluster import Cluster, episodes
+from labs.cluster.grading import Inconclusive, grade_of, in_episode
 from labs.course import Rules, built_in, helpers, inherited_course
 from labs.course.loading import load_tests
 from labs.course.tracebacks import own_traceback
@@ -76,6 +78,8 @@ class SimJob(msgspec.Struct):
     """Whether the outcomes include all that the servers wrote."""
     coverage: list[str] = []
     """To measure coverage: the run's folder, and then the folders with the code."""
+    episode: str = ""
+    """If the test is a sweep, the only episode to play. By default, each seed plays its part of the order."""
 
 
 def main() -> None:
@@ -130,8 +134,30 @@ def _outcomes(job: SimJob) -> Iterator[Outcome]:
             yield Outcome(seed, "error", str(error))
     else:
         after = checks()
+        grade = grade_of(test)
+        is_sweep = grade and grade.episodes and not job.episode and job.schedule is None
         for seed in job.seeds:
-            yield _run(job, test, rules, seed, after)
+            yield _sweep(job, test, rules, seed, after) if is_sweep else _run(job, test, rules, seed, after)
+
+
+def _sweep(job: SimJob, test: Test, rules: Rules, seed: int, after: Sequence[Callable[[Cluster], None]]) -> Outcome:
+    """Learn the steps of a sweep, and play the episodes of this seed. Return the first run that does not pass.
+
+    The order must be the same for all seeds, so the steps are always learned with seed 1.
+    """
+    began, grade = perf_counter(), grade_of(test)
+    assert grade
+    whole = learned = _run(job, test, rules, seed, after)
+    if whole.status == "passed" and seed != 1:
+        learned = run(test, job.package, 1, job.limit, patience=job.patience, rules=rules, digest=False)
+    order, tried = learned.episodes, []
+    for name in episodes.of_seed(order, grade.episodes, seed) if whole.status == "passed" else ():
+        tried.append(name)
+        outcome = _run(replace(job, first_twice=False), test, rules, seed, after, name)
+        if outcome.status != "passed":
+            whole = outcome
+            break
+    return replace(whole, episodes=tried, all_episodes=len(order), real_seconds=perf_counter() - began)
 
 
 class NotImported(Exception):
@@ -154,7 +180,7 @@ def load(job: SimJob) -> tuple[Test, Rules]:
         test: Test = getattr(load_tests(Path(job.file)), job.test)
     except BaseException as error:
         raise NotImported(NOT_IMPORTED + own_traceback(error)) from None
-    return test, rules
+    return in_episode(test, job.episode) if job.episode else test, rules
 
 
 def say(answers: BinaryIO, answer: msgspec.Struct) -> None:
@@ -164,12 +190,16 @@ def say(answers: BinaryIO, answer: msgspec.Struct) -> None:
         left = left[answers.write(left) :]
 
 
-def _run(job: SimJob, test: Test, rules: Rules, seed: int, after: Sequence[Callable[[Cluster], None]]) -> Outcome:
+def _run(
+    job: SimJob, test: Test, rules: Rules, seed: int, after: Sequence[Callable[[Cluster], None]], episode: str = ""
+) -> Outcome:
+    test = in_episode(test, episode) if episode else test
     first = job.first_twice and seed == job.seeds[0]
     digest = job.digests or first
 
     def once(folder: Path | None = None) -> Outcome:
-        about = folder, job.patience, after, job.note_choices, job.schedule, job.header and _with_seed(job.header, seed)
+        header = job.header and _with_seed(job.header, seed, episode)
+        about = folder, job.patience, after, job.note_choices, job.schedule, header
         return run(test, job.package, seed, job.limit, *about, note_output=job.note_output, rules=rules, digest=digest)
 
     # No second run: callers compare the digest of a schedule, and an editor would stop at its breakpoints again.
@@ -200,10 +230,11 @@ def _is_too_long(outcome: Outcome, most: int | None) -> bool:
     return most is not None and len(outcome.calls) + len(msgspec.json.encode(outcome.operations)) > most
 
 
-def _with_seed(header: Header, seed: int) -> Header:
-    """Return the header for another seed of the same test."""
+def _with_seed(header: Header, seed: int, episode: str) -> Header:
+    """Return the header for another seed of the same test, and for an episode if there is one."""
     replay = header.replay.replace(f" --seed {header.seed}", f" --seed {seed}", 1)
-    return msgspec.structs.replace(header, seed=seed, replay=replay)
+    replay += f" --episode {episode}" if replay and episode else ""
+    return replace(header, seed=seed, replay=replay)
 
 
 def checks() -> list[Callable[[Cluster], None]]:

@@ -75,6 +75,7 @@ class SimWorker:
         histories: Iterable[int] = (),
         header: Header | None = None,
         failed_twice: bool = True,
+        episode: str = "",
     ) -> Iterator[Outcome]:
         """Run the test with each seed, and yield each outcome as soon as it is ready.
 
@@ -86,12 +87,13 @@ class SimWorker:
         not contain have their simplest outcome. The outcomes of the seeds in `histories` include their history even if
         they passed. Traces are saved in `folder`, with this `header`.
 
-        Unless `failed_twice` is false, a seed that fails runs again, to check that the failure can be replayed.
+        Unless `failed_twice` is false, a seed that fails runs again, to check that the failure can be replayed. Of a
+        sweep, only `episode` is played, if it is given.
         """
         seeds = list(seeds)
         job = SimJob(str(file), test, package, [], [str(folder) for folder in path], patience, limit)
         job.folder = None if folder is None else str(folder)
-        job.header = header
+        job.header, job.episode = header, episode
         job.note_choices = note_choices or schedule is not None
         job.schedule = None if schedule is None else list(schedule)
         job.histories = list(histories)

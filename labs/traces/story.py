@@ -267,6 +267,8 @@ def _faults(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
             paused[event.src] = event.t
         elif event.kind == "resume" and event.t - paused[event.src] >= SHORT:
             yield Line(paused[event.src], 4, f"{event.src} is paused until {event.t:.4f} s")
+        elif event.kind == "note" and LEFT_OUT not in event.text:
+            yield Line(event.t, 9, event.text)
         elif event.kind == "disk fault":
             yield Line(event.t, 4, f"the disk of {event.src}: {event.text}")
         elif event.kind in ("cut", "join") and event.src in callers and event.dst in servers:

@@ -28,13 +28,13 @@ from common.tcp import MAX_RUNNING
 from labs.cluster import NotInTime, ServerStopped
 from labs.cluster.disks import DiskFaults
 from labs.cluster.faults import Faults
+from labs.cluster.traps import MOST_CAUGHT
 from labs.course import inherited_course
 from labs.processes import files, logs
 from labs.processes.files import TamperedFile
 from labs.processes.leftovers import Leftovers, belonging, sweep
 from labs.processes.process_cluster import ServerSuspected
 from labs.processes.servers import ANSWER_LIMIT, KeeperFailed, NotConfined, ServerProcess
-from labs.processes.taps import MOST_HELD
 from labs.sandbox import consumption, foreign, gate, kernel, layers, seccomp
 from labs.sandbox.confined_cluster import ConfinedCluster
 from labs.sandbox.confined_forkserver import MOST_PAUSES
@@ -247,8 +247,8 @@ async def test_a_tap_holds_only_a_limited_number_of_requests(cluster: ConfinedCl
     await cluster.start("rogue", "b")
     cluster.hold("a", "b")
     await cluster.call("a", Flood("b", "Hello"))
-    await cluster.until(lambda: cluster.calls("b") > 2 * MOST_HELD, SOON, "the requests to arrive")
-    assert len(cluster.held("a", "b")) == MOST_HELD
+    await cluster.until(lambda: cluster.calls("b") > 2 * MOST_CAUGHT, SOON, "the requests to arrive")
+    assert len(cluster.held("a", "b")) == MOST_CAUGHT
 
 
 async def test_requests_to_a_disk_cannot_fill_the_memory_of_the_harness(cluster: ConfinedCluster) -> None:

@@ -424,6 +424,13 @@ class Masters(Waiting):
         """
         clerks = dict(zip(self.names, await self.clerk_each(), strict=True))
         at = [ck for name, ck in clerks.items() if self.cluster.running(name) and name not in restarted]
+        configs = await self.agreed_by(at)
+        for name in sorted(restarted):
+            await self._check_restarted(name, configs)
+        return configs
+
+    async def agreed_by(self, at: Sequence[Clerk]) -> list[Config]:
+        """Return all configurations, after checking that they are valid and that all these clerks get the same."""
         newest = await at[0].query()
         configs = []
         for num in range(newest.num + 1):
@@ -440,8 +447,6 @@ class Masters(Waiting):
                     f"{at[0].name} got that from its master. Does your result depend on the order of a dict or set?",
                 )
             expect_equal(f"Query(-1) by {ck.name}", await ck.query(), newest, f"{at[0].name} got that from its master")
-        for name in sorted(restarted):
-            await self._check_restarted(name, configs)
         return configs
 
     async def agreed_without_each(self) -> None:

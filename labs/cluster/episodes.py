@@ -1,0 +1,106 @@
+"""The episodes of a sweep: their names, their description in words, and their order.
+
+An episode is one choice from each of three lists: a step of the solution, a trap for it, and what happens meanwhile.
+Its name has all three, so the name is enough to play it again.
+"""
+
+import re
+import zlib
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+TRAPS: Final = {
+    "held": "{message} is held back while {meanwhile}",
+    "lost": "{message} is lost, again and again, while {meanwhile}",
+    "late": "{caller} gives up on {message}, which arrives after {meanwhile}",
+    "copied": "a copy of {message} arrives after {meanwhile}",
+    "caller_stalls": "at {message}, {caller} stalls while {meanwhile}",
+    "callee_stalls": "at {message}, {callee} stalls while {meanwhile}",
+}
+"""Each trap, with the sentence that describes its episodes."""
+STALLED: Final = ". All messages between this server and its group are held back until then"
+LONGEST_WORD: Final = 60
+_NAME: Final = re.compile(r"([^:]+):([^:]+):([^:]+):(request|reply):([1-9]\d{0,5}):(\w+):(\w+)")
+
+
+def word(text: str) -> str:
+    """Turn the name of a role or a request into a word that needs no quotes in a shell."""
+    return re.sub(r"[^A-Za-z0-9.-]", "_", text[:LONGEST_WORD]) or "_"
+
+
+class Step(NamedTuple):
+    """A kind of message, as a run without faults has shown it."""
+
+    caller: str
+    """The role of the caller, with `_` for each space."""
+    callee: str
+    """The role of the server that is called."""
+    method: str
+    """The name of the request."""
+    is_reply: bool
+    """Whether the step is the reply to this request."""
+    number: int = 1
+    """1 for the first such message on a link, 2 for the second, and so on."""
+
+
+class Episode(NamedTuple):
+    """A step, the trap that stops it, and what happens meanwhile."""
+
+    step: Step
+    """The message that is stopped."""
+    trap: str
+    """One of held, lost, late, copied, caller_stalls and callee_stalls."""
+    meanwhile: str
+    """The name of a function, which reads as a sentence."""
+
+    @classmethod
+    def named(cls, name: str) -> "Episode":
+        """Return the episode with this name. Raises `ValueError`."""
+        parts = _NAME.fullmatch(name)
+        if parts is None or parts[6] not in TRAPS:
+            raise ValueError(f"{name!r} is not the name of an episode. Copy one from the command below a failed sweep.")
+        caller, callee, method, way, number, trap, meanwhile = parts.groups()
+        return cls(Step(caller, callee, method, way == "reply", int(number)), trap, meanwhile)
+
+    @property
+    def name(self) -> str:
+        """The name for `--episode`."""
+        caller, callee, method, is_reply, number = self.step
+        return f"{caller}:{callee}:{method}:{'reply' if is_reply else 'request'}:{number}:{self.trap}:{self.meanwhile}"
+
+    def in_words(self) -> str:
+        """Describe the episode in a sentence."""
+        step = self.step
+        caller, callee, meanwhile = (each.replace("_", " ") for each in (step.caller, step.callee, self.meanwhile))
+        which = {1: "the", 2: "the second", 3: "the third"}.get(step.number, f"number {step.number} of the")
+        message = f"{which} {step.method} from {caller} to {callee}"
+        if step.is_reply:
+            message = f"the reply to {message}"
+        said = TRAPS[self.trap].format(message=message, caller=caller, callee=callee, meanwhile=meanwhile)
+        return said + STALLED * self.trap.endswith("stalls")
+
+
+def in_order(weights: Mapping[Episode, float]) -> list[Episode]:
+    """Return the episodes, the most telling first. Leave out those whose weight is 0.
+
+    Of the episodes with the same step and trap, the second counts two thirds, the third half, and so on. So the order
+    soon reaches every step. Real processes may show a step more or less from run to run. That never reorders the other
+    episodes, because ties are broken by a checksum of the name.
+    """
+
+    def first(episode: Episode, weight: float) -> tuple[float, int]:
+        return -weight, zlib.crc32(episode.name.encode())
+
+    alike: defaultdict[tuple[Step, str], list[Episode]] = defaultdict(list)
+    for episode in sorted(weights, key=lambda each: first(each, weights[each])):
+        if weights[episode] > 0:
+            alike[episode.step, episode.trap].append(episode)
+    scores = {each: weights[each] / (2 + rank) for group in alike.values() for rank, each in enumerate(group)}
+    return sorted(scores, key=lambda each: first(each, scores[each]))
+
+
+def of_seed(order: Sequence[str], size: int, seed: int) -> Sequence[str]:
+    """Return the episodes of a seed: the first `size` for seed 1, the next for seed 2. At the end, begin again."""
+    start = (seed - 1) % max(1, -(-len(order) // size)) * size
+    return order[start : start + size]

@@ -1,0 +1,298 @@
+"""A sweep stops each step of a solution in turn, lets the world move on, and then lets the step continue.
+
+The harness runs a sweep's test many times, each time with a new cluster. The first run has no faults: it only learns
+which kinds of message the solution sends. Each later run plays one episode (`episodes`). Nothing here reads a field of
+a message, so a sweep works for every design and language.
+
+The invariant: a trap only delays, loses or repeats messages, which every assignment allows. So a correct solution gives
+right answers in every episode, and answers everything once the faults are over.
+"""
+
+import asyncio
+import math
+from asyncio import FIRST_COMPLETED
+from collections import Counter
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
+from typing import Any, Final
+
+from labs.cluster import Clerk, Cluster
+from labs.cluster.episodes import Episode, Step, in_order, word
+from labs.cluster.operations import Waiting
+from labs.cluster.traps import Message, Trap
+
+IDLE: Final = 0.3
+"""Seconds for which the first run watches the idle service, to learn which messages it sends all the time."""
+LINGERS: Final = 0.05
+"""Seconds after an action in which messages still belong to it, such as the announcement of a decision."""
+ARISES_WITHIN: Final = 0.3
+"""Seconds that an episode waits for its step after the action is over."""
+BEAT: Final = 0.01
+"""Seconds that a server gets to react to a message, before the next ones arrive."""
+ROUNDS_WITHIN: Final = 0.7
+"""Seconds after which `Stage.in_rounds` gives up."""
+MOST_STEPS: Final = 200
+"""A sweep learns at most this many steps."""
+INSIDE_A_GROUP: Final = {
+    "caller_stalls": 1.0,
+    "callee_stalls": 0.3,
+    "late": 0.3,
+    "held": 0.2,
+    "copied": 0.1,
+    "lost": 0.1,
+}
+"""The weights of the traps for a message between replicas. One such message rarely matters: a majority is enough."""
+ELSEWHERE: Final = {"held": 1.0, "late": 1.0, "lost": 1.0, "copied": 0.5, "caller_stalls": 1.0, "callee_stalls": 0.5}
+
+Routine = Callable[[], Coroutine[Any, Any, None]]
+"""An `async def` without arguments, such as a meanwhile."""
+
+
+class Stage(Waiting):
+    """The service of one episode of a sweep. A lab's subclass names the roles, and says what can happen meanwhile."""
+
+    repeats: int = 1
+    """How many messages of the same kind on one link are steps of their own."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.caught: Message | None = None
+        """The message at which the episode has stopped the solution."""
+        self.stalled = ""
+        """The server whose messages with its group are held back at the moment, if there is one."""
+        self._open: dict[str, tuple[asyncio.Task[Any], str]] = {}
+        self._trap: Trap | None = None
+        self._copies: Trap | None = None
+        self._asked = cluster.trap_if(lambda each: each.src in cluster._clerks and not each.is_reply, holds=False)
+
+    def role(self, name: str) -> str:
+        """Return what episodes call a server or a clerk, such as "the primary". With "", its messages are no steps."""
+        return name
+
+    def group(self, name: str) -> Sequence[str]:
+        """Return all replicas of a server's group. A server without a group never stalls."""
+        return ()
+
+    def weight(self, episode: Episode, is_routine: bool) -> float:
+        """Return a factor that moves an episode forward or back in the order. With 0, it is left out.
+
+        `is_routine` means that even the idle service sends this kind of message.
+        """
+        return 0.2 if is_routine else 1.0
+
+    # --- the sweep ---------------------------------------------------------------------------------------------------
+
+    async def sweep(self, action: Awaitable[object], *meanwhiles: Routine, until: Routine | None = None) -> None:
+        """Begin the action. In an episode, stop one of its steps while one of the `meanwhiles` runs.
+
+        `action` only sets things going, for example with `attempt`. `until` waits until they are done, and is cancelled
+        when the step comes. By default, it is `finish_all`.
+
+        Name the meanwhiles like sentences, such as `the_primary_restarts`, because their names describe the episodes.
+        The test needs `episodes` in its `graded`. After this call it checks the service, as any other test would.
+        """
+        cluster, named = self.cluster, {each.__name__: each for each in meanwhiles}
+        if not cluster.episode:
+            await self._learn(action, until or self.finish_all, list(named))
+            return
+        episode = Episode.named(cluster.episode)
+        arisen = self._set_trap(episode)
+        await action
+        done = cluster.spawn((until or self.finish_all)())
+        await cluster.finishes(cluster.spawn(asyncio.wait([arisen, done], return_when=FIRST_COMPLETED)), math.inf)
+        cluster.cancel(done)
+        if await cluster.finishes(arisen, ARISES_WITHIN) and episode.meanwhile in named:
+            cluster.episode_arose = True
+            await cluster.sleep(BEAT)
+            await named[episode.meanwhile]()
+        arisen.cancel()
+        await self.release()
+
+    async def release(self) -> None:
+        """Let the stopped step continue. `sweep` calls this after the meanwhile, unless that has done it already.
+
+        The messages of the step arrive first, then other replies, and then the requests that could bring news.
+        """
+        trap, self._trap = self._trap, None
+        if trap is None:
+            return
+        self.cluster.record("note", "", text="the stopped messages go on")
+        self.repeat()
+        step = [each for each in trap.held if self.caught and _kind(each) == _kind(self.caught)]
+        for messages in step, [each for each in trap.held if each.is_reply and each not in step]:
+            for message in messages:
+                message.release()
+            await self.cluster.sleep(BEAT if messages else 0)
+        trap.release()
+        self.stalled = ""
+
+    def repeat(self) -> None:
+        """If the episode has a late request or a copy, deliver it once more. It may do harm only in a later state."""
+        if self._copies is not None:
+            self._copies.repeat()
+
+    def _step_of(self, message: Message, counts: Counter[object]) -> Step | None:
+        """Count a message, and return its step."""
+        caller, callee = self.role(message.src), self.role(message.dst)
+        if not (caller and callee):
+            return None
+        method = word(message.method)
+        counts[key := (message.src, message.dst, method, message.is_reply)] += 1
+        return Step(word(caller), word(callee), method, message.is_reply, counts[key])
+
+    async def _learn(self, action: Awaitable[object], until: Routine, meanwhiles: list[str]) -> None:
+        """Watch the idle service, and then the action. Tell the cluster which episodes there are."""
+        steps: dict[Step, tuple[str, str]] = {}
+        counts: Counter[object] = Counter()
+
+        def note(message: Message) -> bool:
+            if len(steps) < MOST_STEPS and (step := self._step_of(message, counts)) and step.number <= self.repeats:
+                steps.setdefault(step, (message.src, message.dst))
+            return False
+
+        await self.cluster.sleep(LINGERS)
+        watch = self.cluster.trap_if(note)
+        await self.cluster.sleep(IDLE)
+        routine = set(steps)
+        steps.clear()
+        counts.clear()
+        await action
+        await until()
+        await self.cluster.sleep(LINGERS)
+        watch.close()
+        weights = {
+            episode: weight * self.weight(episode, step._replace(number=1) in routine)
+            for step, link in steps.items()
+            for trap, weight in self._traps_for(step, *link)
+            for episode in (Episode(step, trap, meanwhile) for meanwhile in meanwhiles)
+        }
+        self.cluster.episodes = [episode.name for episode in in_order(weights)]
+
+    def _traps_for(self, step: Step, src: str, dst: str) -> Iterator[tuple[str, float]]:
+        """Yield the traps that fit a step, with their weights."""
+        traps = ["held", "lost"] if step.is_reply else ["held", "late", "copied"]
+        traps += ["caller_stalls"] * (len(self.group(src)) > 1)
+        traps += ["callee_stalls"] * (len(self.group(dst)) > 1 and not step.is_reply)
+        return ((trap, (INSIDE_A_GROUP if dst in self.group(src) else ELSEWHERE)[trap]) for trap in traps)
+
+    def _set_trap(self, episode: Episode) -> "asyncio.Task[Any]":
+        """Set the trap of an episode. Return a task that ends when the step has come."""
+        counts: Counter[object] = Counter()
+        arisen = asyncio.Event()
+
+        def is_step(message: Message) -> bool:
+            """Whether this is the step, or the same request by the same caller: a retry, or one to another replica."""
+            if self.caught is not None:
+                return _kind(message) == _kind(self.caught) and self.role(message.dst) == self.role(self.caught.dst)
+            if self._step_of(message, counts) != episode.step:
+                return False
+            self.caught = message
+            self.stalled = {"caller_stalls": message.src, "callee_stalls": message.dst}.get(episode.trap, "")
+            what = f"{'the reply to ' * message.is_reply}{message.method} from {message.src} to {message.dst}"
+            self.cluster.record("note", "", text=f"the episode begins at {what}")
+            arisen.set()
+            return True
+
+        def is_stalled(message: Message) -> bool:
+            is_step(message)
+            ends = message.src, message.dst
+            return self.stalled in ends and all(end in self.group(self.stalled) for end in ends)
+
+        def is_first(message: Message) -> bool:
+            """Whether this is the step itself. Its retries must get through, or else nothing could move on."""
+            return is_step(message) and all(each.dst != message.dst for each in self._copies.caught)
+
+        def hang_up(wants: Callable[[Message], bool]) -> Callable[[Message], bool]:
+            def wanted(message: Message) -> bool:
+                if is_wanted := wants(message):
+                    message.hang_up()
+                return is_wanted
+
+            return wanted
+
+        match episode.trap:
+            case "held":
+                self._trap = self.cluster.trap_if(is_step)
+            case "lost":
+                self._trap = self.cluster.trap_if(hang_up(is_step))
+            case "late":
+                self._trap = self._copies = self.cluster.trap_if(hang_up(is_first))
+            case "copied":
+                self._trap = self._copies = self.cluster.trap_if(is_first, holds=False)
+            case _:
+                self._trap = self.cluster.trap_if(is_stalled)
+        return self.cluster.spawn(arisen.wait())
+
+    # --- things that can happen meanwhile ----------------------------------------------------------------------------
+
+    def confine(self, clerk: str, *servers: str) -> None:
+        """Let a clerk reach only these servers. Its calls to others fail at once, so it need not wait for a timeout."""
+        for name in self.cluster.names:
+            if name != clerk:
+                (self.cluster.join if name in servers else self.cluster.cut)(clerk, name)
+        for message in self._asked.caught:
+            if message.src == clerk and message.dst not in servers:
+                message.hang_up()
+
+    async def in_rounds(self, server: str, is_done: Callable[[], Awaitable[bool]], rounds: float = math.inf) -> Trap:
+        """Let the requests of a server to its group arrive one round after the other, until `is_done`.
+
+        Return the trap, which goes on holding later requests. So a server can answer, but tell nobody else about it.
+        `is_done` gets a moment before each round. This gives up after `rounds` rounds, or if no request comes.
+        """
+        trap = self.cluster.trap(server, self.group(server), count=math.inf)
+        end = self.cluster.now() + ROUNDS_WITHIN
+        while rounds and self.cluster.now() < end:
+            waiting = trap.held
+            await self.cluster.sleep(BEAT / 2)
+            if await is_done():
+                break
+            rounds -= bool(waiting)
+            for message in waiting:
+                message.release()
+        return trap
+
+    # --- operations that may have to wait ----------------------------------------------------------------------------
+
+    def is_free(self, clerk: str) -> bool:
+        """Whether a clerk has answered the last operation that `attempt` gave it."""
+        return clerk not in self._open or self._open[clerk][0].done()
+
+    async def attempt(self, clerk: str, operation: Coroutine[Any, Any, object], what: str, within: float = 0) -> bool:
+        """Begin an operation of a free clerk, and return whether it is answered in time. If not, it stays open."""
+        if clerk in self._open:
+            self._open[clerk][0].result()
+        self._open[clerk] = self.cluster.spawn(operation), f"{what} by {clerk}"
+        return await self.is_answered(clerk, within)
+
+    async def is_answered(self, clerk: str, within: float) -> bool:
+        """Wait up to `within` seconds until a clerk is free. Return whether it is."""
+        return clerk not in self._open or await self.cluster.finishes(self._open[clerk][0], within)
+
+    def abandon(self, *clerks: str) -> None:
+        """Wait no longer for the operations of these clerks, or by default of all clerks."""
+        self.cluster.cancel(*(self._open.pop(name)[0] for name in clerks or list(self._open) if name in self._open))
+
+    async def finish_all(self) -> None:
+        """Wait for all open operations. Raises `NotInTime`."""
+        for task, what in self._open.values():
+            await self.finish(task, what)
+
+
+class StoreStage(Stage):
+    """The stage of a key/value service. The harness checks afterwards that all answers are linearizable."""
+
+    async def write(self, ck: Clerk, key: str, within: float = 0, put: bool = False) -> bool:
+        """Like `attempt`, for an Append or a Put of a new value. A clerk that is not free does nothing."""
+        if not self.is_free(ck.name):
+            return False
+        value = f"{ck.name}:{len(self.cluster.history)} "
+        what = f'{"Put" if put else "Append"}("{key}", "{value}")'
+        return await self.attempt(ck.name, (ck.put if put else ck.append)(key, value), what, within)
+
+    async def read(self, ck: Clerk, key: str, within: float = 0) -> bool:
+        """Like `write`, for a Get."""
+        return self.is_free(ck.name) and await self.attempt(ck.name, ck.get(key), f'Get("{key}")', within)
+
+
+def _kind(message: Message) -> tuple[str, str, bool]:
+    return message.src, message.method, message.is_reply

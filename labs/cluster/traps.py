@@ -1,0 +1,159 @@
+"""Traps: catch a request or a reply on its way, and decide later what happens to it.
+
+Both worlds offer each message on a tapped link to the cluster's catchers. Everything else is in this module, so a trap
+means the same in the simulation, in real processes and in the sandbox.
+"""
+
+import asyncio
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from typing import Final
+
+from labs.cluster.timing import Timing
+
+MOST_CAUGHT: Final = 2000
+"""How many messages a trap or a link holds. Further ones are lost, because a longer list would block the harness."""
+
+
+class Message(ABC):
+    """A request or a reply that a trap has caught."""
+
+    def __init__(self, src: str, dst: str, method: str, is_reply: bool) -> None:
+        self.src = src
+        """The caller. A reply travels from `dst` to `src`."""
+        self.dst = dst
+        """The server that was called."""
+        self.method = method
+        """The name of the request, also for its reply."""
+        self.is_reply = is_reply
+        """Whether this is the reply."""
+        self.is_held = False
+        """Whether the message waits for `release` or `drop`."""
+
+    def release(self) -> None:
+        """Let the message go on, if it is held. Neither a cut nor another trap stops it now.
+
+        A request reaches its server even if that has restarted, and a reply its caller even if the server has died.
+        """
+        if self.is_held:
+            self.is_held = False
+            self._pass_on()
+
+    def drop(self) -> None:
+        """Lose the message, if it is held, and tell the caller that no reply will come."""
+        if self.is_held:
+            self.is_held = False
+            self._lose()
+
+    def repeat(self) -> None:
+        """Deliver a copy of this request now. Nobody gets the reply to the copy. Raises `ValueError` for a reply."""
+        if self.is_reply:
+            raise ValueError("only a request can arrive twice: a caller ignores every reply after the first")
+        self._copy()
+
+    @abstractmethod
+    def hang_up(self) -> None:
+        """Tell the caller that no reply will come, as after a timeout. A held request can still arrive later."""
+
+    def hold(self) -> None:
+        """Mark the message as held. The catcher that calls this must keep it."""
+        self.is_held = True
+
+    @abstractmethod
+    def text(self) -> str:
+        """Return the fields of the message as readable text."""
+
+    @abstractmethod
+    def _pass_on(self) -> None: ...
+
+    @abstractmethod
+    def _lose(self) -> None: ...
+
+    @abstractmethod
+    def _copy(self) -> None: ...
+
+
+Catcher = Callable[[Message], bool]
+"""Sees a message. Returns True if it takes the message out of the network."""
+
+
+def is_caught(message: Message, catchers: list[Catcher]) -> bool:
+    """Offer a message to one catcher after the other, until one takes it."""
+    return any(catch(message) for catch in tuple(catchers))
+
+
+class Trap:
+    """Catches messages until it has enough of them, or is closed. `Cluster.trap` makes one."""
+
+    def __init__(
+        self, timing: Timing, catchers: list[Catcher], wants: Callable[[Message], bool], count: float, holds: bool
+    ) -> None:
+        self.caught: list[Message] = []
+        """All messages that the trap has caught, oldest first."""
+        self._timing = timing
+        self._catchers = catchers
+        self._wants = wants
+        self._count = count
+        self._holds = holds
+        self._returned = 0
+        self._news = asyncio.Event()
+        catchers.append(self._catch)
+
+    def _catch(self, message: Message) -> bool:
+        if not self._wants(message):
+            return False
+        if self._holds:
+            message.hold()
+        if len(self.caught) >= MOST_CAUGHT:
+            message.drop()
+            return self._holds
+        self.caught.append(message)
+        self._news.set()
+        if len(self.caught) >= self._count:
+            self.close()
+        return self._holds
+
+    async def next(self, within: float) -> Message | None:
+        """Wait until the trap has caught a message that `next` has not returned yet, and return it.
+
+        Return None after `within` seconds, because a correct solution need not send the message that a test expects.
+        """
+        if self._returned == len(self.caught):
+            self._news.clear()
+            news = self._timing.spawn(self._news.wait())
+            try:
+                await self._timing.finishes(news, within)
+            finally:
+                news.cancel()
+        if self._returned == len(self.caught):
+            return None
+        self._returned += 1
+        return self.caught[self._returned - 1]
+
+    @property
+    def held(self) -> list[Message]:
+        """The caught messages that were neither released nor dropped."""
+        return [message for message in self.caught if message.is_held]
+
+    def close(self) -> None:
+        """Catch no more messages. Those that are held stay held."""
+        if self._catch in self._catchers:
+            self._catchers.remove(self._catch)
+
+    def release(self) -> None:
+        """Close the trap, and release what it holds."""
+        self.close()
+        for message in self.caught:
+            message.release()
+
+    def drop(self) -> None:
+        """Close the trap, and drop what it holds."""
+        self.close()
+        for message in self.caught:
+            message.drop()
+
+    def repeat(self) -> None:
+        """Close the trap, and deliver a copy of each request that it has caught."""
+        self.close()
+        for message in self.caught:
+            message.repeat()

@@ -1,0 +1,243 @@
+"""The primary/backup service as the stage of a sweep, and all that can happen while a step is stopped."""
+
+from typing import Final, Self
+
+from pbservice_helpers import VIEW_WITHIN, Service
+
+from common.protocol import DEAD_PINGS, PING_INTERVAL, GetView, Ping, View
+from labs.testing import ANSWER_WITHIN, Clerk, Cluster, Episode, NoStartInTime, NotInTime, Routine, StoreStage
+
+KEY: Final = "k"
+OTHER_KEY: Final = "other"
+SOON: Final = 1.5 * PING_INTERVAL
+"""Seconds to wait for an answer that the stopped step may prevent."""
+DEAD_WITHIN: Final = (DEAD_PINGS + 2) * PING_INTERVAL
+
+
+class Pair(StoreStage):
+    """The view server vs, the servers pb-1 to pb-3, and three clerks. The steps of the clerk ck-1 are swept."""
+
+    ck: Clerk
+    writer: Clerk
+    reader: Clerk
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.service = Service(cluster)
+        self.is_steady = True
+        """Whether the action leaves the view as it is."""
+        self._was_harmed = False
+        self._settled: View | None = None
+
+    @classmethod
+    async def start(cls, cluster: Cluster, backup: bool = True) -> Self:
+        """Start pb-1, by default with pb-2 as its backup, and write both keys. Only `writer` knows no primary yet."""
+        stage = cls(cluster)
+        await stage.service.start_view_server()
+        clerks = await cluster.gather(*map(stage.service.clerk, ("ck-1", "writer", "reader")))
+        stage.ck, stage.writer, stage.reader = clerks
+        try:
+            await stage._add_server("pb-1", "")
+            if backup:
+                await stage._add_server("pb-1", "pb-2")
+            await stage._settle()
+            for ck, key in (stage.reader, OTHER_KEY), (stage.ck, KEY):
+                await stage.write(ck, key)
+            await stage.finish_all()
+            if backup:
+                await stage._until_pinged("pb-2", 1)  # it reports that it has the data
+        except NotInTime as error:
+            raise NoStartInTime(str(error)) from None
+        return stage
+
+    def role(self, name: str) -> str:
+        return "" if name in ("writer", "reader") else name
+
+    def weight(self, episode: Episode, is_routine: bool) -> float:
+        step = episode.step
+        if step.callee == "vs":
+            return (0.15 if self.is_steady else 0.6) * (0.3 if episode.trap == "lost" else 1.0)
+        if step.caller == "ck-1":
+            return 0.6 if self.is_steady else 0.1
+        return 1.0 / step.number
+
+    async def situation(self) -> str:
+        return await self.service.situation()
+
+    @property
+    def meanwhiles(self) -> list[Routine]:
+        """All that can happen while a step is stopped."""
+        return [
+            self.the_clerks_go_on,
+            self.the_primary_is_replaced_without_knowing,
+            self.the_primary_is_replaced_and_hears_of_it,
+            self.primary_and_backup_swap_roles,
+            self.primary_and_backup_swap_roles_twice,
+            self.the_backup_is_replaced,
+            self.the_backup_leaves_and_returns,
+            self.the_backup_restarts,
+            self.the_primary_restarts,
+        ]
+
+    # --- actions -----------------------------------------------------------------------------------------------------
+
+    async def add_backup(self) -> None:
+        """Start pb-2."""
+        self.is_steady, self.repeats = False, 2
+        await self.service.add_server()
+
+    async def restart_primary(self) -> None:
+        """Restart pb-1, so that pb-2 becomes primary, and pb-1 its backup. ck-1 begins a Put."""
+        self.is_steady, self.repeats = False, 2
+        await self._restart("pb-1")
+        await self.write(self.ck, KEY, put=True)
+
+    async def until_replicated(self) -> None:
+        """Let ck-1 append in the new view, and wait until the backup has reported that it has the data."""
+        await self._until_pinged((await self._view()).primary, 1)
+        await self.write(self.ck, KEY)
+        await self.finish_all()
+        await self._until_pinged((await self._view()).backup, 2)
+
+    # --- meanwhile ---------------------------------------------------------------------------------------------------
+
+    async def the_clerks_go_on(self) -> None:
+        await self._write_and_read()
+        if await self.is_answered(self.ck.name, SOON):
+            await self.read(self.ck, KEY, SOON)
+            await self.write(self.ck, OTHER_KEY, SOON)
+
+    async def the_primary_is_replaced_without_knowing(self) -> None:
+        await self._cut_off((await self._view()).primary)
+        await self._write_and_read()
+
+    async def the_primary_is_replaced_and_hears_of_it(self) -> None:
+        await self.service.add_server()
+        old = (await self._view()).primary
+        await self._cut_off(old)
+        await self.write(self.writer, KEY)
+        self.cluster.join(old, "vs")
+        await self._until_pinged(old, 1, SOON)
+
+    async def primary_and_backup_swap_roles(self) -> None:
+        await self._swap()
+        await self._write_and_read()
+
+    async def primary_and_backup_swap_roles_twice(self) -> None:
+        await self.primary_and_backup_swap_roles()
+        await self._settle(2 * SOON)
+        await self.primary_and_backup_swap_roles()
+
+    async def the_backup_is_replaced(self) -> None:
+        await self.service.add_server()
+        await self._cut_off((await self._view()).backup)
+        await self._write_and_read()
+
+    async def the_backup_leaves_and_returns(self) -> None:
+        view = await self._view()
+        await self._cut_off(view.backup)
+        await self.write(self.writer, KEY, SOON)
+        self.cluster.heal()
+        await self._settle(SOON)
+        await self._write_and_read()
+
+    async def the_backup_restarts(self) -> None:
+        await self._restart((await self._view()).backup)
+        await self._until_pinged((await self._view()).primary, 1, SOON)
+        await self._write_and_read()
+
+    async def the_primary_restarts(self) -> None:
+        await self._restart((await self._view()).primary)
+        await self._write_and_read()
+
+    # --- afterwards --------------------------------------------------------------------------------------------------
+
+    async def check(self) -> None:
+        """End all faults. Read at the primary, restart it, and read at its backup.
+
+        A restart or a late Ping during a change of the view can stop the service for good (rules A4 and A5). Then only
+        wrong answers count.
+        """
+        await self.cluster.sleep(PING_INTERVAL / 4)
+        self.cluster.heal()
+        stops_pings = self.caught is not None and self.caught.dst == "vs"
+        may_stop = (self._was_harmed and (stops_pings or not self.is_steady)) or (stops_pings and not self.is_steady)
+        if await self._read_all(may_stop):
+            await self._settle(2 * SOON)
+            self.repeat()
+            if (view := await self._view()).backup:
+                await self._restart(view.primary)
+                await self._until_pinged(view.backup, 1, SOON)
+                self.repeat()
+                await self._read_all(may_stop=True)
+        self.abandon()
+
+    async def _read_all(self, may_stop: bool) -> bool:
+        """Wait for all open operations, and read both keys. Return whether all was answered."""
+        for key in KEY, OTHER_KEY, "":
+            if not may_stop:
+                await self.finish_all()
+            for ck in self.ck, self.writer, self.reader:
+                if not await self.is_answered(ck.name, 2 * DEAD_WITHIN):
+                    return False
+            if key:
+                await self.read(self.reader, key)
+        return True
+
+    # --- steps -------------------------------------------------------------------------------------------------------
+
+    async def _view(self) -> View:
+        return self.service.real(await self.cluster.peek("vs", GetView(), ANSWER_WITHIN))
+
+    async def _add_server(self, primary: str, backup: str) -> None:
+        """Start the next server, and wait for this view."""
+
+        async def has_come() -> bool:
+            view = await self._view()
+            return (view.primary, view.backup) == (primary, backup)
+
+        await self.service.add_server()
+        await self.cluster.until(has_come, VIEW_WITHIN, f"{primary} to be primary with {backup or 'no'} backup", 0.01)
+
+    async def _until_pinged(self, name: str, count: int, within: float = VIEW_WITHIN) -> None:
+        """Wait for the replies to the next Pings of a server, but only `within` seconds for each."""
+        replies = self.cluster.trap([name] if name else [], "vs", replies=True, count=count, holds=False)
+        for _ in range(count):
+            if await replies.next(within) is None:
+                break
+        replies.close()
+        await self.cluster.sleep(PING_INTERVAL / 20)
+
+    async def _settle(self, within: float = VIEW_WITHIN) -> None:
+        """If the view is new or is about to get a backup, give its primary the time to learn and acknowledge it."""
+        for _ in range(2):
+            view = await self._view()
+            if view != self._settled or (not view.backup and len(self.service.servers) > 1):
+                self._settled = view
+                await self._until_pinged(view.primary, 2, within)
+
+    async def _write_and_read(self) -> None:
+        """Write with a clerk that finds the primary. Then read with one that may still ask an old primary."""
+        await self.write(self.writer, KEY, 2 * SOON)
+        await self.read(self.reader, KEY, SOON / 5)
+
+    async def _cut_off(self, name: str) -> None:
+        """Cut a server off from the view service, and wait until it has left the view, if it can."""
+        if name:
+            self.cluster.cut(name, "vs")
+            end = self.cluster.now() + DEAD_WITHIN
+            while name in ((view := await self._view()).primary, view.backup) and self.cluster.now() < end:
+                await self.cluster.sleep(PING_INTERVAL / 5)
+
+    async def _swap(self) -> None:
+        """Let a late Ping(0) of the primary arrive, which looks like a restart. Wait until both servers know of it."""
+        view = await self._view()
+        self._was_harmed = True
+        await self.cluster.call("vs", Ping(view.primary, 0))
+        await self.cluster.gather(*(self._until_pinged(name, 1, SOON) for name in (view.primary, view.backup)))
+
+    async def _restart(self, name: str) -> None:
+        if name:
+            self._was_harmed = self.caught is not None
+            await self.cluster.kill(name)
+            await self.cluster.restart(name)

@@ -1,0 +1,173 @@
+"""Three replicas on Paxos as the stage of a sweep, whatever service they offer."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Coroutine, Sequence
+from typing import Any, Final
+
+from labs.testing import Cluster, Episode, Routine, Stage
+
+SOON: Final = 0.4
+"""Seconds to wait for an answer from a majority. It may first have to notice that its leader is stalled."""
+MOMENT: Final = 0.015
+"""Seconds that a request gets to reach a server that probably cannot answer it."""
+CLERK: Final = "ck-1"
+"""The clerk whose steps are swept. It knows all replicas, and asks the first."""
+
+Operation = Coroutine[Any, Any, object]
+
+
+class Replicas(Stage, ABC):
+    """The replicas, `CLERK`, and for each replica a clerk that knows only this one."""
+
+    def __init__(self, cluster: Cluster, names: Sequence[str]) -> None:
+        super().__init__(cluster)
+        self.names = names
+        self.at = {name: f"ck-at-{name}" for name in names}
+        self._restarted = ""
+
+    @abstractmethod
+    async def start_clerk(self, name: str, servers: Sequence[str]) -> None:
+        """Start a clerk that knows these replicas."""
+
+    @abstractmethod
+    def change(self, clerk: str) -> Operation:
+        """Return a change whose result depends on its order with the swept operation."""
+
+    @abstractmethod
+    def look(self, clerk: str) -> Operation:
+        """Return an operation that reads what all changes have done."""
+
+    async def start_clerks(self, last: int) -> None:
+        """Start the clerks. The replica with the number `last` makes the last change, so it may be the leader."""
+        known = {CLERK: self.names} | {clerk: [name] for name, clerk in self.at.items()}
+        await self.cluster.gather(*(self.start_clerk(*each) for each in known.items()))
+        self.confine(CLERK, self.names[0])
+        for clerk in [self.at[self.names[last]], CLERK, *[self.at[self.names[last]]] * (last > 0)]:
+            await self.write(clerk)
+            await self.finish_all()
+        await self.cluster.sleep(MOMENT)  # the others hear of the decision
+
+    def role(self, name: str) -> str:
+        return name if name in (CLERK, self.names[0]) else "a peer" if name in self.names else ""
+
+    def group(self, name: str) -> Sequence[str]:
+        return self.names if name in self.names else ()
+
+    def weight(self, episode: Episode, is_routine: bool) -> float:
+        is_plain_delay = episode.trap == "held" and episode.step.caller == CLERK
+        return 0.1 if is_routine or is_plain_delay else 0.5 if episode.trap == "callee_stalls" else 1.0
+
+    @property
+    def meanwhiles(self) -> list[Routine]:
+        """All that can happen while a step is stopped."""
+        return [
+            self.others_write_and_read,
+            self.the_clerk_reads_elsewhere,
+            self.the_clerk_writes_elsewhere_and_returns,
+            self.many_requests_pile_up,
+            self.a_rival_answers_and_is_cut_off,
+            self.a_rival_answers_and_its_voter_restarts,
+        ]
+
+    @property
+    def voters(self) -> list[str]:
+        """The replicas that have not lost their memory."""
+        return [name for name in self.names if name != self._restarted]
+
+    async def write(self, clerk: str, within: float = 0) -> bool:
+        """Begin a change, if the clerk is free. Return whether it is answered in time."""
+        return self.is_free(clerk) and await self.attempt(clerk, self.change(clerk), "a change", within)
+
+    async def read(self, clerk: str, within: float = 0) -> bool:
+        """Like `write`, for an operation that only reads."""
+        return self.is_free(clerk) and await self.attempt(clerk, self.look(clerk), "a read", within)
+
+    @property
+    def _cast(self) -> tuple[str, str, str]:
+        """The replica whose step is stopped, and the two others."""
+        assert self.caught
+        ends = (self.stalled, self.caught.src, self.caught.dst)
+        slow = next(name for name in ends if name in self.names)
+        rival, witness = (name for name in self.names if name != slow)
+        return slow, rival, witness
+
+    # --- meanwhile ---------------------------------------------------------------------------------------------------
+
+    async def others_write_and_read(self) -> None:
+        slow, rival, witness = self._cast
+        await self.write(self.at[rival], SOON)
+        await self.read(self.at[witness], SOON)
+        await self.read(self.at[slow], MOMENT)
+
+    async def the_clerk_reads_elsewhere(self) -> None:
+        await self._go_elsewhere()
+        await self.read(CLERK, SOON)
+        await self.others_write_and_read()
+
+    async def the_clerk_writes_elsewhere_and_returns(self) -> None:
+        slow, rival, _ = self._cast
+        await self._go_elsewhere()
+        await self.write(self.at[rival], SOON)
+        await self.write(CLERK, SOON)
+        self.confine(CLERK, slow)
+        await self.read(CLERK, 3 * MOMENT)
+
+    async def many_requests_pile_up(self) -> None:
+        slow, rival, witness = self._cast
+        await self.write(self.at[slow], MOMENT)
+        self.confine(CLERK)
+        self.confine(CLERK, slow)  # it sends its request once more
+        await self.cluster.sleep(3 * MOMENT)
+        for name in 3 * (rival, witness):
+            await self.write(self.at[name], SOON)
+
+    async def a_rival_answers_and_is_cut_off(self) -> None:
+        slow, _, witness = self._cast
+        await self._change_unannounced()
+        await self.release()
+        await self.is_answered(CLERK, SOON)
+        for name in slow, witness:
+            await self.read(self.at[name], SOON)
+
+    async def a_rival_answers_and_its_voter_restarts(self) -> None:
+        slow, _, self._restarted = self._cast
+        await self._change_unannounced()
+        await self.cluster.kill(self._restarted)
+        await self.cluster.restart(self._restarted)
+        await self.release()
+        await self.read(self.at[slow], 3 * MOMENT)
+        await self.read(self.at[self._restarted], MOMENT)
+
+    async def _go_elsewhere(self) -> None:
+        """Let the clerk give up on its server, and repeat its request at the others."""
+        self.confine(CLERK, *self._cast[1:])
+        await self.is_answered(CLERK, SOON)
+
+    async def _change_unannounced(self) -> None:
+        """Let the rival make a change with a bare majority, and cut it off before it can announce the decision."""
+        slow, rival, witness = self._cast
+
+        async def is_done() -> bool:
+            return self.is_free(self.at[rival])
+
+        self.cluster.partition([slow], [rival])
+        await self.write(self.at[rival])
+        news = await self.in_rounds(rival, is_done)
+        self.cluster.partition([rival], [witness])
+        news.drop()
+
+    # --- afterwards --------------------------------------------------------------------------------------------------
+
+    async def check(self) -> None:
+        """End all faults, wait for all operations, and read at each replica. One that has restarted need not answer."""
+        await self.cluster.sleep(MOMENT)
+        self.cluster.heal()
+        if self._restarted:
+            await self.is_answered(self.at[self._restarted], 3 * MOMENT)
+            self.abandon(self.at[self._restarted])
+            self.confine(CLERK, *self.voters)
+        await self.finish_all()
+        self.repeat()
+        for name in self.voters:
+            await self.read(self.at[name])
+            await self.finish_all()

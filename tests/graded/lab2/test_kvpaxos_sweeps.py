@@ -1,0 +1,80 @@
+"""Sweeps of the key/value service: each kind of message that your solution sends is stopped in turn.
+
+A sweep first watches one operation without faults. Then it plays episodes, each with new servers: it holds, loses or
+repeats one message, or stalls a server from that message on. Other things happen meanwhile, and then the messages go
+on. At the end it reads at each server. All answers must be linearizable.
+"""
+
+from collections.abc import Sequence
+from typing import Self
+
+from kvpaxos_helpers import Service
+from replica_stage import CLERK, Operation, Replicas
+
+from labs.testing import Clerk, Cluster, graded
+
+SUITE = "kvpaxos"
+
+
+class Store(Replicas):
+    """Three servers. A change is an Append to the only key."""
+
+    @classmethod
+    async def start(cls, cluster: Cluster, last: int = 0) -> Self:
+        """Start the servers and their clerks. The server with the number `last` has answered last."""
+        stage = cls(cluster, (await Service.start(cluster, 3)).servers)
+        await stage.start_clerks(last)
+        return stage
+
+    async def start_clerk(self, name: str, servers: Sequence[str]) -> None:
+        await self.cluster.clerk(name, servers=servers)
+
+    def change(self, clerk: str) -> Operation:
+        return Clerk(self.cluster, clerk).append("k", f"{clerk}:{len(self.cluster.history)} ")
+
+    def look(self, clerk: str) -> Operation:
+        return Clerk(self.cluster, clerk).get("k")
+
+
+@graded(part="B+", points=1, within=60.0, rules="B1 B8", episodes=30)
+async def test_sweep_of_an_append(cluster: Cluster) -> None:
+    """Each step of an Append may be stopped while the other servers go on.
+
+    ck-1 appends at kv-0. Catches: a server that answers with the result of another operation; an old request that is
+    executed after a newer one of its clerk; votes that count although they are out of date.
+    """
+    stage = await Store.start(cluster)
+    await stage.sweep(stage.write(CLERK), *stage.meanwhiles)
+    await stage.check()
+
+
+@graded(part="B+", points=1, within=60.0, rules="B7", episodes=20)
+async def test_sweep_of_a_get(cluster: Cluster) -> None:
+    """Each step of a Get may be stopped while the other servers go on.
+
+    ck-1 reads at kv-0. Catches: a Get that is answered from a state that is older than the Get.
+    """
+    stage = await Store.start(cluster)
+    await stage.sweep(stage.read(CLERK), *stage.meanwhiles)
+    await stage.check()
+
+
+@graded(part="B+", points=1, within=60.0, rules="B2 B8", episodes=30)
+async def test_sweep_of_catching_up(cluster: Cluster) -> None:
+    """Each step of a Put at a server that is behind may be stopped while the other servers go on.
+
+    kv-0 was cut off while kv-1 answered two Appends. It is connected again, and ck-1 puts a value there. Catches: a
+    server that skips or repeats an operation while it catches up, or while it passes a request on to another server.
+    """
+    stage = await Store.start(cluster, last=1)
+    cluster.partition(stage.names[:1], stage.names[1:])
+    for _ in range(2):
+        await stage.write(stage.at["kv-1"])
+        await stage.finish_all()
+
+    async def put() -> None:
+        cluster.partition(stage.names)
+        await stage.attempt(CLERK, Clerk(cluster, CLERK).put("k", "put "), 'Put("k", "put ")')
+
+    await stage.sweep(put(), *stage.meanwhiles)
+    await stage.check()

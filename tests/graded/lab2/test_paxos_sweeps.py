@@ -1,0 +1,205 @@
+"""Sweeps of Paxos: each kind of message that your solution sends is stopped in turn.
+
+A sweep first watches one agreement without faults. Then it plays episodes, each with new peers: it holds, loses or
+repeats one message, or stalls a peer from that message on. Other things happen meanwhile, and then the messages go on.
+At the end, every peer proposes. No two peers may ever report different values.
+"""
+
+from collections.abc import Sequence
+from functools import partial
+from itertools import product
+from typing import Final, Self
+
+from paxos_helpers import Peers
+
+from labs.testing import Cluster, Episode, Routine, Stage, Trap, graded
+
+SUITE = "paxos"
+SEQ: Final = 1
+"""The instance of the swept agreement."""
+SOON: Final = 0.15
+"""Seconds to wait for a decision that the faults may prevent."""
+
+
+class Agreement(Stage):
+    """Three or five peers. px-0 proposes. Its rival is the last peer."""
+
+    def __init__(self, peers: Peers) -> None:
+        super().__init__(peers.cluster)
+        self.peers = peers
+        self.names = peers.names
+
+    @classmethod
+    async def start(cls, cluster: Cluster, count: int, first: int) -> Self:
+        """Start the peers, and let the peer with the number `first` get instance 0 decided."""
+        peers = await Peers.start(cluster, count)
+        await peers.propose(first, 0, "first")
+        await peers.until_decided(0)
+        return cls(peers)
+
+    def role(self, name: str) -> str:
+        return name if name == "px-0" else "a peer"
+
+    def group(self, name: str) -> Sequence[str]:
+        return self.names
+
+    def weight(self, episode: Episode, is_routine: bool) -> float:
+        return 1.0 if episode.trap == "caller_stalls" else 2.0  # here, single messages are what it is all about
+
+    @property
+    def meanwhiles(self) -> list[Routine]:
+        """All that can happen while a step is stopped."""
+        return [
+            self.a_rival_decides_and_is_cut_off,
+            self.a_rival_gets_promises,
+            self.a_rival_decides_and_its_voter_restarts,
+            self.a_rival_goes_on_to_the_next_instance,
+            self.the_proposer_restarts,
+            self.the_instance_is_forgotten,
+        ]
+
+    async def agree(self) -> None:
+        """Let px-0 propose."""
+        await self._propose("px-0", SEQ)
+
+    async def until_decided(self) -> None:
+        """Wait until px-0 knows the decision."""
+        await self.peers.until_decided(SEQ, ["px-0"])
+
+    # --- meanwhile ---------------------------------------------------------------------------------------------------
+
+    async def a_rival_decides_and_is_cut_off(self) -> None:
+        self._cut_off_rival(await self._rival_proposes(SEQ))
+        await self.release()
+        await self._hope_for("px-0", SEQ)
+        await self._propose(self._rivals_side[0], SEQ)
+        await self._hope_for(self._rivals_side[0], SEQ)
+
+    async def a_rival_gets_promises(self) -> None:
+        rival = self._rivals_side[-1]
+        accepts = await self._rival_proposes(SEQ, rounds=1)
+        await self.release()
+        news = await self.in_rounds("px-0", partial(self._knows, "px-0", SEQ), rounds=4)
+        accepts.release()
+        await self._hope_for(rival, SEQ)
+        news.release()
+
+    async def a_rival_decides_and_its_voter_restarts(self) -> None:
+        self._cut_off_rival(await self._rival_proposes(SEQ))
+        await self.peers.restart(self.names.index(self._rivals_side[0]))
+        await self.release()
+        await self._hope_for("px-0", SEQ)
+
+    async def a_rival_goes_on_to_the_next_instance(self) -> None:
+        rival = self._rivals_side[-1]
+        news = await self._rival_proposes(SEQ)
+        news.close()  # its first announcements stay held
+        self.cluster.heal()
+        await self._propose(rival, SEQ + 1)
+        await self._hope_for(rival, SEQ + 1)
+        await self.release()
+        await self._propose(rival, SEQ + 2)
+        await self._hope_for("px-0", SEQ + 2)
+
+    async def the_proposer_restarts(self) -> None:
+        await self.peers.restart(0)
+        await self._propose("px-0", SEQ)
+        await self.release()
+        await self._hope_for("px-0", SEQ)
+
+    async def the_instance_is_forgotten(self) -> None:
+        rival = self._rivals_side[-1]
+        await self._propose(rival, SEQ)
+        await self._hope_for(rival, SEQ)
+        for name in await self.peers.knowing(SEQ):
+            await self.peers.finish(self.names.index(name), SEQ)
+        for seq, name in enumerate(self.names, SEQ + 1):
+            await self._propose(name, seq)
+            await self._hope_for(name, seq, SOON / 5)
+
+    @property
+    def _rivals_side(self) -> list[str]:
+        """A bare majority without px-0. The rival comes last."""
+        return self.names[len(self.names) // 2 :]
+
+    async def _rival_proposes(self, seq: int, rounds: float = 10) -> Trap:
+        """Let the rival propose to its side only, until it knows the decision. Return the trap with later requests."""
+        rival = self._rivals_side[-1]
+        self.cluster.partition([rival], [name for name in self.names if name not in self._rivals_side])
+        proposal = self.cluster.spawn(self._propose(rival, seq))
+        trap = await self.in_rounds(rival, partial(self._knows, rival, seq), rounds)
+        await proposal
+        return trap
+
+    def _cut_off_rival(self, news: Trap) -> None:
+        self.cluster.partition(self._rivals_side[-1:], self._rivals_side[:-1])
+        news.drop()
+
+    async def _propose(self, name: str, seq: int) -> None:
+        await self.peers.propose(self.names.index(name), seq, f"{len(self.peers.proposed.get(seq, []))} by {name}")
+
+    async def _knows(self, name: str, seq: int) -> bool:
+        return bool(await self.peers.knowing(seq, [name]))
+
+    async def _hope_for(self, name: str, seq: int, within: float = SOON) -> None:
+        end = self.cluster.now() + within
+        while not await self._knows(name, seq) and self.cluster.now() < end:
+            await self.cluster.sleep(0.01)
+
+    # --- afterwards --------------------------------------------------------------------------------------------------
+
+    async def check(self) -> None:
+        """End all faults. Let each peer that can vote propose wherever it knows no value, and compare the values."""
+        peers = self.peers
+        instances = [seq for seq in peers.proposed if seq > max(peers.done.values())]
+        for seq in peers.proposed:
+            await peers.knowing(seq)
+        self.cluster.heal()
+        for message in self.cluster.all_held():
+            message.release()
+        self.repeat()
+        voters = [name for name in self.names if name not in peers.killed]
+        for seq, name in product(instances, voters):
+            if not await self._knows(name, seq):
+                await self._propose(name, seq)
+                await peers.until_decided(seq, [name])
+        for seq in peers.proposed:
+            await peers.knowing(seq)
+        for number in range(len(self.names)):
+            await peers.min(number)
+
+
+@graded(part="A+", points=1, within=90.0, rules="A2 A3", episodes=30)
+async def test_sweep_of_three_peers(cluster: Cluster) -> None:
+    """Each step of an agreement of three peers may be stopped while the others go on.
+
+    px-2 got the last instance decided, and px-0 proposes in the next one. Catches: a message from an old ballot that
+    changes what an acceptor remembers; a proposer that counts a reply which is out of date.
+    """
+    stage = await Agreement.start(cluster, 3, first=2)
+    await stage.sweep(stage.agree(), *stage.meanwhiles, until=stage.until_decided)
+    await stage.check()
+
+
+@graded(part="A+", points=1, within=90.0, rules="A3 A8", episodes=30)
+async def test_sweep_of_five_peers(cluster: Cluster) -> None:
+    """Each step of an agreement of five peers may be stopped while the others go on.
+
+    px-4 got the last instance decided, and px-0 proposes in the next one. Catches: a majority that is counted wrongly;
+    a decision that only a minority remembers.
+    """
+    stage = await Agreement.start(cluster, 5, first=4)
+    await stage.sweep(stage.agree(), *stage.meanwhiles, until=stage.until_decided)
+    await stage.check()
+
+
+@graded(part="A+", points=1, within=90.0, rules="A2 A12", episodes=20)
+async def test_sweep_of_a_second_agreement(cluster: Cluster) -> None:
+    """Each step of a proposer's second agreement may be stopped while the others go on.
+
+    px-0 got the last instance decided, and proposes in the next one. Catches: a proposer that relies on promises for
+    an earlier instance after another peer has taken over; a late message that brings back a forgotten instance.
+    """
+    stage = await Agreement.start(cluster, 3, first=0)
+    await stage.sweep(stage.agree(), *stage.meanwhiles, until=stage.until_decided)
+    await stage.check()

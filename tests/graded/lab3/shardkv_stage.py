@@ -1,0 +1,202 @@
+"""The sharded service as the stage of a sweep, and all that can happen while a step is stopped."""
+
+from collections.abc import Sequence
+from typing import Final, Self
+
+from shardkv_helpers import KEYS, A, B, Service, shards_of
+
+from common.protocol import Move
+from labs.testing import Clerk, Cluster, Episode, Routine, StoreStage
+
+SOON: Final = 0.5
+"""Seconds to wait for an answer that needs a move, which the stopped step may prevent."""
+MOMENT: Final = 0.015
+"""Seconds that a request gets to reach a server that probably cannot answer it."""
+POLL: Final = 0.15
+"""Seconds in which a group usually hears of a new configuration, or tries the next step of a move."""
+
+
+class Groups(StoreStage):
+    """One master, the groups 100 and 101, and three clerks. The swept shard starts at group 100.
+
+    A group has three servers if its steps are swept, and otherwise one.
+    """
+
+    ck: Clerk
+    writer: Clerk
+    reader: Clerk
+    shard: int
+    other: int
+    """A shard that starts at group 101."""
+
+    def __init__(self, cluster: Cluster, replicated: int) -> None:
+        super().__init__(cluster)
+        self.service = service = Service(cluster, 2)
+        service.masters = service.masters[:1]
+        service.groups = {gid: names if gid == replicated else names[:1] for gid, names in service.groups.items()}
+        self.replicated = replicated
+        self.is_moving = False
+        """Whether the action is a move."""
+        self._home = A
+        """The group of the swept shard in the newest configuration."""
+        self._restarted = ""
+
+    @classmethod
+    async def start(cls, cluster: Cluster, replicated: int) -> Self:
+        """Start the service. ck-1 writes to both groups, and `reader` learns the configuration."""
+        stage = cls(cluster, replicated)
+        service = stage.service
+        await service.start_all(asleep=(A, B))
+        await service.join(A, B)
+        await cluster.gather(service.start_group(A), service.start_group(B))
+        stage.ck, stage.writer, stage.reader = await cluster.gather(*map(service.clerk, ("ck-1", "writer", "reader")))
+        config = await service.config()
+        stage.shard, stage.other = shards_of(config, A)[0], shards_of(config, B)[-1]
+        for ck, shard in (stage.ck, stage.other), (stage.reader, stage.shard), (stage.ck, stage.shard):
+            await stage.write(ck, KEYS[shard])
+            await stage.finish_all()
+        await service.give_time(POLL)
+        return stage
+
+    @property
+    def key(self) -> str:
+        """The key of the swept shard."""
+        return KEYS[self.shard]
+
+    def role(self, name: str) -> str:
+        if name in self.service.servers():
+            return f"group {self.service.group_of(name)}"
+        return "the master" if name in self.service.masters else name if name == "ck-1" else ""
+
+    def group(self, name: str) -> Sequence[str]:
+        return next((names for names in self.service.groups.values() if name in names), ())
+
+    def weight(self, episode: Episode, is_routine: bool) -> float:
+        step, stalls = episode.step, episode.trap.endswith("stalls")
+        if step.callee == "the_master":  # a server that stalls here falls behind the configurations
+            return 0.8 if self.is_moving and stalls and step.is_reply else 0.1 * self.is_moving
+        if step.caller == step.callee:
+            return 0.05 if is_routine else 0.4
+        return 0.5 if episode.trap == "held" and not self.is_moving else 1.0
+
+    @property
+    def during_an_operation(self) -> list[Routine]:
+        """All that can happen while a step of an operation is stopped."""
+        return [*self._always, self.others_write_and_read, self.the_clerk_goes_on_and_the_shard_moves_away_and_back]
+
+    @property
+    def during_a_move(self) -> list[Routine]:
+        """All that can happen while a step of a move is stopped."""
+        return [*self._always, self.the_shard_begins_to_move_back, self.the_shard_moves_back_and_begins_to_leave_again]
+
+    @property
+    def _always(self) -> list[Routine]:
+        return [self.the_groups_exchange_shards, self.the_last_group_leaves_and_one_joins, self.a_server_restarts]
+
+    async def move(self) -> None:
+        """Begin to move the swept shard to group 101."""
+        self.is_moving = True
+        await self._move()
+
+    async def until_moved(self) -> None:
+        """Give the groups the time to finish the move."""
+        await self.service.give_time(2 * SOON)
+
+    # --- meanwhile ---------------------------------------------------------------------------------------------------
+
+    async def others_write_and_read(self) -> None:
+        await self._write(self.key)
+        await self._read_at_slow_server()
+
+    async def the_groups_exchange_shards(self) -> None:
+        await self.service.move(self.other, A)
+        await self._write(KEYS[self.other])
+        await self._move()
+        await self.others_write_and_read()
+
+    async def the_clerk_goes_on_and_the_shard_moves_away_and_back(self) -> None:
+        self._avoid_slow_server(self.ck)
+        await self.is_answered(self.ck.name, SOON)
+        await self.write(self.ck, KEYS[self.other], SOON)
+        for _ in range(2):
+            await self._move()
+            await self._write(self.key)
+        await self._read_at_slow_server()
+
+    async def the_shard_begins_to_move_back(self) -> None:
+        await self._write(self.key)
+        await self._begin_move()
+
+    async def the_shard_moves_back_and_begins_to_leave_again(self) -> None:
+        await self._write(self.key)
+        await self._move()
+        await self.the_shard_begins_to_move_back()
+
+    async def the_last_group_leaves_and_one_joins(self) -> None:
+        await self._write(self.key)
+        last, self._home = self._home, A + B - self._home
+        await self.service.leave(self._home, last)
+        await self.cluster.sleep(POLL)
+        await self.service.join(self._home)
+        await self.others_write_and_read()
+
+    async def a_server_restarts(self) -> None:
+        """The server of the stopped step loses its memory, or else another one of its group."""
+        await self._write(self.key)
+        group = self.service.groups[self.replicated]
+        self._restarted = next(name for name in (self._slow, *group) if name in group and name != self.stalled)
+        await self.cluster.kill(self._restarted)
+        await self.cluster.restart(self._restarted)
+        await self._read_at_slow_server()
+
+    @property
+    def _slow(self) -> str:
+        """The replica whose step is stopped."""
+        assert self.caught
+        group = self.service.groups[self.replicated]
+        return next(name for name in (self.stalled, self.caught.src, self.caught.dst, group[0]) if name in group)
+
+    def _avoid_slow_server(self, ck: Clerk) -> None:
+        self.confine(ck.name, *self.service.masters, *self.service.servers(self._slow))
+
+    async def _write(self, key: str) -> None:
+        self._avoid_slow_server(self.writer)
+        if await self.is_answered(self.writer.name, POLL):
+            await self.write(self.writer, key, SOON)
+
+    async def _read_at_slow_server(self) -> None:
+        """The reader still knows the first configuration."""
+        self.confine(self.reader.name, *self.service.masters, self._slow)
+        await self.read(self.reader, self.key, MOMENT)
+
+    async def _move(self) -> None:
+        """Move the swept shard to the other group."""
+        self._home = A + B - self._home
+        await self.service.answer(self.service.change(Move(self.shard, self._home)), f"Move({self.shard}, …)")
+
+    async def _begin_move(self) -> None:
+        """Move the shard while the slow server is the only one that reaches the other group. Then the step goes on."""
+        group = self.service.groups[self.replicated]
+        self.service.part([name for name in group if name != self._slow], self.service.servers(*group))
+        await self._move()
+        await self.cluster.sleep(2 * POLL)
+        await self.release()
+        await self.cluster.sleep(POLL / 2)
+
+    # --- afterwards --------------------------------------------------------------------------------------------------
+
+    async def check(self) -> None:
+        """End all faults, wait for all operations, and read both keys. Then read at the server that was slow."""
+        await self.cluster.sleep(MOMENT)
+        self.cluster.heal()
+        for ck in self.ck, self.writer, self.reader:
+            self.confine(ck.name, *self.service.masters, *self.service.servers(self._restarted))
+        for shard in self.shard, self.other:
+            await self.finish_all()
+            self.repeat()
+            await self.read(self.writer, KEYS[shard])
+        await self.finish_all()
+        if self.caught and self._home == self.replicated:
+            await self._read_at_slow_server()
+            await self.is_answered(self.reader.name, POLL)
+        self.abandon()
