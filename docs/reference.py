@@ -22,14 +22,16 @@ Servers use [`Host` and `Disk`](#common). Times are in seconds. For a first exam
 HARNESS_ONLY: Final = {
     "Attack": "draw_odds strike",
     "Clerk": "__init__",
-    "Cluster": "__init__ last_messages record recorded_until recorder rules stop_recording",
+    "Cluster": "__init__ all_held episode episodes last_messages record recorded_until recorder rules stop_recording",
     "DiskFaults": "in_words",
     "Edit": "apply",
     "Faults": "as_dict draw in_words simplest",
     "History": "on_event read stamp write",
     "Layout": "lab options suite",
     "LiveSession": "__init__ answer close entry followers hearers operate pending scripts unanswered watch",
+    "Message": "__init__ hold",
     "ServerDisk": "__init__ attach flip_bit life now server_died sync_seconds tell",
+    "Trap": "__init__",
     "TypedCommand": "entry",
 }
 """The members that the page leaves out, by class."""

@@ -96,7 +96,7 @@ async def test_old_leader_answers_no_get(cluster: Cluster) -> None:
     expect_equal('Get("a")', await service.finish(get, 'Get("a") after the partition'), "new", "§8")
 
 
-@graded(part="E", points=1.5, within=90.0, rules="E2")
+@graded(part="E", points=2, within=90.0, rules="E2")
 async def test_index_is_taken(cluster: Cluster) -> None:
     """An operation whose index goes to another one is not reported as done.
 
@@ -123,7 +123,7 @@ async def test_index_is_taken(cluster: Cluster) -> None:
     check_appends(what, await service.get(other, "k"), [1, 1, 1])
 
 
-@graded(part="E", points=1, within=90.0, rules="E3")
+@graded(part="E", points=1.5, within=90.0, rules="E3")
 async def test_late_copies(cluster: Cluster) -> None:
     """A late copy of an old Append has no effect.
 

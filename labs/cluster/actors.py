@@ -73,7 +73,7 @@ class Stream(Actor):
 
 
 async def held_request(cluster: Cluster, src: str, dst: str, number: int) -> None:
-    """Wait until the request with this number is held on a link. Raises `NotInTime`."""
+    """Wait until the request or reply with this number is held on a link. Raises `NotInTime`."""
     await cluster.until(
         lambda: any(each.number == number for each in cluster.held(src, dst)),
         HELD_WITHIN,

@@ -98,6 +98,7 @@ class Cluster(Links):
         """What the lab adds to every test. Set this before the first server starts."""
         self.unhurried = False
         """Whether operations may take long while the service makes progress. See `graded`."""
+        self.title = ""
         self.episode = ""
         """The name of the episode that this run of a sweep plays. Empty in the run that learns the steps."""
         self.episode_arose = False

@@ -5,9 +5,9 @@ Its name has all three, so the name is enough to play it again.
 """
 
 import re
-import zlib
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from hashlib import sha256
 from typing import Final, NamedTuple
 
 TRAPS: Final = {
@@ -81,16 +81,17 @@ class Episode(NamedTuple):
         return said + STALLED * self.trap.endswith("stalls")
 
 
-def in_order(weights: Mapping[Episode, float]) -> list[Episode]:
+def in_order(weights: Mapping[Episode, float], title: str) -> list[Episode]:
     """Return the episodes, the most telling first. Leave out those whose weight is 0.
 
     Of the episodes with the same step and trap, the second counts two thirds, the third half, and so on. So the order
     soon reaches every step. Real processes may show a step more or less from run to run. That never reorders the other
-    episodes, because ties are broken by a checksum of the name.
+    episodes, because ties are broken by a checksum of the name. It includes the test's `title`, so that similar sweeps
+    begin with different episodes.
     """
 
-    def first(episode: Episode, weight: float) -> tuple[float, int]:
-        return -weight, zlib.crc32(episode.name.encode())
+    def first(episode: Episode, weight: float) -> tuple[float, bytes]:
+        return -weight, sha256(f"{episode.name} {title}".encode()).digest()
 
     alike: defaultdict[tuple[Step, str], list[Episode]] = defaultdict(list)
     for episode in sorted(weights, key=lambda each: first(each, weights[each])):

@@ -173,6 +173,7 @@ async def play(test: Callable[[Cluster], Awaitable[None]], cluster: Cluster) -> 
     grade = grade_of(test)
     cluster.unhurried = grade is not None and grade.unhurried
     if grade is not None and grade.episodes:
+        cluster.title = grade.title
         cluster.tap_everything()
     await test(cluster)
 

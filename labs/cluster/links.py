@@ -232,9 +232,9 @@ class Links(Recording):
         if a server may keep that call waiting. If several traps want a message, the oldest one holds it.
         """
         links = dict.fromkeys(product(*([each] if isinstance(each, str) else each for each in (src, dst))))
-        for link in links:
-            if link[0] != link[1]:
-                self._change(*link, tap=self._links[link].tap or NONE)
+        for caller, callee in links:
+            if caller != callee:
+                self._change(caller, callee, tap=self._links[caller, callee].tap or NONE)
         return self.trap_if(
             lambda each: each.is_reply == replies and (each.src, each.dst) in links and method in ("", each.method),
             count,

@@ -20,7 +20,7 @@ from labs.cluster.episodes import Episode, Step, in_order, word
 from labs.cluster.operations import Waiting
 from labs.cluster.traps import Message, Trap
 
-IDLE: Final = 0.3
+IDLE: Final = 0.6
 """Seconds for which the first run watches the idle service, to learn which messages it sends all the time."""
 LINGERS: Final = 0.05
 """Seconds after an action in which messages still belong to it, such as the announcement of a decision."""
@@ -32,16 +32,21 @@ ROUNDS_WITHIN: Final = 0.7
 """Seconds after which `Stage.in_rounds` gives up."""
 MOST_STEPS: Final = 200
 """A sweep learns at most this many steps."""
-INSIDE_A_GROUP: Final = {
-    "caller_stalls": 1.0,
-    "callee_stalls": 0.3,
-    "late": 0.3,
-    "held": 0.2,
-    "copied": 0.1,
-    "lost": 0.1,
+WEIGHTS: Final = {
+    ("held", True): (2.0, 0.3),
+    ("late", False): (1.5, 0.4),
+    ("caller_stalls", True): (1.5, 0.8),
+    ("lost", True): (1.0, 0.1),
+    ("held", False): (0.6, 0.2),
+    ("callee_stalls", False): (0.6, 0.3),
+    ("caller_stalls", False): (0.3, 1.2),
+    ("copied", False): (0.3, 0.1),
 }
-"""The weights of the traps for a message between replicas. One such message rarely matters: a majority is enough."""
-ELSEWHERE: Final = {"held": 1.0, "late": 1.0, "lost": 1.0, "copied": 0.5, "caller_stalls": 1.0, "callee_stalls": 0.5}
+"""The traps for replies (True) and for requests (False), each with its usual weight and that inside a group.
+
+A held reply finds code that does not look again after an `await`. Between replicas, a single message rarely matters,
+because a majority is enough.
+"""
 
 Routine = Callable[[], Coroutine[Any, Any, None]]
 """An `async def` without arguments, such as a meanwhile."""
@@ -62,6 +67,7 @@ class Stage(Waiting):
         self._open: dict[str, tuple[asyncio.Task[Any], str]] = {}
         self._trap: Trap | None = None
         self._copies: Trap | None = None
+        self._rounds: list[Trap] = []
         self._asked = cluster.trap_if(lambda each: each.src in cluster._clerks and not each.is_reply, holds=False)
 
     def role(self, name: str) -> str:
@@ -140,7 +146,7 @@ class Stage(Waiting):
         return Step(word(caller), word(callee), method, message.is_reply, counts[key])
 
     async def _learn(self, action: Awaitable[object], until: Routine, meanwhiles: list[str]) -> None:
-        """Watch the idle service, and then the action. Tell the cluster which episodes there are."""
+        """Watch the action, and then the idle service. Tell the cluster which episodes there are."""
         steps: dict[Step, tuple[str, str]] = {}
         counts: Counter[object] = Counter()
 
@@ -149,30 +155,30 @@ class Stage(Waiting):
                 steps.setdefault(step, (message.src, message.dst))
             return False
 
-        await self.cluster.sleep(LINGERS)
         watch = self.cluster.trap_if(note)
-        await self.cluster.sleep(IDLE)
-        routine = set(steps)
-        steps.clear()
-        counts.clear()
         await action
         await until()
         await self.cluster.sleep(LINGERS)
+        of_action = dict(steps)
+        await self.cluster.sleep(IDLE / 3)
+        steps.clear()
+        counts.clear()
+        await self.cluster.sleep(IDLE)
         watch.close()
         weights = {
-            episode: weight * self.weight(episode, step._replace(number=1) in routine)
-            for step, link in steps.items()
+            episode: weight * self.weight(episode, step._replace(number=1) in steps)
+            for step, link in of_action.items()
             for trap, weight in self._traps_for(step, *link)
             for episode in (Episode(step, trap, meanwhile) for meanwhile in meanwhiles)
         }
-        self.cluster.episodes = [episode.name for episode in in_order(weights)]
+        self.cluster.episodes = [episode.name for episode in in_order(weights, self.cluster.title)]
 
     def _traps_for(self, step: Step, src: str, dst: str) -> Iterator[tuple[str, float]]:
         """Yield the traps that fit a step, with their weights."""
-        traps = ["held", "lost"] if step.is_reply else ["held", "late", "copied"]
-        traps += ["caller_stalls"] * (len(self.group(src)) > 1)
-        traps += ["callee_stalls"] * (len(self.group(dst)) > 1 and not step.is_reply)
-        return ((trap, (INSIDE_A_GROUP if dst in self.group(src) else ELSEWHERE)[trap]) for trap in traps)
+        for (trap, is_reply), weights in WEIGHTS.items():
+            stalled = {"caller_stalls": src, "callee_stalls": dst}.get(trap)
+            if is_reply == step.is_reply and (stalled is None or len(self.group(stalled)) > 1):
+                yield trap, weights[dst in self.group(src)]
 
     def _set_trap(self, episode: Episode) -> "asyncio.Task[Any]":
         """Set the trap of an episode. Return a task that ends when the step has come."""
@@ -199,6 +205,7 @@ class Stage(Waiting):
 
         def is_first(message: Message) -> bool:
             """Whether this is the step itself. Its retries must get through, or else nothing could move on."""
+            assert self._copies
             return is_step(message) and all(each.dst != message.dst for each in self._copies.caught)
 
         def hang_up(wants: Callable[[Message], bool]) -> Callable[[Message], bool]:
@@ -229,17 +236,23 @@ class Stage(Waiting):
         for name in self.cluster.names:
             if name != clerk:
                 (self.cluster.join if name in servers else self.cluster.cut)(clerk, name)
+        self.hang_up(clerk, *servers)
+
+    def hang_up(self, clerk: str, *besides: str) -> None:
+        """Let the open calls of a clerk fail, except those to these servers. It will repeat its request."""
         for message in self._asked.caught:
-            if message.src == clerk and message.dst not in servers:
+            if message.src == clerk and message.dst not in besides:
                 message.hang_up()
 
-    async def in_rounds(self, server: str, is_done: Callable[[], Awaitable[bool]], rounds: float = math.inf) -> Trap:
-        """Let the requests of a server to its group arrive one round after the other, until `is_done`.
+    async def in_rounds(
+        self, src: Sequence[str], dst: Sequence[str], is_done: Callable[[], Awaitable[bool]], rounds: float = math.inf
+    ) -> Trap:
+        """Let the requests from some servers to others arrive one round after the other, until `is_done`.
 
         Return the trap, which goes on holding later requests. So a server can answer, but tell nobody else about it.
-        `is_done` gets a moment before each round. This gives up after `rounds` rounds, or if no request comes.
+        `is_done` gets a moment before each round. This gives up after `rounds` rounds, or after some time.
         """
-        trap = self.cluster.trap(server, self.group(server), count=math.inf)
+        self._rounds.append(trap := self.cluster.trap(src, dst, count=math.inf))
         end = self.cluster.now() + ROUNDS_WITHIN
         while rounds and self.cluster.now() < end:
             waiting = trap.held
@@ -250,6 +263,13 @@ class Stage(Waiting):
             for message in waiting:
                 message.release()
         return trap
+
+    async def heal(self) -> None:
+        """Give the servers a moment for the stopped step. Then join all links, and release what `in_rounds` holds."""
+        await self.cluster.sleep(2 * BEAT)
+        self.cluster.heal()
+        for trap in self._rounds:
+            trap.release()
 
     # --- operations that may have to wait ----------------------------------------------------------------------------
 

@@ -1,7 +1,8 @@
 """Helper modules: the files beside a lab's tests, which tests and layouts import by their plain names.
 
 The labs of the course are searched first, and then those that come with the harness. So a copy of one of our labs uses
-its own helpers, and any lab can use ours. Installed packages come before both.
+its own helpers, and any lab can use ours. Installed packages come before both. Last come the modules beside a file of
+tests that belongs to no lab, such as a hidden test.
 """
 
 import ast
@@ -70,10 +71,23 @@ def reused_files(suite: str, folders: Sequence[Path]) -> tuple[Path, ...]:
 class _Finder:
     """A finder for `sys.meta_path`."""
 
-    folders: Sequence[Path] = ()
+    def __init__(self) -> None:
+        self.folders: Sequence[Path] = ()
+        self._beside: dict[str, list[Path]] = {}
+        """The modules that tests outside of the labs import, each with the folders of these tests."""
+
+    def allow_beside(self, tests: Path) -> None:
+        """Let a file of tests import the modules beside it. A file that no test names is never imported."""
+        if tests.parent not in (*self.folders, *lab_folders()):
+            for file in needed_by([tests], [tests.parent]):
+                self._beside.setdefault(file.stem, []).append(file.parent)
+
+    def find(self, name: str) -> Path | None:
+        """Return the file of a helper module. Raises `ImportError` if the name means two different files."""
+        return find(name, self.folders) or (find(name, self._beside[name]) if name in self._beside else None)
 
     def find_spec(self, fullname: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        file = find(fullname, self.folders) if path is None else None
+        file = self.find(fullname) if path is None else None
         return spec_from_file_location(fullname, file) if file else None
 
 
@@ -94,7 +108,7 @@ def hidden() -> Iterator[None]:
     try:
         yield
     except ModuleNotFoundError as error:
-        if error.name and find(error.name, FINDER.folders):
+        if error.name and FINDER.find(error.name):
             error.add_note("This is a helper of the tests. Servers cannot import those.")
         raise
     finally:

@@ -8,7 +8,7 @@ from importlib import import_module
 from pathlib import Path
 from types import ModuleType
 
-from labs.course import assertions
+from labs.course import assertions, helpers
 
 _numbers = itertools.count()
 
@@ -19,6 +19,7 @@ def load_tests(file: Path) -> ModuleType:
 
     No other file runs. Pytest would also run each `__init__.py` in the folders above, which a student may have written.
     """
+    helpers.FINDER.allow_beside(file)
     module = ModuleType(f"graded_{next(_numbers)}_{file.stem}")
     module.__file__ = str(file)
     vars(module)[assertions.EXPLAIN] = assertions.explain

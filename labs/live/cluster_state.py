@@ -4,7 +4,7 @@ The terminal and the panel both show a `ClusterPicture`. Some facts are not in a
 the leader. `leaders.py` finds it from the requests between the servers.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
@@ -126,6 +126,7 @@ class ServerView:
     requests: Mapping[tuple[str, str], int] = field(default_factory=dict)
     leaders: Sequence[str] = ()
     operations: Sequence[Operation] = ()
+    holding_replies: Collection[tuple[str, str]] = ()
 
 
 def picture(sight: ServerView) -> ClusterPicture:
@@ -175,7 +176,8 @@ def _link(sight: ServerView, src: str, dst: str) -> SeenLink:
     link = sight.links[src, dst]
     odds = odds_text(link.tap) if link.tap else ""
     held = sight.held.get((src, dst), [])
-    return SeenLink(src, dst, link.up, odds, link.held, held, sight.requests.get((src, dst), 0))
+    holds = link.held or (src, dst) in sight.holding_replies
+    return SeenLink(src, dst, link.up, odds, holds, held, sight.requests.get((src, dst), 0))
 
 
 def odds_text(faults: Faults) -> str:

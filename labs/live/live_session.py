@@ -212,6 +212,7 @@ class LiveSession:
                 self._requests,
                 [group.leader for group in self._groups if group.leader and self.cluster.running(group.leader)],
                 self.cluster.history.operations,
+                [pair for pair in pairs if self.cluster.holds_replies(*pair)],
             )
         )
 

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final
 
+from labs.cluster import Held
 from labs.cluster.actors import held_request
 from labs.cluster.faults import EVIL, UNRELIABLE, Faults
 from labs.live.cluster_state import odds_text
@@ -164,32 +165,49 @@ async def hold(words: TypedCommand) -> str:
     return f"requests from {src} to {dst} are held back. `held` lists them"
 
 
+@command("hold-replies SRC DST", NETWORK, "hold-replies $A $B", in_test="cluster.hold_replies({SRC!r}, {DST!r})")
+async def hold_replies(words: TypedCommand) -> str:
+    """Let requests from SRC to DST arrive, but hold back the replies.
+
+    DST has done its part, and SRC still waits. Change the cluster, and then let a reply arrive. Does SRC look again at
+    what it knew before the call?
+    """
+    src, dst = _pair(words)
+    words.session.cluster.hold_replies(src, dst)
+    return f"the replies of {dst} to {src} are held back. `held` lists them"
+
+
 @command("release SRC DST", NETWORK, "release $B $A", in_test="cluster.release({SRC!r}, {DST!r})")
 async def release(words: TypedCommand) -> str:
-    """Let all held requests from SRC to DST arrive.
+    """Let all held requests from SRC to DST arrive, and all held replies to such requests.
 
     They are old, and the cluster may have changed. Does DST notice that?
     """
     src, dst = _pair(words)
-    count = len(words.session.cluster.held(src, dst))
+    kinds = [each.is_reply for each in words.session.cluster.held(src, dst)]
     words.session.cluster.release(src, dst)
-    return f"{count} requests are sent from {src} to {dst}"
+    replies = f", and {kinds.count(True)} replies back" if any(kinds) else ""
+    return f"{kinds.count(False)} requests are sent from {src} to {dst}{replies}"
 
 
 @command("held", NETWORK, "held", recorded=False)
 async def held(words: TypedCommand) -> str:
-    """List the requests that are held.
+    """List the requests and replies that are held.
 
-    Each request has a number. Use this number with `deliver` and `drop`.
+    Each has a number. Use this number with `deliver` and `drop`.
     """
     return (
         "\n".join(
-            f"{link.src} → {link.dst}  {each.number}: {each.method}({each.params})"
+            f"{link.src} → {link.dst}  {each.number}: {_held_text(each)}"
             for link in words.session.picture().links
             for each in link.held
         )
         or "nothing is held"
     )
+
+
+def _held_text(held: Held) -> str:
+    return f"the reply to {held.method}: {held.params}" if held.is_reply else f"{held.method}({held.params})"
 
 
 @command(
@@ -199,7 +217,7 @@ async def held(words: TypedCommand) -> str:
     in_test="await held_request(cluster, {SRC!r}, {DST!r}, {NUMBER})\ncluster.deliver({SRC!r}, {DST!r}, {NUMBER})",
 )
 async def deliver(words: TypedCommand) -> str:
-    """Let one of the held requests arrive.
+    """Let one of the held requests or replies arrive.
 
     You can choose any order.
     """
@@ -214,7 +232,7 @@ async def deliver(words: TypedCommand) -> str:
     in_test="await held_request(cluster, {SRC!r}, {DST!r}, {NUMBER})\ncluster.drop({SRC!r}, {DST!r}, {NUMBER})",
 )
 async def drop(words: TypedCommand) -> str:
-    """Lose one of the held requests.
+    """Lose one of the held requests or replies.
 
     The caller learns that no reply will come. It cannot know whether the request or the reply was lost.
     """
@@ -225,13 +243,15 @@ async def drop(words: TypedCommand) -> str:
 async def _one_held(words: TypedCommand, do: Callable[[int], None], becomes: str) -> str:
     number = words.number("NUMBER", 1)
     src, dst = _pair(words)
-    if words.session.cluster.link(src, dst).held:
-        await held_request(words.session.cluster, src, dst, number)  # in a script, the request may not be there yet
+    cluster = words.session.cluster
+    if cluster.link(src, dst).held or cluster.holds_replies(src, dst):
+        await held_request(cluster, src, dst, number)  # in a script, the message may not be there yet
+    is_reply = any(each.is_reply for each in cluster.held(src, dst) if each.number == number)
     try:
         do(number)
     except ValueError as error:
         raise BadCommand(str(error)) from None
-    return f"request {number} {becomes}"
+    return f"{'reply' if is_reply else 'request'} {number} {becomes}"
 
 
 def parts_of(names: list[str]) -> list[list[str]]:
@@ -307,6 +327,7 @@ COMMANDS: Final = (
     tap,
     untap,
     hold,
+    hold_replies,
     release,
     held,
     deliver,

@@ -53,5 +53,5 @@ def toolbar(picture: ClusterPicture) -> FormattedText:
             parts += [(f"fg:{COLOURS[server.state]}", f"{SIGNS[server.state]} "), ("", f"{server.name}  ")]
     cut = sum(not link.up for link in picture.links)
     held = sum(len(link.held) for link in picture.links)
-    parts.append(("", "  ".join([f"{cut} links cut"] * (cut > 0) + [f"{held} requests held"] * (held > 0))))
+    parts.append(("", "  ".join([f"{cut} links cut"] * (cut > 0) + [f"{held} messages held"] * (held > 0))))
     return FormattedText(parts)

@@ -122,6 +122,7 @@ export class About {
       el("div", {class: "buttons"},
         link.up ? act(this.does, "Cut", "cut", src, dst) : act(this.does, "Join", "join", src, dst),
         link.holds ? act(this.does, "Release all", "release", src, dst) : act(this.does, "Hold", "hold", src, dst),
+        link.holds ? null : act(this.does, "Hold replies", "hold-replies", src, dst),
         act(this.does, "Cut both ways", "partition", src, "|", dst),
         el("button", {type: "button", "data-act": `select ${dst} ${src}`, disabled: !this._find(picture, `${dst} ${src}`),
           onclick: () => this.select({link: `${dst} ${src}`})}, "Other direction")),
@@ -133,9 +134,10 @@ export class About {
 
   _held({src, dst, held}) {
     const more = held.length - LINKS_SHOWN;
-    return el("section", {"aria-label": "held requests"}, el("h3", {}, `Held requests (${held.length})`),
+    return el("section", {"aria-label": "held requests"}, el("h3", {}, `Held ${held.some((each) => each.is_reply) ? "messages" : "requests"} (${held.length})`),
       el("ol", {class: "held"}, ...held.slice(0, LINKS_SHOWN).map((each) => el("li", {},
-        el("code", {title: each.params}, `${each.number}: ${each.method}(${each.params})`),
+        el("code", {title: each.params},
+          each.is_reply ? `${each.number}: the reply to ${each.method}: ${each.params}` : `${each.number}: ${each.method}(${each.params})`),
         act(this.does, "Deliver", "deliver", src, dst, each.number), act(this.does, "Drop", "drop", src, dst, each.number)))),
       more > 0 ? el("p", {}, `and ${more} more`) : null);
   }

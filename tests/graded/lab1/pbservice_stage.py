@@ -56,9 +56,9 @@ class Pair(StoreStage):
     def weight(self, episode: Episode, is_routine: bool) -> float:
         step = episode.step
         if step.callee == "vs":
-            return (0.15 if self.is_steady else 0.6) * (0.3 if episode.trap == "lost" else 1.0)
+            return 0.1 if self.is_steady else 0.3
         if step.caller == "ck-1":
-            return 0.6 if self.is_steady else 0.1
+            return 0.1 if episode.trap == "held" or not self.is_steady else 0.6
         return 1.0 / step.number
 
     async def situation(self) -> str:
@@ -71,6 +71,7 @@ class Pair(StoreStage):
             self.the_clerks_go_on,
             self.the_primary_is_replaced_without_knowing,
             self.the_primary_is_replaced_and_hears_of_it,
+            self.the_primary_is_replaced_and_its_backup_is_backup_again,
             self.primary_and_backup_swap_roles,
             self.primary_and_backup_swap_roles_twice,
             self.the_backup_is_replaced,
@@ -102,6 +103,7 @@ class Pair(StoreStage):
     # --- meanwhile ---------------------------------------------------------------------------------------------------
 
     async def the_clerks_go_on(self) -> None:
+        await self._retry()
         await self._write_and_read()
         if await self.is_answered(self.ck.name, SOON):
             await self.read(self.ck, KEY, SOON)
@@ -110,6 +112,14 @@ class Pair(StoreStage):
     async def the_primary_is_replaced_without_knowing(self) -> None:
         await self._cut_off((await self._view()).primary)
         await self._write_and_read()
+
+    async def the_primary_is_replaced_and_its_backup_is_backup_again(self) -> None:
+        await self.service.add_server()
+        await self._cut_off((await self._view()).primary)
+        await self._settle(SOON)
+        await self.write(self.writer, KEY, SOON)
+        await self._until_pinged((await self._view()).backup, 2, SOON)
+        await self.primary_and_backup_swap_roles()
 
     async def the_primary_is_replaced_and_hears_of_it(self) -> None:
         await self.service.add_server()
@@ -147,6 +157,7 @@ class Pair(StoreStage):
         await self._write_and_read()
 
     async def the_primary_restarts(self) -> None:
+        await self._retry()
         await self._restart((await self._view()).primary)
         await self._write_and_read()
 
@@ -158,8 +169,7 @@ class Pair(StoreStage):
         A restart or a late Ping during a change of the view can stop the service for good (rules A4 and A5). Then only
         wrong answers count.
         """
-        await self.cluster.sleep(PING_INTERVAL / 4)
-        self.cluster.heal()
+        await self.heal()
         stops_pings = self.caught is not None and self.caught.dst == "vs"
         may_stop = (self._was_harmed and (stops_pings or not self.is_steady)) or (stops_pings and not self.is_steady)
         if await self._read_all(may_stop):
@@ -215,6 +225,11 @@ class Pair(StoreStage):
             if view != self._settled or (not view.backup and len(self.service.servers) > 1):
                 self._settled = view
                 await self._until_pinged(view.primary, 2, within)
+
+    async def _retry(self) -> None:
+        """If ck-1 still waits for an answer, let it repeat its request."""
+        self.hang_up(self.ck.name)
+        await self.is_answered(self.ck.name, SOON)
 
     async def _write_and_read(self) -> None:
         """Write with a clerk that finds the primary. Then read with one that may still ask an old primary."""

@@ -4,6 +4,7 @@ The starting state is the same as in `test_pbservice.py`.
 """
 
 import asyncio
+import math
 from collections.abc import Callable, Collection
 from typing import Final
 
@@ -291,25 +292,25 @@ async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
 async def test_late_transfer(cluster: Cluster) -> None:
     """A transfer that arrives again later changes nothing.
 
-    Everything that a primary sends to its new backup arrives a second time, two seconds later. Before the copies
-    arrive, the value changes. The test does this for two backups, and kills the primary each time. The second of them
-    is already primary when the copies arrive. Catches: a server that replaces newer data by older data; a server that
-    does not check who sent the data, and for which view.
+    Everything that a primary sends to its new backup arrives a second time, after the value has changed. The test does
+    this for two backups, and kills the primary each time. The second of them is already primary when the copies arrive.
+    Catches: a server that replaces newer data by older data; a server that does not check who sent the data, and for
+    which view.
     """
-    delay = 2.0
     service = await Service.start(cluster, 1)
     ck = await service.clerk("ck-1")
     await service.put(ck, "a", "0")
     for old, new in (("pb-1", "pb-2"), ("pb-2", "pb-3")):
         await service.add_server()
-        cluster.tap(new, Faults(duplicate=1.0, copy_delay=delay), sources=[old])
+        transfer = cluster.trap(old, new, count=math.inf, holds=False)
         await service.until_view(old, new)
         await service.settle()
-        cluster.tap(new, sources=[old])
+        transfer.close()
         if new == "pb-3":
             await service.kill_primary(old)
         await service.put(ck, "a", new)
-        await cluster.sleep(delay + PING_INTERVAL)
+        transfer.repeat()
+        await cluster.sleep(3 * PING_INTERVAL)
         if new == "pb-2":
             await service.kill_primary(old)
         await service.check(ck, "a", new, f"{new} had that value when old messages from {old} arrived again")
@@ -756,18 +757,19 @@ async def test_late_duplicate(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.get(ck, "k")
-    delay = 2.0 if cluster.world == "process" else 5.0
-    cluster.tap("pb-1", Faults(duplicate=1.0, copy_delay=delay), sources=["ck-1"])
+    requests = cluster.trap("ck-1", "pb-1", count=math.inf, holds=False)
     for letter, value in (("A", "old"), ("B", "new")):
         await service.append(ck, "k", letter)
         await service.put(ck, "p", value)
-    arrived = cluster.now() + delay
+    due = cluster.now() + (2.0 if cluster.world == "process" else 5.0)  # a server may forget clients after a while
     await service.put(other, "p", "newest")
     for number in range(GUESTS if cluster.world == "sim" else 0):  # real processes would take too long
         guest = await service.clerk(f"guest-{number}")
         await service.put(guest, "guest", guest.name)
         await cluster.kill(guest.name)
-    await cluster.sleep(max(0.0, arrived - cluster.now()) + 3 * PING_INTERVAL)
+    await cluster.sleep(max(0.0, due - cluster.now()))
+    requests.repeat()
+    await cluster.sleep(3 * PING_INTERVAL)
     for _ in range(2):
         await service.check(other, "k", "AB", "ck-1 appended A and B once each, and each must be executed exactly once")
         await service.check(other, "p", "newest", "ck-2 put that value after both Puts of ck-1 were answered")

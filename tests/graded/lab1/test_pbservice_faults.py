@@ -19,9 +19,10 @@ from pbservice_helpers import (
 )
 from viewservice_helpers import ATTEMPTS
 
-from common.protocol import PING_INTERVAL, View
+from common.protocol import DEAD_PINGS, PING_INTERVAL, View
 from labs.testing import (
     ANSWER_WITHIN,
+    Asking,
     Attack,
     Clerk,
     Cluster,
@@ -139,21 +140,32 @@ async def test_primary_restarts_at_once(cluster: Cluster) -> None:
 async def test_lone_primary_restarts(cluster: Cluster) -> None:
     """A lone primary that restarts does not serve without its data.
 
-    The only server is killed and started again before the view server can notice its silence. Its data is lost, so any
-    answer would be wrong. Catches: a server that becomes primary again because the view still names it.
+    The only server is killed and started again before the view server can notice its silence. In a second service, it
+    starts again only after the view server has given it up for dead. Its data is lost, so any answer would be wrong.
+    Catches: a server that becomes primary again because the view still names it; a view server that takes a server
+    which it has forgotten for a new one.
     """
-    service = await Service.start(cluster, 1)
-    ck = await service.clerk("ck-1")
-    await service.put(ck, "a", "1")
-    await cluster.kill("pb-1")
-    await cluster.restart("pb-1")
-    get = cluster.spawn(ck.get("a"))
-    if await cluster.finishes(get, A_WHILE):
-        raise AssertionError(
-            f'Get("a") by ck-1 gave {get.result()!r}, expected no answer: pb-1 lost its data when it restarted, so it '
-            f"must not continue as primary"
-        )
-    cluster.cancel(get)
+
+    async def restart(prefix: str, after: float) -> None:
+        vs, pb = f"{prefix}vs", f"{prefix}pb-1"
+        await cluster.start("viewserver", vs)
+        await cluster.start("pbserver", pb, viewserver=vs)
+        ck = await cluster.clerk(f"{prefix}ck-1", viewserver=vs)
+        await Asking(cluster).put(ck, f"{prefix}a", "1")
+        await cluster.until_sent(pb, vs, 3, VIEW_WITHIN)  # it has acknowledged the view
+        await cluster.kill(pb)
+        await cluster.sleep(after)
+        await cluster.restart(pb)
+        get = cluster.spawn(ck.get(f"{prefix}a"))
+        if await cluster.finishes(get, A_WHILE):
+            raise AssertionError(
+                f'Get("{prefix}a") by {ck.name} gave {get.result()!r}, expected no answer: {pb} lost its data when it '
+                f"restarted, so it must not continue as primary"
+            )
+        cluster.cancel(get)
+
+    await restart("", after=0.0)
+    await restart("second-", after=2 * DEAD_PINGS * PING_INTERVAL)
 
 
 # --- old primaries ---------------------------------------------------------------------------------------------------
@@ -239,7 +251,7 @@ async def test_primary_that_slept(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=5, within=60.0, rules="B1 B3")
+@graded(part="B+", points=2, within=60.0, rules="B1 B3")
 async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     """The reply to a Ping confirms no Get, whether it is fresh or late.
 
@@ -654,7 +666,7 @@ async def settled_view(service: Service) -> View:
     )
 
 
-@graded(part="B+", points=1, within=240.0, rules="B1 B9")
+@graded(part="B+", points=0.5, within=240.0, rules="B1 B9")
 async def test_servers_in_a_storm(cluster: Cluster) -> None:
     """The service stays linearizable through any failures while a server with the data is alive.
 
@@ -753,7 +765,7 @@ async def lose_one_and_rage(service: Service, storm: Storm, view: View) -> None:
         await cluster.restart(victim[0])
 
 
-@graded(part="B+", points=1, within=60.0, rules="B1 B5 B9")
+@graded(part="B+", points=0.5, within=60.0, rules="B1 B5 B9")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer.
 

@@ -12,7 +12,7 @@ from labs.testing import Cluster, graded
 SUITE = "pbservice"
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2 B9", episodes=24, long=True)
+@graded(part="B+", points=1, within=60.0, rules="B2 B9", episodes=34, long=True)
 async def test_sweep_of_an_append(cluster: Cluster) -> None:
     """Each step of an Append may be stopped while the view changes.
 
@@ -24,7 +24,7 @@ async def test_sweep_of_an_append(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=60.0, rules="B3 B9", episodes=14, long=True)
+@graded(part="B+", points=1, within=60.0, rules="B3 B9", episodes=20, long=True)
 async def test_sweep_of_a_get(cluster: Cluster) -> None:
     """Each step of a Get may be stopped while the view changes.
 
@@ -36,7 +36,7 @@ async def test_sweep_of_a_get(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=60.0, rules="B5 B9", episodes=22, long=True)
+@graded(part="B+", points=1, within=60.0, rules="B5 B9", episodes=28, long=True)
 async def test_sweep_of_a_new_backup(cluster: Cluster) -> None:
     """Each step that brings a new backup up to date may be stopped while the view changes.
 
@@ -48,7 +48,7 @@ async def test_sweep_of_a_new_backup(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=60.0, rules="B8 B9", episodes=14, long=True)
+@graded(part="B+", points=1, within=60.0, rules="B8 B9", episodes=18, long=True)
 async def test_sweep_of_a_takeover(cluster: Cluster) -> None:
     """Each step of a takeover may be stopped while the view changes again.
 

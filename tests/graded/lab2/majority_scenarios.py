@@ -19,6 +19,8 @@ UNDER_WAY: Final = 0.05
 """Seconds that replicas have to begin a change that they cannot finish yet."""
 ROUND: Final = 0.02
 """Seconds that a replica has to receive the replies to its requests, and to send the next ones."""
+REPLY_WITHIN: Final = 0.15
+"""Seconds that a test waits for the replies to a round of requests. A replica may keep a request waiting."""
 
 Change = Callable[[int], Coroutine[Any, Any, None]]
 """Makes a change at the replica with this number, and returns when the replica has answered."""
@@ -81,9 +83,7 @@ class Scenarios:
         late = [(name, held.number) for name in rest for held in cluster.held(old, name)]
         async with cluster.slowly(self._change(new), self._without(old)):
             await cluster.cut_off(new, self.names)
-        for name, number in late:
-            cluster.deliver(old, name, number)
-        await cluster.sleep(ROUND)  # so that the later requests of the old leader cannot overtake these
+        await _deliver(cluster, old, late, REPLY_WITHIN)  # the later requests of the old leader must not overtake these
         for name in rest:
             cluster.release(old, name)
         await older
@@ -122,7 +122,7 @@ class Scenarios:
         changes = [self._begin_change(rival) for rival in rivals]
         await cluster.sleep(3 * UNDER_WAY)  # a replica may first try to pass its change on to the other one
         for rival in [*rivals, *rivals]:
-            self._pass_round(rival, rest)
+            await deliver_round(cluster, rival, rest)
             await cluster.sleep(ROUND)
         for rival, name in product(rivals, rest):
             cluster.release(rival, name)
@@ -219,14 +219,23 @@ class Scenarios:
         rounds, others = 0, self._without(src)
         while not await self.cluster.finishes(change, ROUND) and rounds < most:
             rounds += any(self.cluster.held(src, name) for name in others)
-            self._pass_round(src, others)
+            await deliver_round(self.cluster, src, others, within=0.0)
         return rounds
 
-    def _pass_round(self, src: str, others: Sequence[str]) -> None:
-        """Let the held requests from `src` arrive, and hold the next ones."""
-        for name in others:
-            self.cluster.release(src, name)
-            self.cluster.hold(src, name)
+
+async def deliver_round(cluster: Cluster, src: str, targets: Sequence[str], within: float = REPLY_WITHIN) -> None:
+    """Let the held requests from `src` arrive, and wait up to `within` seconds for the replies. Later ones are held."""
+    await _deliver(cluster, src, [(dst, held.number) for dst in targets for held in cluster.held(src, dst)], within)
+
+
+async def _deliver(cluster: Cluster, src: str, requests: Sequence[tuple[str, int]], within: float) -> None:
+    replies = cluster.trap(src, [dst for dst, _ in requests], replies=True, count=math.inf, holds=False)
+    for dst, number in requests:
+        cluster.deliver(src, dst, number)
+    end = cluster.now() + within
+    for _ in requests:
+        await replies.next(end - cluster.now())
+    replies.close()
 
 
 def _expect_unanswered(change: "asyncio.Task[None]", name: str, although: str) -> None:

@@ -6,12 +6,13 @@ its value must be one that the test has proposed. No peer may forget an instance
 
 import platform
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Final
 
 from majority_scenarios import Scenarios
 
 from common.protocol import Decided, DoneUpTo, Forgotten, Max, Min, Pending, Start, Status
-from labs.testing import Cluster, expect_equal, live_memory, shown
+from labs.testing import Cluster, NotInTime, expect_equal, live_memory, shown
 
 DECIDE_WITHIN: Final = 30.0
 """Seconds within which peers that reach a majority must agree. The original tests allowed the same time."""
@@ -21,6 +22,8 @@ A_WHILE: Final = 1.0
 """Seconds for which a test waits to see that something does not happen."""
 UNDER_WAY: Final = 0.1
 """When a partition begins, calls that were sent before it may still be answered for this many seconds."""
+SENT_WITHIN: Final = 0.5
+"""Seconds that a test waits for a message which a correct solution need not send."""
 MEGABYTE: Final = 1_000_000
 
 
@@ -274,6 +277,26 @@ class Peers:
 def part(cluster: Cluster, *groups: str, prefix: str = "px") -> None:
     """Split the peers into groups that cannot reach each other. "02" stands for px-0 and px-2."""
     cluster.partition(*([f"{prefix}-{number}" for number in group] for group in groups))
+
+
+async def sent(cluster: Cluster, src: str, dst: str, count: int = 1) -> None:
+    """Wait until `count` requests from one peer to another are held back. Give up after `SENT_WITHIN` seconds."""
+    with suppress(NotInTime):
+        await cluster.until(lambda: len(cluster.held(src, dst)) >= count, SENT_WITHIN, "held requests", every=0.002)
+
+
+async def hand_over(cluster: Cluster, src: str, *targets: str) -> None:
+    """Let the oldest held request from `src` to each target arrive, and wait for its reply.
+
+    Skip a target if no request to it comes soon.
+    """
+    for dst in targets:
+        await sent(cluster, src, dst)
+        for request in cluster.held(src, dst)[:1]:
+            reply = cluster.trap(src, dst, request.method, replies=True, holds=False)
+            cluster.deliver(src, dst, request.number)
+            await reply.next(SENT_WITHIN)
+            reply.close()
 
 
 async def many_instances(peers: Peers, count: int, active: int, first: int = 0) -> None:

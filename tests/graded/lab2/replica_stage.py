@@ -55,7 +55,7 @@ class Replicas(Stage, ABC):
 
     def weight(self, episode: Episode, is_routine: bool) -> float:
         is_plain_delay = episode.trap == "held" and episode.step.caller == CLERK
-        return 0.1 if is_routine or is_plain_delay else 0.5 if episode.trap == "callee_stalls" else 1.0
+        return 0.1 if is_routine or is_plain_delay else 0.6 if episode.step.caller == CLERK else 1.0
 
     @property
     def meanwhiles(self) -> list[Routine]:
@@ -64,7 +64,9 @@ class Replicas(Stage, ABC):
             self.others_write_and_read,
             self.the_clerk_reads_elsewhere,
             self.the_clerk_writes_elsewhere_and_returns,
+            self.the_clerk_restarts,
             self.many_requests_pile_up,
+            self.the_slow_server_restarts,
             self.a_rival_answers_and_is_cut_off,
             self.a_rival_answers_and_its_voter_restarts,
         ]
@@ -112,11 +114,23 @@ class Replicas(Stage, ABC):
         self.confine(CLERK, slow)
         await self.read(CLERK, 3 * MOMENT)
 
+    async def the_clerk_restarts(self) -> None:
+        self.abandon(CLERK)
+        await self._restart(CLERK)
+        await self._go_elsewhere()
+        await self.write(CLERK, SOON)
+        await self.others_write_and_read()
+
+    async def the_slow_server_restarts(self) -> None:
+        self._restarted = self._cast[0]
+        await self._restart(self._restarted)
+        await self.release()
+        await self.others_write_and_read()
+
     async def many_requests_pile_up(self) -> None:
         slow, rival, witness = self._cast
         await self.write(self.at[slow], MOMENT)
-        self.confine(CLERK)
-        self.confine(CLERK, slow)  # it sends its request once more
+        self.hang_up(CLERK)
         await self.cluster.sleep(3 * MOMENT)
         for name in 3 * (rival, witness):
             await self.write(self.at[name], SOON)
@@ -132,11 +146,14 @@ class Replicas(Stage, ABC):
     async def a_rival_answers_and_its_voter_restarts(self) -> None:
         slow, _, self._restarted = self._cast
         await self._change_unannounced()
-        await self.cluster.kill(self._restarted)
-        await self.cluster.restart(self._restarted)
+        await self._restart(self._restarted)
         await self.release()
         await self.read(self.at[slow], 3 * MOMENT)
         await self.read(self.at[self._restarted], MOMENT)
+
+    async def _restart(self, name: str) -> None:
+        await self.cluster.kill(name)
+        await self.cluster.restart(name)
 
     async def _go_elsewhere(self) -> None:
         """Let the clerk give up on its server, and repeat its request at the others."""
@@ -152,7 +169,7 @@ class Replicas(Stage, ABC):
 
         self.cluster.partition([slow], [rival])
         await self.write(self.at[rival])
-        news = await self.in_rounds(rival, is_done)
+        news = await self.in_rounds([rival], self.names, is_done)
         self.cluster.partition([rival], [witness])
         news.drop()
 
@@ -160,8 +177,7 @@ class Replicas(Stage, ABC):
 
     async def check(self) -> None:
         """End all faults, wait for all operations, and read at each replica. One that has restarted need not answer."""
-        await self.cluster.sleep(MOMENT)
-        self.cluster.heal()
+        await self.heal()
         if self._restarted:
             await self.is_answered(self.at[self._restarted], 3 * MOMENT)
             self.abandon(self.at[self._restarted])

@@ -90,7 +90,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(put, get)
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="A8 B9")
+@graded(part="B+", points=1, within=60.0, rules="A8 B9")
 async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     """Half of the servers are no majority.
 
@@ -158,7 +158,7 @@ async def test_any_server_may_hang(cluster: Cluster) -> None:
         await service.check(at[hanging], "k", value, f"kv-{hanging} has resumed")
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="B7 B9")
+@graded(part="B+", points=1, within=60.0, rules="B7 B9")
 async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     """A server that was cut off returns no old values.
 
@@ -188,7 +188,7 @@ async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     await service.finish(first, 'Get("a") by ck-earlier')
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="B7")
+@graded(part="B+", points=1, within=60.0, rules="B7")
 async def test_server_that_slept(cluster: Cluster) -> None:
     """A server that was paused returns no old values.
 
@@ -574,7 +574,7 @@ async def test_equal_appends(cluster: Cluster) -> None:
         await service.check(ck, "k", 14 * "z", "fourteen Appends were answered")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B12")
+@graded(part="B+", points=0.5, within=60.0, rules="B12")
 async def test_any_text(cluster: Cluster) -> None:
     """Keys and values may be any text of any length.
 
@@ -609,7 +609,7 @@ async def test_any_text(cluster: Cluster) -> None:
 # --- everything at once ----------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=120.0, rules="B7 B8")
+@graded(part="B+", points=0.5, within=120.0, rules="B7 B8")
 async def test_shared_keys_evil(cluster: Cluster) -> None:
     """Clients that share keys; lost, doubled and reordered messages.
 

@@ -7,7 +7,7 @@ from labs.testing import Cluster, graded
 SUITE = "kvpaxos"
 
 
-@graded(part="B+", points=1.5, within=90.0, rules="B10", essential=True)
+@graded(part="B+", points=1, within=90.0, rules="B10", essential=True)
 async def test_data_survives(cluster: Cluster) -> None:
     """The data survives the loss of any one server.
 

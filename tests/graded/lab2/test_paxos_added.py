@@ -1,18 +1,29 @@
 """Paxos as a library of its own: rules that the course's original tests do not check."""
 
 import asyncio
+import math
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import islice
 from typing import Final
 
-from paxos_helpers import A_WHILE, MEGABYTE, Peers, leak_limits, many_instances, part, slack
+from majority_scenarios import deliver_round
+from paxos_helpers import (
+    A_WHILE,
+    MEGABYTE,
+    SENT_WITHIN,
+    Peers,
+    leak_limits,
+    many_instances,
+    part,
+    sent,
+    slack,
+)
 
 from common.protocol import Forgotten
 from labs.testing import (
     EVIL,
-    NONE,
     UNRELIABLE,
     Attack,
     CallFailed,
@@ -39,7 +50,7 @@ TELL_AGAIN: Final = "a proposer must repeat its announcement until each peer has
 # --- values, and the number of calls ---------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=60.0, rules="A10")
+@graded(part="A+", points=0.5, within=60.0, rules="A10")
 async def test_any_value(cluster: Cluster) -> None:
     """A value may be any text, an instance any number.
 
@@ -246,7 +257,6 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     leak of this size counts only for Python on Linux. Catches: a peer that opens a forgotten instance again because of
     a late Prepare or Accept, and then keeps it forever.
     """
-    delay = 2.0
     peers = await Peers.start(cluster, 3)
     for number in range(3):
         await peers.propose(number, number, "x")
@@ -262,23 +272,23 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
         await peers.until_decided(last + 1 + number)
     await peers.propose(2, last + 3, "z")
     await peers.until_decided(last + 3)
-    cluster.hold("px-2", "px-1")
+    messages = cluster.trap("px-2", "px-1", count=math.inf)
     cluster.tap("px-0", Faults(delay=0.1), sources=["px-2"])  # a proposer need not ask px-1 if px-0 votes at once
     for pair in (late[at : at + 2] for at in range(0, count, 2)):  # more long calls at once could all time out
         for seq in pair:
             await peers.propose(2, seq, random_text(cluster, MEGABYTE))
         for seq in pair:
             await peers.until_decided(seq, among=["px-0", "px-2"])
-    cluster.tap("px-1", Faults(delay=delay), sources=["px-2"])
-    cluster.release("px-2", "px-1")
-    await cluster.sleep(0.2)  # the released messages are on their way, and later ones overtake them
-    for name in ("px-0", "px-1"):
-        cluster.untap(name)
+    messages.close()
+    for message in messages.held:
+        message.hang_up()
+    cluster.untap("px-0")
     await peers.finish(2, last)
     await peers.propose(2, last + 4, "z")
     await peers.until_decided(last + 4)
     await peers.until_min(last + 1)
-    await cluster.sleep(delay + A_WHILE)
+    messages.release()
+    await cluster.sleep(A_WHILE)
     for seq in late:
         expect_equal(f"Status({seq}) at px-1", await peers.status("px-1", seq), Forgotten(), "it is below Min()")
     since = f"it got late messages about instances 3 to {last}"
@@ -322,10 +332,7 @@ async def pass_round(cluster: Cluster, src: str, targets: Sequence[str]) -> None
     """Let the held requests of one phase arrive, and wait until `src` has sent those of the next. They stay held."""
     await sent(cluster, src, targets[-1])
     await cluster.sleep(ROUND)
-    for dst in targets:
-        cluster.release(src, dst)
-        cluster.hold(src, dst)
-    await cluster.sleep(ROUND)
+    await deliver_round(cluster, src, targets, SENT_WITHIN)
     await sent(cluster, src, targets[-1])
 
 
@@ -409,7 +416,7 @@ async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     await peers.until_decided(0, among=["px-0", "px-1"])
 
 
-@graded(part="A+", points=2, within=90.0, rules="A8")
+@graded(part="A+", points=1, within=90.0, rules="A8")
 async def test_dead_minority(cluster: Cluster) -> None:
     """Four or five peers can decide while three are alive, but not with two.
 
@@ -534,247 +541,10 @@ async def test_one_way_ring(cluster: Cluster) -> None:
         await peers.until_decided(seq, [f"px-{seq % 2}"])
 
 
-# --- messages in an unfortunate order --------------------------------------------------------------------------------
+# --- random faults ---------------------------------------------------------------------------------------------------
 
 
-async def slow_peers(cluster: Cluster, prefix: str = "px") -> Peers:
-    """Start five peers. Each request takes `STEP` seconds, and replies take no time."""
-    peers = await Peers.start(cluster, 5, prefix=prefix)
-    for name in peers.names:
-        cluster.tap(name, Faults(delay=STEP))
-    return peers
-
-
-@graded(part="A+", points=1, within=60.0, rules="A8")
-async def test_minority_of_promises(cluster: Cluster) -> None:
-    """A minority of promises is not enough.
-
-    px-0 has decided with the votes of px-1 and px-2, but has not told them yet. The Prepare of px-4 reaches only px-3,
-    so px-4 gets two promises: from px-3 and from itself. Then px-4 can reach px-1 and px-2 again. Catches: a proposer
-    that continues with two of five promises. Such a proposer can get a majority for another value.
-    """
-    peers = await slow_peers(cluster)
-    part(cluster, "012", "34")
-    await peers.propose(0, 0, "old")
-    await cluster.sleep(1.5 * STEP)  # the Accepts of px-0 will still arrive, but no later messages
-    part(cluster, "0", "1", "2", "34")
-    await cluster.sleep(STEP)
-    await peers.knowing(0)
-    await peers.propose(4, 0, "new")
-    await cluster.sleep(STEP / 2)  # the Prepare of px-4 is on its way to px-3
-    part(cluster, "0", "1234")
-    await peers.until_decided(0, among=peers.names[1:])
-    part(cluster, "01234")
-    await peers.propose(0, 0, "last")
-    await peers.until_decided(0)
-
-
-async def two_accepted_values(peers: Peers, old: int, witness: int) -> None:
-    """Let peer 4 hear of two accepted values in instance 0, first from the peer with the lower number.
-
-    Peer `old` alone has accepted its own value. Peer `witness` has voted for the value that peer 2 got decided later.
-    """
-    cluster = peers.cluster
-    first, last = sorted((old, witness))
-    await peers.propose(old, 0, "old")
-    await cluster.sleep(STEP / 2)
-    peers.part(*"01234")
-    await cluster.sleep(2 * STEP)
-    peers.part(f"{old}", "0123".replace(f"{old}", ""), "4")
-    await peers.propose(2, 0, "")
-    await cluster.sleep(1.5 * STEP)  # the Accepts will still arrive, but no later messages
-    peers.part(*"01234")
-    await cluster.sleep(2 * STEP)
-    await peers.knowing(0)
-    cluster.tap(peers.names[first], NONE)
-    cluster.tap(peers.names[last], Faults(delay=STEP / 2))
-    peers.part(f"{old}{witness}4", *(f"{number}" for number in range(4) if number not in (old, witness)))
-    await peers.propose(4, 0, "newest")
-    await peers.until_decided(0, among=peers.names[4:])
-    peers.part("01234")
-    await peers.propose_everywhere(0, "last")
-    await peers.until_decided(0)
-
-
-@graded(part="A+", points=1, within=90.0, rules="A3")
-async def test_highest_accepted_value_wins(cluster: Cluster) -> None:
-    """Of several accepted values, the one with the highest ballot is proposed again.
-
-    px-0 is cut off after it has sent its Prepare, so that only px-0 itself accepts its value. Then px-1, px-2 and px-3
-    decide the empty string. After that, px-1 and px-2 are cut off. So px-4 learns about the older value from px-0, and
-    then about the newer one from px-3. A second group, py-0 to py-4, does the same in the opposite order: py-0 reports
-    the newer value, and then py-1 the older one. In instance 1, two peers have an older value, and only one has the
-    newer one that was decided. Catches: a proposer that adopts the first, the last or the most common accepted value,
-    without comparing the ballots; a proposer that treats the empty string as no value.
-    """
-    peers, mirrored = await slow_peers(cluster), await slow_peers(cluster, "py")
-    await cluster.gather(two_accepted_values(peers, 0, 3), two_accepted_values(mirrored, 1, 0))
-
-    for name in peers.names:
-        cluster.tap(name, Faults(delay=STEP))
-    part(cluster, "012", "34")
-    await peers.propose(0, 1, "old")
-    await cluster.sleep(STEP / 2)  # the first messages to px-1 and px-2 will still arrive
-    cluster.cut("px-0", "px-2")
-    await cluster.sleep(STEP)  # the second message to px-1 will still arrive
-    part(cluster, "0", "1", "2", "3", "4")
-    await cluster.sleep(2 * STEP)
-    for name in peers.names:
-        cluster.tap(name, NONE)
-    part(cluster, "0", "1", "234")
-    await peers.propose(2, 1, "new")
-    await peers.until_decided(1, among=["px-2"])
-    part(cluster, "014", "2", "3")
-    await peers.propose(0, 1, "newest")
-    await peers.until_decided(1, among=["px-0"])
-
-
-@graded(part="A+", points=1, within=90.0, rules="A2")
-async def test_accepting_is_promising(cluster: Cluster) -> None:
-    """A peer that accepted a ballot accepts no lower one after that.
-
-    The Accept from px-0 to px-1 takes a long time. Meanwhile px-4 gets promises from px-2 and px-3, and then decides
-    with the votes of px-1 and px-3. px-1 has never received a Prepare from px-4. Then the old Accept reaches px-1.
-    Catches: an acceptor that remembers the ballots of Prepares but not of Accepts, so that an older value replaces the
-    decided one.
-    """
-    peers = await slow_peers(cluster)
-    await peers.propose(0, 0, "old")
-    await cluster.sleep(STEP / 2)
-    part(cluster, "01", "2", "3", "4")
-    cluster.tap("px-1", Faults(delay=7 * STEP), sources=["px-0"])
-    await cluster.sleep(STEP)  # the Accept of px-0 is on its way to px-1
-    part(cluster, "0", "1", "234")
-    await peers.propose(4, 0, "new")
-    await cluster.sleep(STEP / 2)  # the Prepare of px-4 is on its way to px-2 and px-3
-    cluster.cut("px-4", "px-2")
-    cluster.join("px-4", "px-1")
-    await cluster.sleep(STEP)  # the Accept of px-4 is on its way to px-1 and px-3
-    part(cluster, "0", "1", "2", "3", "4")
-    await cluster.sleep(2 * STEP)
-    await peers.knowing(0)
-    await cluster.sleep(4 * STEP)  # the Accept of px-0 has reached px-1
-    for name in peers.names:
-        cluster.untap(name)
-    part(cluster, "012", "3", "4")
-    await peers.propose(2, 0, "newest")
-    await peers.until_decided(0, among=["px-2"])
-    part(cluster, "01234")
-    for number in range(5):
-        await peers.propose(number, 0, "last")
-    await peers.until_decided(0)
-
-
-async def sent(cluster: Cluster, src: str, dst: str, count: int = 1) -> None:
-    """Wait until `count` requests from one peer to another are held back. Give up after half a `STEP`."""
-    end = cluster.now() + STEP / 2
-    while len(cluster.held(src, dst)) < count and cluster.now() < end:
-        await cluster.sleep(0.002)
-
-
-async def hand_over(cluster: Cluster, src: str, *targets: str) -> None:
-    """Let the oldest held request from `src` to each target arrive. Skip a target if no request to it comes soon."""
-    for dst in targets:
-        await sent(cluster, src, dst)
-        for request in cluster.held(src, dst)[:1]:
-            cluster.deliver(src, dst, request.number)
-
-
-@graded(part="A+", points=1, within=60.0, rules="A8")
-async def test_late_promise(cluster: Cluster) -> None:
-    """A late promise for an earlier ballot does not count for a later one.
-
-    px-3 refuses the first ballot of px-0, so px-0 sends a Prepare with a higher ballot. Then the first Prepare arrives
-    at px-1, which promises the lower ballot. Later px-4 decides with the votes of px-1 and px-2, which have not
-    received the higher ballot. Catches: a proposer that counts promises for other ballots than the current one.
-    """
-    peers = await Peers.start(cluster, 5)
-    for src, dst in ((0, 1), (4, 1), (4, 2)):
-        cluster.hold(f"px-{src}", f"px-{dst}")
-    for src, dst in ((0, 2), (0, 4), (4, 0)):
-        cluster.cut(f"px-{src}", f"px-{dst}")
-    await peers.propose(4, 0, "new")
-    await sent(cluster, "px-4", "px-1")
-    await cluster.sleep(0.02)  # px-3 promises the ballot of px-4
-    await peers.propose(0, 0, "old")
-    await sent(cluster, "px-0", "px-1", count=2)
-    await cluster.sleep(0.02)  # px-3 has refused the first ballot of px-0, and promises the second
-    await hand_over(cluster, "px-0", "px-1")
-    await cluster.sleep(0.01)
-    cluster.cut("px-4", "px-3")
-    for name in ("px-1", "px-2"):
-        cluster.release("px-4", name)
-    await cluster.sleep(STEP)
-    await peers.knowing(0)
-    cluster.release("px-0", "px-1")
-    part(cluster, "01234")
-    await peers.until_decided(0)
-
-
-@graded(part="A+", points=1, within=60.0, rules="A8")
-async def test_late_vote(cluster: Cluster) -> None:
-    """A late vote for an earlier proposal does not count for a later one.
-
-    px-0 sends px-1 an Accept for "old", which is delayed. Meanwhile px-3 proposes "new" with a higher ballot, but only
-    px-3 itself accepts it. Then px-0 learns about "new" and proposes it again. Only px-0 and px-3 accept this proposal.
-    Then px-1 accepts "old". Catches: a proposer that counts votes for other ballots than the current one.
-    """
-    peers = await Peers.start(cluster, 5)
-    for src, dst in ((0, 1), (0, 2), (0, 3), (3, 2), (3, 4)):
-        cluster.hold(f"px-{src}", f"px-{dst}")
-    for src, dst in ((0, 4), (3, 0), (3, 1)):
-        cluster.cut(f"px-{src}", f"px-{dst}")
-    await peers.propose(0, 0, "old")
-    await hand_over(cluster, "px-0", "px-1", "px-2")  # Prepare
-    await sent(cluster, "px-0", "px-2")  # Accept
-    await peers.propose(3, 0, "new")
-    await hand_over(cluster, "px-3", "px-2", "px-4")  # Prepare
-    await sent(cluster, "px-3", "px-2")  # Accept
-    await hand_over(cluster, "px-0", "px-2")  # Accept: px-2 has promised the ballot of px-3, and refuses
-    await hand_over(cluster, "px-0", "px-2")  # Prepare with a higher ballot
-    await cluster.sleep(0.01)
-    cluster.release("px-0", "px-3")  # px-3 reports "new", and accepts it again
-    await cluster.sleep(0.02)
-    await hand_over(cluster, "px-0", "px-1")  # the delayed Accept for "old"
-    await cluster.sleep(0.02)
-    await peers.knowing(0)
-    for name in ("px-0", "px-3"):
-        await cluster.kill(name)
-    await peers.propose(4, 0, "last")
-    await peers.until_decided(0)
-
-
-@graded(part="A+", points=1, within=60.0, rules="A1 B6")
-async def test_number_of_a_former_life(cluster: Cluster) -> None:
-    """A peer that restarted never uses a ballot again.
-
-    px-1 accepts a value that px-0 proposes. Then px-0 restarts and proposes another value, which px-2, px-3 and px-4
-    accept. Catches: two values with the same ballot, so that no peer can tell which one is newer.
-    """
-    peers = await Peers.start(cluster, 5)
-    others = peers.names[1:]
-    for dst in others:
-        cluster.hold("px-0", dst)
-    await peers.propose(0, 0, "old")
-    await hand_over(cluster, "px-0", "px-1", "px-2")  # Prepare
-    await hand_over(cluster, "px-0", "px-1")  # Accept
-    await cluster.sleep(0.02)
-    await peers.restart(0)
-    for dst in others:
-        for request in cluster.held("px-0", dst):
-            cluster.drop("px-0", dst, request.number)
-    await peers.propose(0, 0, "new")
-    for _ in ("Prepare", "Accept"):
-        await hand_over(cluster, "px-0", *others[1:])
-    await cluster.sleep(0.02)
-    await peers.knowing(0)
-    await cluster.kill("px-0")
-    part(cluster, "123", "4")
-    await peers.propose(1, 0, "last")
-    await peers.until_decided(0, among=["px-1"])
-
-
-@graded(part="A+", points=1, within=120.0, rules="A2 A8")
+@graded(part="A+", points=0.5, within=120.0, rules="A2 A8")
 async def test_many_instances_evil(cluster: Cluster) -> None:
     """Many instances; lost, doubled and reordered messages.
 

@@ -12,7 +12,7 @@ from typing import Final, Self
 
 from paxos_helpers import Peers
 
-from labs.testing import Cluster, Episode, Routine, Stage, Trap, graded
+from labs.testing import Cluster, Faults, Routine, Stage, Trap, graded
 
 SUITE = "paxos"
 SEQ: Final = 1
@@ -42,9 +42,6 @@ class Agreement(Stage):
 
     def group(self, name: str) -> Sequence[str]:
         return self.names
-
-    def weight(self, episode: Episode, is_routine: bool) -> float:
-        return 1.0 if episode.trap == "caller_stalls" else 2.0  # here, single messages are what it is all about
 
     @property
     def meanwhiles(self) -> list[Routine]:
@@ -79,7 +76,7 @@ class Agreement(Stage):
         rival = self._rivals_side[-1]
         accepts = await self._rival_proposes(SEQ, rounds=1)
         await self.release()
-        news = await self.in_rounds("px-0", partial(self._knows, "px-0", SEQ), rounds=4)
+        news = await self.in_rounds(["px-0"], self.names, partial(self._knows, "px-0", SEQ), rounds=4)
         accepts.release()
         await self._hope_for(rival, SEQ)
         news.release()
@@ -127,7 +124,7 @@ class Agreement(Stage):
         rival = self._rivals_side[-1]
         self.cluster.partition([rival], [name for name in self.names if name not in self._rivals_side])
         proposal = self.cluster.spawn(self._propose(rival, seq))
-        trap = await self.in_rounds(rival, partial(self._knows, rival, seq), rounds)
+        trap = await self.in_rounds([rival], self.names, partial(self._knows, rival, seq), rounds)
         await proposal
         return trap
 
@@ -144,24 +141,25 @@ class Agreement(Stage):
     async def _hope_for(self, name: str, seq: int, within: float = SOON) -> None:
         end = self.cluster.now() + within
         while not await self._knows(name, seq) and self.cluster.now() < end:
-            await self.cluster.sleep(0.01)
+            await self.cluster.sleep(0.005)
 
     # --- afterwards --------------------------------------------------------------------------------------------------
 
     async def check(self) -> None:
-        """End all faults. Let each peer that can vote propose wherever it knows no value, and compare the values."""
+        """End all faults. Let each peer that can vote propose wherever it knows no value, and in a new instance."""
         peers = self.peers
-        instances = [seq for seq in peers.proposed if seq > max(peers.done.values())]
+        instances = range(max(peers.done.values()) + 1, max(peers.proposed) + 2)
         for seq in peers.proposed:
             await peers.knowing(seq)
-        self.cluster.heal()
-        for message in self.cluster.all_held():
-            message.release()
+        await self.heal()
         self.repeat()
         voters = [name for name in self.names if name not in peers.killed]
+        for name in voters if peers.killed else ():  # so a peer that has lost its memory is the first to reply
+            self.cluster.tap(name, Faults(delay=0.005))
         for seq, name in product(instances, voters):
             if not await self._knows(name, seq):
                 await self._propose(name, seq)
+                await self._hope_for(name, seq)
                 await peers.until_decided(seq, [name])
         for seq in peers.proposed:
             await peers.knowing(seq)
@@ -169,7 +167,7 @@ class Agreement(Stage):
             await peers.min(number)
 
 
-@graded(part="A+", points=1, within=90.0, rules="A2 A3", episodes=30)
+@graded(part="A+", points=1, within=90.0, rules="A2 A3", episodes=45)
 async def test_sweep_of_three_peers(cluster: Cluster) -> None:
     """Each step of an agreement of three peers may be stopped while the others go on.
 
@@ -181,25 +179,14 @@ async def test_sweep_of_three_peers(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="A+", points=1, within=90.0, rules="A3 A8", episodes=30)
+@graded(part="A+", points=1, within=90.0, rules="A8 A12", episodes=40)
 async def test_sweep_of_five_peers(cluster: Cluster) -> None:
     """Each step of an agreement of five peers may be stopped while the others go on.
 
-    px-4 got the last instance decided, and px-0 proposes in the next one. Catches: a majority that is counted wrongly;
-    a decision that only a minority remembers.
+    px-0 got the last instance decided, and proposes in the next one. Catches: a majority that is counted wrongly; a
+    proposer that relies on old promises after another peer has taken over; a late message that brings back a forgotten
+    instance.
     """
-    stage = await Agreement.start(cluster, 5, first=4)
-    await stage.sweep(stage.agree(), *stage.meanwhiles, until=stage.until_decided)
-    await stage.check()
-
-
-@graded(part="A+", points=1, within=90.0, rules="A2 A12", episodes=20)
-async def test_sweep_of_a_second_agreement(cluster: Cluster) -> None:
-    """Each step of a proposer's second agreement may be stopped while the others go on.
-
-    px-0 got the last instance decided, and proposes in the next one. Catches: a proposer that relies on promises for
-    an earlier instance after another peer has taken over; a late message that brings back a forgotten instance.
-    """
-    stage = await Agreement.start(cluster, 3, first=0)
+    stage = await Agreement.start(cluster, 5, first=0)
     await stage.sweep(stage.agree(), *stage.meanwhiles, until=stage.until_decided)
     await stage.check()

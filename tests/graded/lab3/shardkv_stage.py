@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final, Self
 
-from shardkv_helpers import KEYS, A, B, Service, shards_of
+from shardkv_helpers import KEYS, A, B, Service, has_state, shards_of
 
 from common.protocol import Move
 from labs.testing import Clerk, Cluster, Episode, Routine, StoreStage
@@ -40,10 +40,15 @@ class Groups(StoreStage):
         self._home = A
         """The group of the swept shard in the newest configuration."""
         self._restarted = ""
+        self._keys: list[str] = []
+        """Further keys in the swept shard."""
 
     @classmethod
-    async def start(cls, cluster: Cluster, replicated: int) -> Self:
-        """Start the service. ck-1 writes to both groups, and `reader` learns the configuration."""
+    async def start(cls, cluster: Cluster, replicated: int, large: bool = False) -> Self:
+        """Start the service. ck-1 writes to both groups, and `reader` learns the configuration.
+
+        If the swept shard is `large`, a solution may move it in several messages.
+        """
         stage = cls(cluster, replicated)
         service = stage.service
         await service.start_all(asleep=(A, B))
@@ -55,7 +60,10 @@ class Groups(StoreStage):
         for ck, shard in (stage.ck, stage.other), (stage.reader, stage.shard), (stage.ck, stage.shard):
             await stage.write(ck, KEYS[shard])
             await stage.finish_all()
-        await service.give_time(POLL)
+        for number in range(3 * large):
+            stage._keys.append(key := f"{stage.key} large {number}")
+            await service.put(stage.writer, key, str(number) * 130_000)
+        await service.give_time(SOON)
         return stage
 
     @property
@@ -65,24 +73,27 @@ class Groups(StoreStage):
 
     def role(self, name: str) -> str:
         if name in self.service.servers():
-            return f"group {self.service.group_of(name)}"
+            return f"a server of {self.service.group_of(name)}"
         return "the master" if name in self.service.masters else name if name == "ck-1" else ""
 
     def group(self, name: str) -> Sequence[str]:
         return next((names for names in self.service.groups.values() if name in names), ())
 
     def weight(self, episode: Episode, is_routine: bool) -> float:
-        step, stalls = episode.step, episode.trap.endswith("stalls")
+        step = episode.step
+        is_mid_move = "begins" in episode.meanwhile or "stays" in episode.meanwhile
+        factor = 2.0 if is_mid_move else 0.6 if "restarts" in episode.meanwhile else 1.0
         if step.callee == "the_master":  # a server that stalls here falls behind the configurations
-            return 0.8 if self.is_moving and stalls and step.is_reply else 0.1 * self.is_moving
+            return factor * self.is_moving * (0.7 if episode.trap == "caller_stalls" and step.is_reply else 0.1)
         if step.caller == step.callee:
-            return 0.05 if is_routine else 0.4
-        return 0.5 if episode.trap == "held" and not self.is_moving else 1.0
+            return factor * (0.05 if is_routine else 0.5)
+        return factor * (0.2 if episode.trap == "held" and step.caller == "ck-1" else 1.0)
 
     @property
     def during_an_operation(self) -> list[Routine]:
         """All that can happen while a step of an operation is stopped."""
-        return [*self._always, self.others_write_and_read, self.the_clerk_goes_on_and_the_shard_moves_away_and_back]
+        moves = self.the_shard_moves_and_its_old_copy_stays, self.the_clerk_goes_on_and_the_shard_moves_away_and_back
+        return [*self._always, self.others_write_and_read, *moves]
 
     @property
     def during_a_move(self) -> list[Routine]:
@@ -108,14 +119,23 @@ class Groups(StoreStage):
         await self._write(self.key)
         await self._read_at_slow_server()
 
+    async def the_shard_moves_and_its_old_copy_stays(self) -> None:
+        async def has_arrived() -> bool:
+            return has_state(await self.service.look(*self.service.groups[A]), self.shard, "serving")
+
+        await self._move()
+        one, other = self.service.groups.values()
+        await self.cluster.gather(self.in_rounds(one, other, has_arrived), self.in_rounds(other, one, has_arrived))
+        await self.others_write_and_read()
+
     async def the_groups_exchange_shards(self) -> None:
         await self.service.move(self.other, A)
-        await self._write(KEYS[self.other])
+        await self._write(KEYS[self.other], A)
         await self._move()
         await self.others_write_and_read()
 
     async def the_clerk_goes_on_and_the_shard_moves_away_and_back(self) -> None:
-        self._avoid_slow_server(self.ck)
+        self.confine(self.ck.name, *self.service.masters, *self.service.servers(self._slow))
         await self.is_answered(self.ck.name, SOON)
         await self.write(self.ck, KEYS[self.other], SOON)
         for _ in range(2):
@@ -156,11 +176,10 @@ class Groups(StoreStage):
         group = self.service.groups[self.replicated]
         return next(name for name in (self.stalled, self.caught.src, self.caught.dst, group[0]) if name in group)
 
-    def _avoid_slow_server(self, ck: Clerk) -> None:
-        self.confine(ck.name, *self.service.masters, *self.service.servers(self._slow))
-
-    async def _write(self, key: str) -> None:
-        self._avoid_slow_server(self.writer)
+    async def _write(self, key: str, gid: int = 0) -> None:
+        """Write at a group, by default that of the swept shard. The answer shows that the key's shard has arrived."""
+        servers = [name for name in self.service.groups[gid or self._home] if name != self._slow]
+        self.confine(self.writer.name, *self.service.masters, *servers)
         if await self.is_answered(self.writer.name, POLL):
             await self.write(self.writer, key, SOON)
 
@@ -180,21 +199,21 @@ class Groups(StoreStage):
         self.service.part([name for name in group if name != self._slow], self.service.servers(*group))
         await self._move()
         await self.cluster.sleep(2 * POLL)
+        self.service.part_groups(A, B)  # so the move is still under way when the slow server has caught up
         await self.release()
         await self.cluster.sleep(POLL / 2)
 
     # --- afterwards --------------------------------------------------------------------------------------------------
 
     async def check(self) -> None:
-        """End all faults, wait for all operations, and read both keys. Then read at the server that was slow."""
-        await self.cluster.sleep(MOMENT)
-        self.cluster.heal()
+        """End all faults, wait for all operations, and read all keys. Then read at the server that was slow."""
+        await self.heal()
         for ck in self.ck, self.writer, self.reader:
             self.confine(ck.name, *self.service.masters, *self.service.servers(self._restarted))
-        for shard in self.shard, self.other:
+        for key in self.key, KEYS[self.other], *self._keys:
             await self.finish_all()
             self.repeat()
-            await self.read(self.writer, KEYS[shard])
+            await self.read(self.writer, key)
         await self.finish_all()
         if self.caught and self._home == self.replicated:
             await self._read_at_slow_server()

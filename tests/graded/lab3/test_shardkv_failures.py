@@ -774,7 +774,7 @@ async def share_keys(
     return clerks
 
 
-@graded(part="B+", points=1, within=120.0, rules="B1 B4")
+@graded(part="B+", points=0.5, within=120.0, rules="B1 B4")
 async def test_shared_keys(cluster: Cluster) -> None:
     """Clients that share keys while shards move.
 
@@ -785,7 +785,7 @@ async def test_shared_keys(cluster: Cluster) -> None:
     await share_keys(service, 1, lambda: cluster.sleep(4.0))
 
 
-@graded(part="B+", points=1, within=150.0, rules="B1 B5")
+@graded(part="B+", points=0.5, within=150.0, rules="B1 B5")
 async def test_shared_keys_evil(cluster: Cluster) -> None:
     """Clients that share keys while shards move; lost, doubled and reordered messages.
 
@@ -797,7 +797,7 @@ async def test_shared_keys_evil(cluster: Cluster) -> None:
     await share_keys(service, 2, lambda: cluster.sleep(4.0), patience=2)
 
 
-@graded(part="B+", points=1, within=180.0, rules="B1 B8")
+@graded(part="B+", points=0.5, within=180.0, rules="B1 B8")
 async def test_storm(cluster: Cluster) -> None:
     """Whatever happens to masters and groups, the service stays linearizable.
 
@@ -812,7 +812,7 @@ async def test_storm(cluster: Cluster) -> None:
         await service.check_same([*clerks[:2], await service.clerk(f"ck-after-{key}")], key)
 
 
-@graded(part="B+", points=1, within=120.0, rules="B1 B8 B11")
+@graded(part="B+", points=0.5, within=120.0, rules="B1 B8 B11")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer.
 

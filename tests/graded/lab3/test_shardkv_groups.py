@@ -7,7 +7,7 @@ from labs.testing import A_WHILE, Cluster, graded, random_text
 SUITE = "shardkv"
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B3")
+@graded(part="B+", points=0.5, within=90.0, rules="B1 B3")
 async def test_one_group(cluster: Cluster) -> None:
     """One group serves all shards.
 

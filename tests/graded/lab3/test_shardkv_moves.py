@@ -457,7 +457,7 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
         check_appends(f'Get("{KEYS[shard]}") by ck-0', value, expected)
 
 
-@graded(part="B+", points=1.5, within=120.0, rules="B2")
+@graded(part="B+", points=1, within=120.0, rules="B2")
 async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
     """A request that arrives before its shard moves is not executed after the move.
 
@@ -491,7 +491,7 @@ async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
     check_appends(f'Get("{KEYS[shard]}") by ck-0', await service.get(clerks[0], KEYS[shard]), counts)
 
 
-@graded(part="B+", points=1, within=120.0, rules="B3 B8")
+@graded(part="B+", points=0.5, within=120.0, rules="B3 B8")
 async def test_changes_without_a_pause(cluster: Cluster) -> None:
     """Groups join and leave faster than their shards can move.
 
@@ -532,7 +532,7 @@ async def test_changes_without_a_pause(cluster: Cluster) -> None:
 # --- at most once ----------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="B2 B5")
+@graded(part="B+", points=1, within=60.0, rules="B2 B5")
 async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     """A retry that comes to the shard's new group is still a duplicate.
 

@@ -13,19 +13,19 @@ from labs.testing import Cluster, graded
 SUITE = "shardkv"
 
 
-@graded(part="B+", points=1, within=90.0, rules="B2 B5", episodes=22, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B2 B5", episodes=26, long=True)
 async def test_sweep_of_an_append(cluster: Cluster) -> None:
     """Each step of an Append may be stopped while shards move.
 
-    ck-1 appends at group 100. Catches: a request that is executed by a group that no longer has the shard; a table of
-    executed requests that loses an entry when shards come and go.
+    ck-1 appends to a large shard. Catches: a request that is executed by a group that no longer has the shard; a
+    table of executed requests that loses an entry when shards come and go.
     """
-    stage = await Groups.start(cluster, replicated=A)
+    stage = await Groups.start(cluster, replicated=A, large=True)
     await stage.sweep(stage.write(stage.ck, stage.key), *stage.during_an_operation)
     await stage.check()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B2", episodes=10, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B1 B2", episodes=12, long=True)
 async def test_sweep_of_a_get(cluster: Cluster) -> None:
     """Each step of a Get may be stopped while shards move.
 
@@ -36,7 +36,7 @@ async def test_sweep_of_a_get(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3 B6", episodes=26, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B3 B6", episodes=32, long=True)
 async def test_sweep_of_giving_a_shard(cluster: Cluster) -> None:
     """Each step of a shard's old group may be stopped while the shard moves on.
 
@@ -48,13 +48,13 @@ async def test_sweep_of_giving_a_shard(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B4 B8", episodes=26, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B4 B8", episodes=32, long=True)
 async def test_sweep_of_receiving_a_shard(cluster: Cluster) -> None:
     """Each step of a shard's new group may be stopped while the shard moves on.
 
-    A shard moves from group 100 to group 101, which has three servers. Catches: data from an earlier move that is taken
-    for the data of a later one; a server that confirms a shard which its group does not have yet.
+    A large shard moves from group 100 to group 101, which has three servers. Catches: data from an earlier move that is
+    taken for the data of a later one; a server that confirms a shard which its group does not have yet.
     """
-    stage = await Groups.start(cluster, replicated=B)
+    stage = await Groups.start(cluster, replicated=B, large=True)
     await stage.sweep(stage.move(), *stage.during_a_move, until=stage.until_moved)
     await stage.check()

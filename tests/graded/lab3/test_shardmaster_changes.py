@@ -132,9 +132,9 @@ async def test_fewest_moves(cluster: Cluster) -> None:
 async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
     """A Join or Leave after Moves makes the shares even again, with the fewest moves.
 
-    A shard that was moved by a Move must stay at its new group until a group joins or leaves. In the end, all masters
-    must have the same history. Catches: a master that undoes a Move at once; a master that assumes that the shards were
-    divided evenly before the Join or Leave.
+    A shard that was moved by a Move must stay at its new group until a group joins or leaves. At last, a group leaves
+    after Moves have taken all its shards. All masters must have the same history. Catches: a master that undoes a Move
+    at once; a master that assumes that the shards were divided evenly before the Join or Leave.
     """
     masters = await Masters.start(cluster)
     ck, random = await masters.clerk("mck"), cluster.random
@@ -153,6 +153,10 @@ async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
         else:
             gids.append(100 - turn)
             await ck.change(Join(gids[-1], [f"kv-{gids[-1]}"]))
+    for shard, gid in enumerate((await ck.check(*gids)).shards):
+        if gid != gids[0]:
+            await ck.change(Move(shard, gids[0]))
+    await ck.change(Leave(gids[1]))
     await masters.agreed()
 
 
@@ -250,7 +254,7 @@ async def many_clerks(cluster: Cluster, masters: Masters) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=90.0, rules="A5 A6")
+@graded(part="A+", points=0.5, within=90.0, rules="A5 A6")
 async def test_many_clerks(cluster: Cluster) -> None:
     """Many clerks at all masters.
 
@@ -261,7 +265,7 @@ async def test_many_clerks(cluster: Cluster) -> None:
     await many_clerks(cluster, await Masters.start(cluster))
 
 
-@graded(part="A+", points=1, within=120.0, rules="A9")
+@graded(part="A+", points=0.5, within=120.0, rules="A9")
 async def test_many_clerks_unreliable(cluster: Cluster) -> None:
     """Many clerks, unreliable RPC.
 
@@ -274,7 +278,7 @@ async def test_many_clerks_unreliable(cluster: Cluster) -> None:
     await many_clerks(cluster, masters)
 
 
-@graded(part="A+", points=1, within=120.0, rules="A9")
+@graded(part="A+", points=0.5, within=120.0, rules="A9")
 async def test_many_clerks_evil(cluster: Cluster) -> None:
     """Many clerks; lost, doubled and reordered messages.
 

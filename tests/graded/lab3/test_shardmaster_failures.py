@@ -331,7 +331,7 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
         await masters.until_forgotten(name, before + 30, "sm-2 is connected again, and has to catch up by itself")
 
 
-@graded(part="A+", points=1, within=60.0, rules="A10")
+@graded(part="A+", points=0.5, within=60.0, rules="A10")
 async def test_masters_die(cluster: Cluster) -> None:
     """Two of five masters die, and clerks find the others.
 
@@ -449,7 +449,7 @@ async def test_memory(cluster: Cluster) -> None:
 # --- everything at once ----------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=1, within=180.0, rules="A6 A9 A10")
+@graded(part="A+", points=0.5, within=180.0, rules="A6 A9 A10")
 async def test_masters_in_a_storm(cluster: Cluster) -> None:
     """Whatever happens to five masters, those that survive have one common history.
 
@@ -470,7 +470,7 @@ async def test_masters_in_a_storm(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=90.0, rules="A6 A9 A10 A11")
+@graded(part="A+", points=0.5, within=90.0, rules="A6 A9 A10 A11")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment makes two masters disagree about a configuration.
 

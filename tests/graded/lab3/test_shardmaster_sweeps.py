@@ -24,6 +24,8 @@ class Configurations(Replicas):
     def __init__(self, masters: Masters) -> None:
         super().__init__(masters.cluster, masters.names)
         self.masters = masters
+        self.newest = Query(1000)
+        """The request with which clerks read. A number that is too high means the newest configuration, as -1 does."""
         self._gids = count(1)
         self._undo: list[Change] = []
 
@@ -43,7 +45,7 @@ class Configurations(Replicas):
         return Clerk(self.masters, clerk).ask(change)
 
     def look(self, clerk: str) -> Operation:
-        return Clerk(self.masters, clerk).ask(NEWEST)
+        return Clerk(self.masters, clerk).ask(self.newest)
 
     async def ask(self, request: Change | Query, *undo: Change) -> None:
         """Let `CLERK` send a request. The next change of another clerk is `undo`, so a second execution would show."""
@@ -91,5 +93,6 @@ async def test_sweep_of_a_query(cluster: Cluster) -> None:
     Query.
     """
     stage = await Configurations.start(cluster)
+    stage.newest = NEWEST
     await stage.sweep(stage.ask(NEWEST), *stage.meanwhiles)
     await stage.check()

@@ -1,0 +1,250 @@
+"""Paxos with messages in an unfortunate order.
+
+Each test arranges its order with traps and held links, and waits for the messages themselves. So it means the same on
+a busy machine. A correct solution need not send a message that a test expects, and the test then goes on without it.
+"""
+
+import math
+from contextlib import suppress
+from typing import Final
+
+from paxos_helpers import SENT_WITHIN, Peers, hand_over, part, sent
+
+from labs.testing import Cluster, Message, NotInTime, graded
+
+SUITE = "paxos"
+BALLOT_WITHIN: Final = 1.5
+"""Seconds that a proposer has to send its Accepts."""
+
+
+async def isolated_peers(cluster: Cluster, prefix: str = "px") -> Peers:
+    """Start five peers that cannot reach each other."""
+    peers = await Peers.start(cluster, 5, prefix=prefix)
+    peers.part(*"01234")
+    return peers
+
+
+async def ballot(
+    peers: Peers, number: int, seq: int, value: str, promises: str, votes: str = "", late: str = ""
+) -> list[Message]:
+    """Let an isolated peer propose. Its Prepare reaches only the peers in `promises`, its Accept those in `votes`.
+
+    "12" stands for the peers 1 and 2. Return the Accepts to the peers in `late`, which are still held. All its other
+    requests are lost. The first kind of request that it sends counts as Prepare, and the second as Accept.
+    """
+    cluster, name = peers.cluster, peers.names[number]
+    others = [other for other in peers.names if other != name]
+    requests = cluster.trap(name, others, count=math.inf)
+    replies = cluster.trap(name, others, replies=True, count=math.inf, holds=False)
+    for other in others:
+        cluster.join(name, other)
+    await peers.propose(number, seq, value)
+    kinds: list[str] = []
+    accepts: dict[str, Message] = {}
+    end = cluster.now() + BALLOT_WITHIN * cluster.patience
+    while not (accepts and accepts.keys() >= {*votes, *late}) and (request := await requests.next(end - cluster.now())):
+        kinds += [request.method] * (request.method not in kinds)
+        phase, to = kinds.index(request.method), request.dst[-1]
+        if phase == 1 and accepts.setdefault(to, request) is request and to in late:
+            continue
+        if phase < 2 and to in (promises, votes)[phase]:
+            request.release()
+        request.drop()
+    for other in others:
+        cluster.cut(name, other)
+    requests.close()
+    held = [accepts[to] for to in late if to in accepts]
+    for request in requests.held:
+        if request not in held:
+            request.drop()
+    unanswered = {(each.dst, each.method) for to, each in accepts.items() if to in votes}
+    while unanswered and (reply := await replies.next(SENT_WITHIN)):
+        unanswered.discard((reply.dst, reply.method))
+    replies.close()
+    await peers.knowing(seq)
+    return held
+
+
+async def agree_at_last(peers: Peers, seq: int) -> None:
+    """Note which values the peers have reported so far. Then connect them, and let all of them propose."""
+    await peers.knowing(seq)
+    peers.part("01234")
+    await peers.propose_everywhere(seq, "last")
+    await peers.until_decided(seq)
+
+
+@graded(part="A+", points=1, within=60.0, rules="A8")
+async def test_minority_of_promises(cluster: Cluster) -> None:
+    """A minority of promises is not enough.
+
+    px-0 has decided with the votes of px-1 and px-2, but has not told them yet. The Prepare of px-4 reaches only px-3,
+    so px-4 gets two promises: from px-3 and from itself. Then px-4 can reach px-1 and px-2 again. Catches: a proposer
+    that continues with two of five promises. Such a proposer can get a majority for another value.
+    """
+    peers = await isolated_peers(cluster)
+    await ballot(peers, 0, 0, "old", promises="12", votes="12")
+    await ballot(peers, 4, 0, "new", promises="3", votes="123")
+    peers.part("0", "1234")
+    await peers.until_decided(0, among=peers.names[1:])
+    await agree_at_last(peers, 0)
+
+
+async def two_accepted_values(peers: Peers, old: int, witness: int) -> None:
+    """Let peer 4 hear of two accepted values in instance 0, first from the peer with the lower number.
+
+    Peer `old` alone has accepted its own value. Peer `witness` has voted for the value that peer 2 got decided later.
+    """
+    cluster, others = peers.cluster, "013".replace(f"{old}", "")
+    first, last = (peers.names[number] for number in sorted((old, witness)))
+    await ballot(peers, old, 0, "old", promises="01234")
+    await ballot(peers, 2, 0, "", promises=others, votes=others)
+    promise = cluster.trap(peers.names[4], first, replies=True, holds=False)
+    later = cluster.trap(peers.names[4], last, count=math.inf)
+    for name in first, last:
+        cluster.join(peers.names[4], name)
+    await peers.propose(4, 0, "newest")
+    await promise.next(SENT_WITHIN)
+    later.release()
+    await peers.until_decided(0, among=peers.names[4:])
+    await agree_at_last(peers, 0)
+
+
+@graded(part="A+", points=1, within=90.0, rules="A3")
+async def test_highest_accepted_value_wins(cluster: Cluster) -> None:
+    """Of several accepted values, the one with the highest ballot is proposed again.
+
+    px-0 is cut off after it has sent its Prepare, so that only px-0 itself accepts its value. Then px-1, px-2 and px-3
+    decide the empty string. After that, px-1 and px-2 are cut off. So px-4 learns about the older value from px-0, and
+    then about the newer one from px-3. A second group, py-0 to py-4, does the same in the opposite order: py-0 reports
+    the newer value, and then py-1 the older one. In instance 1, two peers have an older value, and only one has the
+    newer one that was decided. Catches: a proposer that adopts the first, the last or the most common accepted value,
+    without comparing the ballots; a proposer that treats the empty string as no value.
+    """
+    peers, mirrored = await isolated_peers(cluster), await isolated_peers(cluster, "py")
+    await cluster.gather(two_accepted_values(peers, 0, 3), two_accepted_values(mirrored, 1, 0))
+
+    peers.part(*"01234")
+    await ballot(peers, 0, 1, "old", promises="12", votes="1")
+    peers.part("0", "1", "234")
+    await peers.propose(2, 1, "new")
+    await peers.until_decided(1, among=["px-2"])
+    peers.part("014", "2", "3")
+    await peers.propose(0, 1, "newest")
+    await peers.until_decided(1, among=["px-0"])
+
+
+@graded(part="A+", points=1, within=90.0, rules="A2")
+async def test_accepting_is_promising(cluster: Cluster) -> None:
+    """A peer that accepted a ballot accepts no lower one after that.
+
+    The Accept from px-0 to px-1 takes a long time. Meanwhile px-4 gets promises from px-2 and px-3, and then decides
+    with the votes of px-1 and px-3. px-1 has never received a Prepare from px-4. Then the old Accept reaches px-1.
+    Catches: an acceptor that remembers the ballots of Prepares but not of Accepts, so that an older value replaces the
+    decided one.
+    """
+    peers = await isolated_peers(cluster)
+    late = await ballot(peers, 0, 0, "old", promises="1234", late="1")
+    await ballot(peers, 4, 0, "new", promises="23", votes="13")
+    reply = cluster.trap("px-0", "px-1", replies=True, holds=False)
+    for accept in late:
+        accept.release()
+        await reply.next(SENT_WITHIN)
+    peers.part("012", "3", "4")
+    await peers.propose(2, 0, "newest")
+    await peers.until_decided(0, among=["px-2"])
+    await agree_at_last(peers, 0)
+
+
+@graded(part="A+", points=1, within=60.0, rules="A8")
+async def test_late_promise(cluster: Cluster) -> None:
+    """A late promise for an earlier ballot does not count for a later one.
+
+    px-3 refuses the first ballot of px-0, so px-0 sends a Prepare with a higher ballot. Then the first Prepare arrives
+    at px-1, which promises the lower ballot. Later px-4 decides with the votes of px-1 and px-2, which have not
+    received the higher ballot. Catches: a proposer that counts promises for other ballots than the current one.
+    """
+    peers = await Peers.start(cluster, 5)
+    for src, dst in ((0, 1), (4, 1), (4, 2)):
+        cluster.hold(f"px-{src}", f"px-{dst}")
+    for src, dst in ((0, 2), (0, 4), (4, 0)):
+        cluster.cut(f"px-{src}", f"px-{dst}")
+    promised = cluster.trap("px-4", "px-3", replies=True, holds=False)
+    answered = cluster.trap("px-0", "px-3", replies=True, count=2, holds=False)
+    await peers.propose(4, 0, "new")
+    await sent(cluster, "px-4", "px-1")
+    await promised.next(SENT_WITHIN)
+    await peers.propose(0, 0, "old")
+    await sent(cluster, "px-0", "px-1", count=2)
+    for _ in "refusal of the first ballot", "promise for the second":
+        await answered.next(SENT_WITHIN)
+    await hand_over(cluster, "px-0", "px-1")
+    cluster.cut("px-4", "px-3")
+    for name in ("px-1", "px-2"):
+        cluster.release("px-4", name)
+    with suppress(NotInTime):
+        await peers.until_decided(0, among=["px-4"], within=SENT_WITHIN)
+    cluster.release("px-0", "px-1")
+    part(cluster, "01234")
+    await peers.until_decided(0)
+
+
+@graded(part="A+", points=1, within=60.0, rules="A8")
+async def test_late_vote(cluster: Cluster) -> None:
+    """A late vote for an earlier proposal does not count for a later one.
+
+    px-0 sends px-1 an Accept for "old", which is delayed. Meanwhile px-3 proposes "new" with a higher ballot, but only
+    px-3 itself accepts it. Then px-0 learns about "new" and proposes it again. Only px-0 and px-3 accept this proposal.
+    Then px-1 accepts "old". Catches: a proposer that counts votes for other ballots than the current one.
+    """
+    peers = await Peers.start(cluster, 5)
+    for src, dst in ((0, 1), (0, 2), (0, 3), (3, 2), (3, 4)):
+        cluster.hold(f"px-{src}", f"px-{dst}")
+    for src, dst in ((0, 4), (3, 0), (3, 1)):
+        cluster.cut(f"px-{src}", f"px-{dst}")
+    await peers.propose(0, 0, "old")
+    await hand_over(cluster, "px-0", "px-1", "px-2")  # Prepare
+    await sent(cluster, "px-0", "px-2")  # Accept
+    await peers.propose(3, 0, "new")
+    await hand_over(cluster, "px-3", "px-2", "px-4")  # Prepare
+    await sent(cluster, "px-3", "px-2")  # Accept
+    await hand_over(cluster, "px-0", "px-2")  # Accept: px-2 has promised the ballot of px-3, and refuses
+    await hand_over(cluster, "px-0", "px-2")  # Prepare with a higher ballot
+    replies = cluster.trap("px-0", "px-3", replies=True, count=math.inf, holds=False)
+    waiting = len(cluster.held("px-0", "px-3"))
+    cluster.release("px-0", "px-3")  # px-3 reports "new", and accepts it again
+    for _ in range(waiting + 1):
+        await replies.next(SENT_WITHIN)
+    await hand_over(cluster, "px-0", "px-1")  # the delayed Accept for "old"
+    await peers.knowing(0)
+    for name in ("px-0", "px-3"):
+        await cluster.kill(name)
+    await peers.propose(4, 0, "last")
+    await peers.until_decided(0)
+
+
+@graded(part="A+", points=1, within=60.0, rules="A1 B6")
+async def test_number_of_a_former_life(cluster: Cluster) -> None:
+    """A peer that restarted never uses a ballot again.
+
+    px-1 accepts a value that px-0 proposes. Then px-0 restarts and proposes another value, which px-2, px-3 and px-4
+    accept. Catches: two values with the same ballot, so that no peer can tell which one is newer.
+    """
+    peers = await Peers.start(cluster, 5)
+    others = peers.names[1:]
+    for dst in others:
+        cluster.hold("px-0", dst)
+    await peers.propose(0, 0, "old")
+    await hand_over(cluster, "px-0", "px-1", "px-2")  # Prepare
+    await hand_over(cluster, "px-0", "px-1")  # Accept
+    await peers.restart(0)
+    for dst in others:
+        for request in cluster.held("px-0", dst):
+            cluster.drop("px-0", dst, request.number)
+    await peers.propose(0, 0, "new")
+    for _ in ("Prepare", "Accept"):
+        await hand_over(cluster, "px-0", *others[1:])
+    await peers.knowing(0)
+    await cluster.kill("px-0")
+    part(cluster, "123", "4")
+    await peers.propose(1, 0, "last")
+    await peers.until_decided(0, among=["px-1"])
