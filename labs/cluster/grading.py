@@ -62,7 +62,7 @@ class GradingInfo:
     rules: tuple[str, ...] = ()
     """The rules of the assignment that the test checks, such as "B4"."""
     essential: bool = False
-    """Whether a solution that fails this test gets at most half of the suite's points."""
+    """Whether a solution that fails this test twice in a row gets at most half of the suite's points."""
     unhurried: bool = False
     """Whether single operations have no time limit, as long as the service answers some."""
     long: bool = False
@@ -101,7 +101,7 @@ def graded(
 
     The first line of its docstring is the title, and the text after "Catches:" is the hint for a failure. `within` is
     the time limit of the whole test, in seconds. `rules` names rules of the assignment, as in "A2 A3". A solution that
-    fails an `essential` test gets at most half of the suite's points.
+    fails an `essential` test twice in a row gets at most half of the suite's points.
 
     With `unhurried`, a slow solution passes: `Waiting` gives up only if the service answers nothing for a long time.
     Set `long` if a correct solution needs fifteen seconds or more.

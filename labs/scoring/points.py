@@ -1,7 +1,8 @@
 """Add up the points of tests.
 
-Points are a sum, with one exception: a solution that fails an essential test gets at most half of that suite's points.
-Otherwise a service without replication would get most points, because most tests are about something else.
+Points are a sum, with one exception: a solution that fails an essential test, and fails it again when it is repeated,
+gets at most half of that suite's points. Otherwise a service without replication would get most points, because most
+tests are about something else.
 """
 
 from collections.abc import Iterable
@@ -10,7 +11,7 @@ from typing import Final
 
 from labs.scoring.results import Points, TestResult, rounded
 
-ESSENTIAL_RULE: Final = "If an essential test fails, its suite gives at most half of its points."
+ESSENTIAL_RULE: Final = "If an essential test fails twice in a row, its suite gives at most half of its points."
 
 
 @dataclass(frozen=True, slots=True)

@@ -48,6 +48,16 @@ def test_a_killed_primary_is_replaced(tmp_path: Path) -> None:
     assert {json.loads(line)["op"] for line in history} == {"append"}
 
 
+def test_replies_can_be_held(tmp_path: Path) -> None:
+    lines = "hold-replies pb-1 pb-2", "append a x", "held", "status", "deliver pb-1 pb-2 1", "release pb-1 pb-2"
+    said = answers(up(tmp_path, "lab1", *lines, "until answered", "expect a x"))
+    assert "no answer yet" in said["append a x"]
+    assert said["held"].startswith("pb-1 → pb-2  1: the reply to Forward: ")
+    assert "pb-1 → pb-2: holds" in said["status"]
+    assert said["deliver pb-1 pb-2 1"] == "reply 1 is sent"
+    assert said["expect a x"].startswith("as expected")
+
+
 def test_held_requests_can_be_delivered_one_by_one(tmp_path: Path) -> None:
     done = up(
         tmp_path,

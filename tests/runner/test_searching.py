@@ -54,6 +54,11 @@ def test_storms_and_attacks_run_more_often_and_no_seed_is_repeated() -> None:
     assert [seed for _, seed in rounds] == [*range(7, 7 + len(rounds))]
 
 
+def test_a_sweep_skips_no_seed() -> None:
+    rounds = islice(turns(["basic", "sweep"], 7, ["sweep"]), 2 * (2 + EXTRA))
+    assert [seed for test, seed in rounds if test == "sweep"] == [*range(7, 7 + 2 * (1 + EXTRA))]
+
+
 def test_the_search_ends_with_the_first_failure_and_explains_it(rare: Path, tmp_path: Path) -> None:
     done = commands.lab("test", rare, "--world", "sim", "--for", "1h", "--out", tmp_path / "run", folder=tmp_path)
     assert done.returncode == 1, done.stdout + done.stderr

@@ -70,6 +70,11 @@ def counter(file, old, new, *tests):
     return Variant(new, "counter", [Edit(file, old, new)], dict.fromkeys(tests, "noticed") or None, seeds=range(1, 21))
 
 
+def unplanned(suite, test, *edit):
+    """A mistake that the tests once missed. The first seed must notice it, because that one gives the points."""
+    return Variant(f"unplanned in {test}", suite, [Edit(*edit)], {test: "failed"})
+
+
 def planted():
     """Yield the mistakes of the tables that `lab mistakes` measures."""
     for lab, mistakes in load_all(inherited_course()).items():
@@ -130,6 +135,46 @@ UNUSUAL = [
     at_each_tick("print(vars(self))", "passed"),
     at_each_tick("names.update(self._servers)", "failed"),
 ]
+UNPLANNED = [
+    unplanned(
+        "pbservice",
+        "test_sweep_of_an_append",
+        "pbservice/clerk.py",
+        "if not isinstance(reply, NotPrimary):\n    return reply",
+        """
+        if not isinstance(reply, NotPrimary):
+            return reply
+        if isinstance(request, Write):
+            request = Write(self.client, next(self._numbers), request.key, request.value, request.append)
+        """,
+    ),
+    unplanned(
+        "pbservice",
+        "test_lone_primary_restarts",
+        "viewservice/core.py",
+        "has_restarted = viewnum == 0 and (known is None or known.viewnum > 0)",
+        "has_restarted = viewnum == 0 and known is not None and known.viewnum > 0",
+    ),
+    unplanned(
+        "shardmaster",
+        "test_sweep_of_a_leave",
+        "shardmaster/core.py",
+        "self.newest[op.client] = op.seq\nself._change(op)",
+        """
+        before = len(self.configs)
+        self._change(op)
+        if len(self.configs) > before:
+            self.newest[op.client] = op.seq
+        """,
+    ),
+    unplanned(
+        "shardmaster",
+        "test_fewest_moves_after_moves",
+        "shardmaster/core.py",
+        "del groups[op.gid]\nshards = rebalance(shards, groups)",
+        "del groups[op.gid]\nshards = rebalance(shards, groups) if op.gid in shards else shards",
+    ),
+]
 LOST, LATE = "test_a_lost_reply_counts_once", "test_a_late_copy_counts_once"
 TUTORIAL = [
     counter("server.py", "if request.number > newest:", "if True:", LOST, LATE),
@@ -151,6 +196,7 @@ TEXTBOOK = [
     for suite in inherited_course().find_suites("lab2")
 ]
 PLANTED = list(planted())
-VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *TUTORIAL, *INDEPENDENT, *TEXTBOOK, *PLANTED]
-QUICK = [*NOT_REPLICATED, *(group[0] for group in (WRONG, UNUSUAL, TUTORIAL, INDEPENDENT, TEXTBOOK, PLANTED))]
+VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *UNPLANNED, *TUTORIAL, *INDEPENDENT, *TEXTBOOK, *PLANTED]
+QUICK = [*NOT_REPLICATED, *UNPLANNED]
+QUICK += [group[0] for group in (WRONG, UNUSUAL, TUTORIAL, INDEPENDENT, TEXTBOOK, PLANTED)]
 """The variants that run without `--full`."""

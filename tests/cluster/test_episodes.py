@@ -1,0 +1,51 @@
+"""The names of episodes, and their order."""
+
+import shlex
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from labs.cluster.episodes import TRAPS, Episode, Step, in_order, of_seed, word
+
+words = st.text(max_size=80).map(word)
+steps = st.builds(Step, words, words, words, st.booleans(), st.integers(1, 5))
+episodes = st.builds(Episode, steps, st.sampled_from(list(TRAPS)), st.sampled_from(["it_rains", "it_snows"]))
+
+
+@given(episodes)
+def test_a_name_is_enough_to_play_an_episode_whatever_a_request_is_called(episode):
+    assert Episode.named(episode.name) == episode
+    assert shlex.quote(episode.name) == episode.name
+
+
+@pytest.mark.parametrize("name", ["", "3", "a:b:Ping:reply:1:eaten:it_rains", "a:b:Ping:reply:0:held:it_rains"])
+def test_other_names_are_refused(name):
+    with pytest.raises(ValueError, match="is not the name of an episode"):
+        Episode.named(name)
+
+
+def test_an_episode_reads_as_a_sentence():
+    assert (
+        Episode.named("pb-1:the_backup:Forward:reply:2:held:the_primary_restarts").in_words()
+        == "the reply to the second Forward from pb-1 to the backup is held back while the primary restarts"
+    )
+
+
+@given(st.dictionaries(episodes, st.sampled_from([0, 0.5, 1, 2]), max_size=20), steps)
+def test_a_missing_step_does_not_reorder_the_other_episodes(weights, step):
+    more = {Episode(step, trap, "it_rains"): 1 for trap in TRAPS}
+    weights = {episode: weight for episode, weight in weights.items() if episode.step != step}
+    order = in_order(weights, "title")
+    assert set(order) == {episode for episode, weight in weights.items() if weight}
+    assert [episode for episode in in_order(more | weights, "title") if episode not in more] == order
+
+
+def test_each_step_comes_once_before_any_comes_twice():
+    weights = {Episode(Step("a", "b", method, True), "held", other): 1 for method in "XYZ" for other in "pq"}
+    assert {episode.step.method for episode in in_order(weights, "title")[:3]} == set("XYZ")
+
+
+def test_seeds_go_through_the_order_and_begin_again():
+    assert [of_seed("abcde", 2, seed) for seed in range(5)] == ["e", "ab", "cd", "e", "ab"]
+    assert not of_seed([], 2, 7)
