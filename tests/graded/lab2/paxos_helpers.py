@@ -24,6 +24,8 @@ UNDER_WAY: Final = 0.1
 """When a partition begins, calls that were sent before it may still be answered for this many seconds."""
 SENT_WITHIN: Final = 0.5
 """Seconds that a test waits for a message which a correct solution need not send."""
+READ_WITHIN: Final = 0.025
+"""Seconds that a peer gets to read a reply which has been sent. No message shows that it has done so."""
 MEGABYTE: Final = 1_000_000
 
 
@@ -297,6 +299,7 @@ async def hand_over(cluster: Cluster, src: str, *targets: str) -> None:
             cluster.deliver(src, dst, request.number)
             await reply.next(SENT_WITHIN)
             reply.close()
+    await cluster.sleep(READ_WITHIN)
 
 
 async def many_instances(peers: Peers, count: int, active: int, first: int = 0) -> None:

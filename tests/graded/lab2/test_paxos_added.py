@@ -333,6 +333,7 @@ async def pass_round(cluster: Cluster, src: str, targets: Sequence[str]) -> None
     await sent(cluster, src, targets[-1])
     await cluster.sleep(ROUND)
     await deliver_round(cluster, src, targets, SENT_WITHIN)
+    await cluster.sleep(ROUND)
     await sent(cluster, src, targets[-1])
 
 

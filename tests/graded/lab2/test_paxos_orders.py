@@ -8,7 +8,7 @@ import math
 from contextlib import suppress
 from typing import Final
 
-from paxos_helpers import SENT_WITHIN, Peers, hand_over, part, sent
+from paxos_helpers import READ_WITHIN, SENT_WITHIN, Peers, hand_over, part, sent
 
 from labs.testing import Cluster, Message, NotInTime, graded
 
@@ -61,6 +61,7 @@ async def ballot(
     while unanswered and (reply := await replies.next(SENT_WITHIN)):
         unanswered.discard((reply.dst, reply.method))
     replies.close()
+    await cluster.sleep(READ_WITHIN)
     await peers.knowing(seq)
     return held
 
@@ -104,6 +105,7 @@ async def two_accepted_values(peers: Peers, old: int, witness: int) -> None:
         cluster.join(peers.names[4], name)
     await peers.propose(4, 0, "newest")
     await promise.next(SENT_WITHIN)
+    await cluster.sleep(READ_WITHIN)
     later.release()
     await peers.until_decided(0, among=peers.names[4:])
     await agree_at_last(peers, 0)
@@ -229,21 +231,10 @@ async def test_number_of_a_former_life(cluster: Cluster) -> None:
     px-1 accepts a value that px-0 proposes. Then px-0 restarts and proposes another value, which px-2, px-3 and px-4
     accept. Catches: two values with the same ballot, so that no peer can tell which one is newer.
     """
-    peers = await Peers.start(cluster, 5)
-    others = peers.names[1:]
-    for dst in others:
-        cluster.hold("px-0", dst)
-    await peers.propose(0, 0, "old")
-    await hand_over(cluster, "px-0", "px-1", "px-2")  # Prepare
-    await hand_over(cluster, "px-0", "px-1")  # Accept
+    peers = await isolated_peers(cluster)
+    await ballot(peers, 0, 0, "old", promises="12", votes="1")
     await peers.restart(0)
-    for dst in others:
-        for request in cluster.held("px-0", dst):
-            cluster.drop("px-0", dst, request.number)
-    await peers.propose(0, 0, "new")
-    for _ in ("Prepare", "Accept"):
-        await hand_over(cluster, "px-0", *others[1:])
-    await peers.knowing(0)
+    await ballot(peers, 0, 0, "new", promises="234", votes="234")
     await cluster.kill("px-0")
     part(cluster, "123", "4")
     await peers.propose(1, 0, "last")
