@@ -230,6 +230,9 @@ class Links(Recording):
 
         The links get taps. A reply is caught only if its request has passed a tap, so tap a link before its first call
         if a server may keep that call waiting. If several traps want a message, the oldest one holds it.
+
+        Caught messages stay in memory until the test ends. If those of one link have more than 256 MB, real processes
+        lose all further requests on it.
         """
         links = dict.fromkeys(product(*([each] if isinstance(each, str) else each for each in (src, dst))))
         for caller, callee in links:
@@ -316,7 +319,7 @@ class Links(Recording):
         held = self._held.get((src, dst), {})
         if number not in held:
             there = ", ".join(map(str, held)) or "none"
-            raise ValueError(f"request {number} is not held from {src} to {dst}. Held requests: {there}.")
+            raise ValueError(f"message {number} is not held from {src} to {dst}. Held messages: {there}.")
         return held.pop(number)[1]
 
     def _set_holding(self, src: str, dst: str, replies: bool, holds: bool) -> None:

@@ -19,6 +19,7 @@ from labs.cluster import Clerk, Cluster
 from labs.cluster.episodes import Episode, Step, in_order, word
 from labs.cluster.operations import Waiting
 from labs.cluster.traps import Message, Trap
+from labs.traces.events import BEGINS
 
 IDLE: Final = 0.6
 """Seconds for which the first run watches the idle service, to learn which messages it sends all the time."""
@@ -122,7 +123,8 @@ class Stage(Waiting):
         if trap is None:
             return
         self.cluster.record("note", "", text="the stopped messages go on")
-        self.repeat()
+        if not trap.held:
+            self.repeat()
         step = [each for each in trap.held if self.caught and _kind(each) == _kind(self.caught)]
         for messages in step, [each for each in trap.held if each.is_reply and each not in step]:
             for message in messages:
@@ -167,7 +169,7 @@ class Stage(Waiting):
         watch.close()
         weights = {
             episode: weight * self.weight(episode, step._replace(number=1) in steps)
-            for step, link in of_action.items()
+            for step, link in (steps | of_action).items()
             for trap, weight in self._traps_for(step, *link)
             for episode in (Episode(step, trap, meanwhile) for meanwhile in meanwhiles)
         }
@@ -194,7 +196,7 @@ class Stage(Waiting):
             self.caught = message
             self.stalled = {"caller_stalls": message.src, "callee_stalls": message.dst}.get(episode.trap, "")
             what = f"{'the reply to ' * message.is_reply}{message.method} from {message.src} to {message.dst}"
-            self.cluster.record("note", "", text=f"the episode begins at {what}")
+            self.cluster.record("note", "", text=f"{BEGINS} {what}")
             arisen.set()
             return True
 

@@ -152,7 +152,7 @@ class Grade(msgspec.Struct, kw_only=True):
     @property
     def unclear(self) -> list[TestGrade]:
         """The tests without a verdict."""
-        return [test for test in self.tests if test.status == "inconclusive"]
+        return [test for test in self.tests if test.is_unclear]
 
 
 class Effort(msgspec.Struct):

@@ -261,7 +261,7 @@ def _chosen(journal: Journal, again: RegradeOptions, old: Mapping[str, Grade]) -
 
 
 def _is_meant(test: TestGrade, only: tuple[str, ...]) -> bool:
-    kinds = {"failed": test.status in ("failed", "error"), "inconclusive": test.status == "inconclusive"}
+    kinds = {"failed": test.status in ("failed", "error"), "inconclusive": test.is_unclear}
     return not only or any({**kinds, "not-run": not test.ran}[each] for each in only)
 
 

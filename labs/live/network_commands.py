@@ -186,7 +186,7 @@ async def release(words: TypedCommand) -> str:
     src, dst = _pair(words)
     kinds = [each.is_reply for each in words.session.cluster.held(src, dst)]
     words.session.cluster.release(src, dst)
-    replies = f", and {kinds.count(True)} replies back" if any(kinds) else ""
+    replies = ", and the held replies back" if any(kinds) else ""
     return f"{kinds.count(False)} requests are sent from {src} to {dst}{replies}"
 
 

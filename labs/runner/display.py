@@ -267,7 +267,10 @@ class Reporter:
                 self.console.print(summary.out_of_100(lab, self.selected(lab)))
         if self._counts_seeds and (line := summary.seeds(self.attempts())):
             self.console.print(Text(line), soft_wrap=True)
-        if line := summary.sweeps(each.episodes for each in self.attempts() if each.world == "sim"):
+        simulated = [each for each in self.attempts() if each.world == "sim"]
+        if not any(each.failure for each in simulated) and (
+            line := summary.sweeps(each.episodes for each in simulated)
+        ):
             self.console.print(Text(line), soft_wrap=True)
         for remark in remarks(self.attempts()):
             self.console.print(Text(f"* {remark}", "yellow"), soft_wrap=True)

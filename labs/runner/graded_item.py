@@ -10,7 +10,7 @@ from labs.cluster.grading import GradedTest, GradingInfo
 from labs.course.manifest import Suite
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Decision
-from labs.scoring.results import Failure, Status, worst
+from labs.scoring.results import Failure, Repeat, Status, worst
 from labs.support.paths import command, short
 from labs.support.usage import BadUsage
 
@@ -86,8 +86,7 @@ class WorldReport:
     """The real time of the first seed, if it ran ahead of the others."""
     episodes: tuple[int, int] = 0, 0
     """Of a sweep: how many episodes were tried, and how many there are."""
-    passed_again: bool = False
-    """Whether an essential test has failed, but passed when it was repeated."""
+    repeat: Repeat = ""
 
     @classmethod
     def not_arisen(cls, item: GradedItem, options: TestOptions, world: World, seed: int, folder: Path) -> "WorldReport":

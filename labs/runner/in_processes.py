@@ -125,13 +125,14 @@ class ProcessRunner:
                 report.add(once(item, seed + report.runs, folder / str(report.runs + 1)))
         return report
 
-    def repeat(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
-        """Run a test once more after `run`, only for its verdict."""
-        options, self.options = self.options, replace(self.options, record=False, until_confident=False)
+    def repeat(self, item: GradedItem, seed: int, folder: Path) -> Status:
+        """Run a test once more after `run`, only for its verdict. Its files are deleted."""
         try:
-            return self.run(item, seed, folder)
+            if item.grade.episodes:
+                return self._sweep(item, seed, folder).status
+            return self._conclusively(item, seed, folder, explains=False).status
         finally:
-            self.options = options
+            shutil.rmtree(folder, ignore_errors=True)
 
     def _build(self, package: str) -> None:
         """Find the command of a lab, and build it if necessary. Raises `BuildFailed` and `NotBuilt`."""
@@ -172,8 +173,11 @@ class ProcessRunner:
             tried += 1
         return replace(report, starved=starved, episodes=(tried, len(order)))
 
-    def _conclusively(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
-        """Run the test once. If it fails on a busy machine, repeat it `PROOF` times, while no other test runs."""
+    def _conclusively(self, item: GradedItem, seed: int, folder: Path, explains: bool = True) -> WorldReport:
+        """Run the test once. If it fails on a busy machine, repeat it `PROOF` times, while no other test runs.
+
+        Unless `explains` is false, a failure may lead to one more run that records all messages.
+        """
         starved = tried = 0
         needed = 1
         while needed and starved < TRIES:
@@ -201,7 +205,7 @@ class ProcessRunner:
             return WorldReport(status, 1, [], failure, undecided=1, starved=starved - 1)
         if status == "passed":
             return WorldReport(status, 1, starved=starved)
-        lacks_messages = self.options.record is None and not self._records_all(item)
+        lacks_messages = explains and self.options.record is None and not self._records_all(item)
         if status == "failed" and lacks_messages and self._recorded_again < RECORDED_AGAIN:
             self._recorded_again += 1
             failure = self._recorded(item, seed, folder, failure)

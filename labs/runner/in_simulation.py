@@ -8,6 +8,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from msgspec.structs import replace as replace_fields
+
 from labs.cluster import Situation
 from labs.course.submission import module_path
 from labs.runner import more_seeds, output
@@ -20,7 +22,7 @@ from labs.runner.failures import (
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.options import TestOptions
 from labs.runner.progress import noting
-from labs.scoring.results import Failure
+from labs.scoring.results import Failure, Status
 from labs.simulation.guard import in_editor
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
 from labs.simulation.worker import SimJob
@@ -65,6 +67,7 @@ class SimRunner:
     def __init__(self, options: TestOptions, processes: int) -> None:
         self.options = options
         self._workers = SimWorker(1, math.inf) if in_editor() else SimWorker(processes)
+        self._spare = SimWorker()
         self._terminal = ""
         self.coverage: Path | None = None
         """The folder for the data of coverage.py, if coverage is measured."""
@@ -79,6 +82,7 @@ class SimRunner:
     def close(self) -> None:
         """Stop all processes that were started."""
         self._workers.stop()
+        self._spare.stop()
 
     def prompt_on(self, terminal: str) -> None:
         """Let `breakpoint()` show its prompt on this device. The user may stay there for any time."""
@@ -126,9 +130,15 @@ class SimRunner:
                     marks[what] = mark
                 progress.note(len(failed))
         report = self._failed(item, failed, seeds, folder) if failed else self._passed(item, marks, seeds, folder)
-        if item.episode and not arose:
+        if item.episode and not arose and not failed:
             report = WorldReport.not_arisen(item, self.options, "sim", seeds[0], folder)
         return replace(report, earlier_seconds=earlier, episodes=swept.counts)
+
+    def repeat(self, item: GradedItem, seed: int, folder: Path) -> Status:
+        """Run a test with one more seed, only for its verdict. The usual workers may be busy with other tests."""
+        job = replace_fields(self._job(item, [seed], folder), folder=None, failed_twice=False, terminal=None)
+        (outcome,) = self._spare.run_seeds(job, [seed])
+        return outcome.status
 
     def _passed(self, item: GradedItem, marks: dict[str, Situation], seeds: Sequence[int], folder: Path) -> WorldReport:
         """Return the result of a test in which all seeds passed."""

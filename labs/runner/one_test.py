@@ -1,11 +1,9 @@
 """Run one graded test in either world."""
 
-import shutil
 from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
-from typing import Final
 
 from common.mistakes import NO_PROMPT
 from labs.course.submission import check_offered
@@ -20,9 +18,6 @@ from labs.support.runfolders import RunLock
 from labs.support.usage import BadUsage
 
 __all__ = ["GradedItem", "Runner", "World", "WorldReport"]
-
-REPEATED: Final = "repeated"
-NOT_CONFIRMED: Final = "This essential test had to run again, but the machine was too busy for a second verdict."
 
 
 class Runner:
@@ -54,9 +49,14 @@ class Runner:
                 check_offered(self.options.course, self.options.submission, package, world)
             except BadUsage as error:
                 return WorldReport("error", 0, [], Failure(str(error), seeds[0], "", str(folder), cause="not loaded"))
-        report = self._in_world(item, world, seeds, folder)
-        if report.status == "failed" and course_tests(self.options.course).grade(item).essential:
-            report = self._confirmed(item, world, report, folder)
+        if world == "process":
+            report = self.processes.run(item, seeds[0], folder)
+        else:
+            with nullcontext() if self._turns is None else self._turns.taken(False):
+                report = self.simulation.run(item, seeds, folder)
+        has_failed = report.failure and report.status == "failed" and report.failure.cause != "not loaded"
+        if has_failed and course_tests(self.options.course).grade(item).essential:
+            self._repeat(item, world, report, folder)
         if report.failure and report.status == "failed" and report.failure.cause not in ("no start", "not loaded"):
             report.failure.catches = item.grade.hint
         if (failure := report.failure) and (NO_PROMPT in failure.message or "bdb.BdbQuit" in failure.message):
@@ -66,28 +66,15 @@ class Runner:
             failure.message += f"\nFor a pdb prompt, simulate one test with one seed, in a terminal:\n{failure.replay}"
         return report
 
-    def _in_world(self, item: GradedItem, world: World, seeds: Sequence[int], folder: Path) -> WorldReport:
-        if world == "process":
-            return self.processes.run(item, seeds[0], folder)
-        with nullcontext() if self._turns is None else self._turns.taken(False):
-            return self.simulation.run(item, seeds, folder)
-
-    def _confirmed(self, item: GradedItem, world: World, report: WorldReport, folder: Path) -> WorldReport:
-        """Repeat an essential test that has failed, with the next seed, and note in the report whether it passed.
+    def _repeat(self, item: GradedItem, world: World, report: WorldReport, folder: Path) -> None:
+        """Repeat an essential test that has failed, with a new seed, and note the result in the report.
 
         A solution without replication fails every time. A subtle mistake rarely fails twice, and must not cost half of
-        the suite's points. If the second run gives no verdict, neither does the test.
+        the suite's points.
         """
         assert report.failure
-        if report.failure.cause == "not loaded" or len(report.failed_seeds) > 1:
-            return report
-        seed, place = report.failure.seed + report.runs, folder / REPEATED
-        if world == "process":
-            again = self.processes.repeat(item, seed, place)
-        else:
-            again = self._in_world(item, world, [seed], place)
-        shutil.rmtree(place, ignore_errors=True)  # the report would show the same failure twice
-        if again.status == "inconclusive":
-            report.failure.message += f"\n{NOT_CONFIRMED}"
-            return WorldReport(again.status, 1, [], report.failure, undecided=1, starved=report.starved + again.starved)
-        return replace(report, passed_again=again.status == "passed")
+        seed = report.failure.seed + report.runs
+        status = (self.processes if world == "process" else self.simulation).repeat(item, seed, folder / "repeated")
+        report.repeat = "passed" if status == "passed" else "failed" if status == "failed" else "inconclusive"
+        if report.repeat == "inconclusive":
+            report.failure.message += "\nThis essential test was repeated, but the second run gave no verdict."

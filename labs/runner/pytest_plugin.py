@@ -374,7 +374,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     attempt.seconds += report.earlier_seconds
     attempt.failed_seeds, attempt.failure = report.failed_seeds, report.failure
     attempt.undecided, attempt.starved, attempt.decision = report.undecided, report.starved, report.decision
-    attempt.episodes, attempt.passed_again = report.episodes, report.passed_again
+    attempt.episodes, attempt.repeat = report.episodes, report.repeat
     pyfuncitem.stash[ATTEMPT] = attempt
     if attempt.failure is not None:
         pytest.fail(f"{grade.title}: {attempt.status}\n{attempt.failure.text()}", pytrace=False)

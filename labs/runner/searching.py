@@ -66,6 +66,8 @@ def _check(options: TestOptions) -> None:
     for option in ("json", "junit"):
         if getattr(options, option) is not None:
             raise BadUsage(f"--{option} does not work with --for, because the number of runs depends on the time")
+    if options.episode:
+        raise BadUsage("--for plays all episodes. To try one with many delays, use --episode with --seeds N")
     if options.coverage:
         raise BadUsage("--coverage does not work with --for: use --seeds N")
     options.check()
@@ -81,16 +83,15 @@ def _selected(options: TestOptions) -> dict[str, GradedItem]:
 
 
 def turns(tests: Sequence[str], first: int, sweeps: Collection[str] = ()) -> Iterator[tuple[str, int]]:
-    """Yield the test and the seed of each run, without an end. No test gets the same seed twice.
+    """Yield the test and the seed of each run, without an end.
 
     In each round, all tests run once, and then the storms, attacks and sweeps run `EXTRA` times more. Some rare
-    mistakes are only noticed by these, because the others do not combine several faults. A sweep skips no seed, so that
-    it skips no episode.
+    mistakes are only noticed by these, because the others do not combine several faults. Each test counts its own
+    seeds, so that a sweep skips no episode.
     """
     random = [test for test in tests if "storm" in test or "attack" in test or test in sweeps]
-    shared = count(first)
-    own = {test: count(first) for test in sweeps}
-    return ((test, next(own.get(test, shared))) for test in cycle([*tests, *random * EXTRA]))
+    seeds = {test: count(first) for test in tests}
+    return ((test, next(seeds[test])) for test in cycle([*tests, *random * EXTRA]))
 
 
 class _Search:
@@ -150,8 +151,7 @@ class _Search:
         patience, package = self._options.patience, item.suite.package
         path = module_path(self._options.course, self._options.submission, package)
         limit = item.grade.within * patience
-        episode = self._options.episode or ""
-        (outcome,) = worker.run(item.file, item.name, package, [seed], path, patience, limit, episode=episode)
+        (outcome,) = worker.run(item.file, item.name, package, [seed], path, patience, limit)
         return outcome
 
     def summary(self) -> str:

@@ -18,6 +18,8 @@ Cause = Literal["", "not loaded", "no start"]
 - not loaded: the submission's package could not be imported.
 - no start: a fixture could not reach the starting state, so the test's own scenario has not begun.
 """
+Repeat = Literal["", "passed", "failed", "inconclusive"]
+"""The result of repeating an essential test after a failure. It is empty if there was no repeat, as in old results."""
 Points = int | float
 """Whole numbers stay `int` when they are written and read, so that the same grades always give the same files."""
 
@@ -125,8 +127,7 @@ class Attempt(msgspec.Struct):
     """Names a measurement that the test left out, because the system cannot make it."""
     essential: bool = False
     """Whether a failure limits the points of the suite, see `labs.scoring.points`."""
-    passed_again: bool = False
-    """Whether an essential test has failed, but passed when it was repeated."""
+    repeat: Repeat = ""
     episodes: tuple[int, int] = 0, 0
     """Of a sweep: how many episodes were tried, and how many there are."""
 
@@ -156,13 +157,17 @@ class TestResult(msgspec.Struct):
     replay: str
     essential: bool = False
     cause: Cause = ""
-    passed_again: bool = False
-    """Whether an essential test passed whenever it was repeated after a failure. Then it loses only its own points."""
+    repeat: Repeat = ""
+
+    @property
+    def is_unclear(self) -> bool:
+        """Whether the test has no verdict, or it is unknown whether its failure limits the suite."""
+        return self.status == "inconclusive" or (self.status, self.repeat) == ("failed", "inconclusive")
 
     @property
     def limits_suite(self) -> bool:
         """Whether this result limits its suite to half. A busy machine or an error of the harness limits nothing."""
-        return self.essential and self.status == "failed" and not self.passed_again
+        return self.essential and self.status == "failed" and self.repeat in ("", "failed")
 
 
 class RunResult(msgspec.Struct):
@@ -216,7 +221,7 @@ def summarise(attempts: list[Attempt]) -> TestResult:
         replay=failure.replay if failure else "",
         essential=first.essential,
         cause=failure.cause if failure else "",
-        passed_again={attempt.passed_again for attempt in attempts if attempt.status == "failed"} == {True},
+        repeat=min((each.repeat for each in attempts), key=("failed", "inconclusive", "passed", "").index),
     )
 
 

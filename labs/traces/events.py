@@ -21,6 +21,9 @@ AGAIN: Final = "recorded"
 HARNESS: Final = "the harness"
 """The `src` of calls that the test makes itself. Faults do not affect these calls. No server can have this name."""
 
+BEGINS: Final = "the episode begins at"
+"""A note with this beginning directly follows the request or reply that a sweep has stopped."""
+
 Kind = Literal[
     # A process. `src` is its name.
     "start",  # The process begins. `text` is its role. The first `body` has the shapes of the messages.

@@ -39,6 +39,7 @@ class Call:
     """When the reply arrived."""
     fate: str = ""
     """Why the caller got no reply."""
+    id: int = 0
 
 
 @dataclass(slots=True)
@@ -64,7 +65,7 @@ def exchanges_of(events: Iterable[Event]) -> list[Exchange]:
         if event.kind == "start":
             lives[event.src] += 1
         elif event.kind == "request":
-            calls[event.id] = Call(event.dst)
+            calls[event.id] = Call(event.dst, id=event.id)
             same = event.t, event.src, event.method, repr(event.body)
             found.setdefault(same, Exchange(event, until=event.t, life=lives[event.src])).calls.append(calls[event.id])
         elif event.id in calls and event.dst:

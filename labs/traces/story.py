@@ -6,6 +6,7 @@ Every line repeats recorded events, and nothing is guessed. These rules choose t
 * Messages with the key and a value of this operation come first, with the last changes that the test asked for, and
   the requests of a client that still waits. Then come faults, configurations and the servers' own log lines, and then
   the latest other messages.
+* In an episode of a sweep, the stopped call is always shown.
 * The messages of the layer below the lab share one line. Only those with the disputed value may get their own.
 * The same request to several servers, or several times, is one line.
 """
@@ -19,7 +20,7 @@ from typing import Any, Final, NamedTuple
 from labs.course.tracebacks import ERROR
 from labs.support.text import visible
 from labs.traces.configurations import Sighting, sightings
-from labs.traces.events import HARNESS, Event, Header
+from labs.traces.events import BEGINS, HARNESS, Event, Header
 from labs.traces.exchanges import MOST_SAID, Exchange, carried, describe, exchanges_of, merged, numbers, shortened
 from labs.traces.naming import named_run
 from labs.traces.recorder import LEFT_OUT
@@ -90,6 +91,9 @@ def _messages(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
     changes = [each for each in exchanges if _is_change(each, servers)]
     for place, change in enumerate(reversed(changes)):
         yield Line(change.request.t, 7 if place < CHANGES else 3, describe(change, subject))
+    if stopped := _stopped(events, exchanges):
+        exchanges.remove(stopped)
+        yield Line(stopped.request.t, 10, describe(stopped, subject))
     calm = next((event.t for event in events if event.kind in ("cut", "kill", "crash")), math.inf)
     exchanges = merged(each for each in exchanges if not _is_change(each, servers) and not _is_early(each, calm))
     last_tries = {each.request.method: each for each in sorted(exchanges, key=_tries) if _is_try(each, subject)}
@@ -119,6 +123,17 @@ def _messages(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
             weight = 6 if last_tries[request.method] is exchange else min(weight, 3)
         if weight > 1 or not (is_routine or is_aside):
             yield Line(request.t, weight, describe(exchange, subject))
+
+
+def _stopped(events: Sequence[Event], exchanges: Sequence[Exchange]) -> Exchange | None:
+    """Return the exchange with the call that a sweep has stopped, or None."""
+    latest = 0
+    for event in events:
+        if event.kind in ("request", "reply") and event.src != HARNESS:
+            latest = event.id
+        elif event.kind == "note" and event.text.startswith(BEGINS):
+            return next((each for each in exchanges if any(call.id == latest for call in each.calls)), None)
+    return None
 
 
 def _is_change(exchange: Exchange, servers: set[str]) -> bool:

@@ -196,11 +196,11 @@ async def test_held_requests_are_delivered_and_dropped_one_by_one(cluster: Proce
     await cluster.until(lambda: arrived(cluster), SOON, "the request at b")
     cluster.drop("a", "b", 1)
     assert await arrived(cluster) == [4]
-    with pytest.raises(ValueError, match=r"request 3 is not held from a to b\. Held requests: 2\."):
+    with pytest.raises(ValueError, match=r"message 3 is not held from a to b\. Held messages: 2\."):
         cluster.deliver("a", "b", 3)
     cluster.release("a", "b")
     assert await sent == [failed(LOST), "6", "4"]
-    with pytest.raises(ValueError, match=r"request 2 is not held from a to b\. Held requests: none\."):
+    with pytest.raises(ValueError, match=r"message 2 is not held from a to b\. Held messages: none\."):
         cluster.drop("a", "b", 2)
 
 

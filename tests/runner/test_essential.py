@@ -4,8 +4,10 @@ import json
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
 from labs.scoring import points
+from labs.scoring.results import Attempt, summarise
 from labs.scoring.results import TestResult as Result
 from tests.commands import lab
 
@@ -24,7 +26,10 @@ async def test_essential(cluster):
 
 @graded(part="A", points=9, within=10.0)
 async def test_other(cluster):
-    """All else works."""
+    """All else works. It is still running when the first test is repeated."""
+    for _ in range(20_000 * (cluster.world == "sim")):
+        await cluster.sleep(0.0001)
+    assert cluster.seed != 5
 '''
 
 
@@ -39,5 +44,26 @@ def test_only_a_second_failure_limits_the_suite(tmp_path, world, failing, expect
     assert result["tests"][0]["failed_seeds"] == [1]
 
     for test in result["tests"]:
-        del test["passed_again"]
+        del test["repeat"]
     assert points.total(msgspec.convert(result["tests"], list[Result])) == 5, "stored results keep their limit"
+
+
+def test_the_repeat_takes_no_seeds_from_other_tests(tmp_path):
+    (tmp_path / "test_it.py").write_text(TESTS)
+    (tmp_path / "seeds.py").write_text("FAILING = [3]")
+    lab("test", tmp_path / "test_it.py", "--world", "sim", "--json", tmp_path / "result.json", status=1)
+    assert [test["failed_seeds"] for test in json.loads((tmp_path / "result.json").read_text())["tests"]] == [[3], [5]]
+
+
+@pytest.mark.parametrize(
+    ("repeats", "limits", "is_unclear"),
+    [
+        (["passed", ""], False, False),
+        (["passed", "inconclusive"], False, True),
+        (["inconclusive", "failed"], True, False),
+    ],
+)
+def test_the_worst_repeat_counts_and_one_without_a_verdict_needs_attention(repeats, limits, is_unclear):
+    blank = Attempt("t", "T", "A", "s", "lab", "process", 1, runs=1, essential=True)
+    result = summarise([replace(blank, status="failed" if each else "passed", repeat=each) for each in repeats])
+    assert (result.points, result.limits_suite, result.is_unclear) == (0, limits, is_unclear)

@@ -51,7 +51,7 @@ def test_storms_and_attacks_run_more_often_and_no_seed_is_repeated() -> None:
     rounds = [*islice(turns(tests, 7), 2 * (3 + 2 * EXTRA))]
     assert Counter(test for test, _ in rounds) == {tests[0]: 2 + 2 * EXTRA, tests[1]: 2, tests[2]: 2 + 2 * EXTRA}
     assert [test for test, _ in rounds[:3]] == tests
-    assert [seed for _, seed in rounds] == [*range(7, 7 + len(rounds))]
+    assert len(set(rounds)) == len(rounds)
 
 
 def test_a_sweep_skips_no_seed() -> None:

@@ -9,6 +9,7 @@ import pytest
 
 from tests.commands import ROOT, lab, refused
 
+COUNTER = ROOT / "examples/counter/solution/counter"
 GET = "pbservice", "-k", "test_sweep_of_a_get"
 
 
@@ -46,8 +47,7 @@ def test_more_seeds_play_the_rest(counter_sweep, more):
 
 @pytest.mark.parametrize(("world", "other"), [("sim", "process"), ("process", "sim")])
 def test_a_failure_names_an_episode_that_fails_alone_in_either_world(counter_sweep, tmp_path, world, other):
-    package = ROOT / "examples/counter/solution/counter"
-    wrong = mistaken(tmp_path / "wrong", package, "server.py", "number > newest", "number != newest")
+    wrong = mistaken(tmp_path / "wrong", COUNTER, "server.py", "number > newest", "number != newest")
     done = lab("test", counter_sweep, "--submission", wrong, "--world", world, status=1)
     said = " ".join(done.stdout.replace("│", " ").split())
     assert "The episode: ck-1 gives up on the Add from ck-1 to counter, which arrives after the clerk goes on." in said
@@ -61,6 +61,12 @@ def test_a_failure_names_an_episode_that_fails_alone_in_either_world(counter_swe
 def test_an_episode_that_does_not_arise_has_no_verdict(counter_sweep, world):
     episode = "ck-1:counter:Renamed:reply:1:held:the_clerk_goes_on"
     assert "did not arise" in lab("test", counter_sweep, "--world", world, "--episode", episode, status=3).stdout
+
+
+def test_an_episode_does_not_hide_an_error_in_the_code(counter_sweep, tmp_path):
+    wrong = mistaken(tmp_path / "wrong", COUNTER, "server.py", "class Server:", "class Server")
+    episode = "--episode", "ck-1:counter:Add:reply:1:held:the_clerk_goes_on"
+    assert "SyntaxError" in lab("test", counter_sweep, "--submission", wrong, "--world", "sim", *episode).stdout
 
 
 def test_an_episode_needs_its_whole_name_and_a_sweep():
@@ -77,7 +83,9 @@ def test_the_debugger_and_the_shrinker_play_the_episode_that_fails(tmp_path):
         "--submission",
         mistaken(tmp_path / "wrong", ROOT / "lab1_pbservice", "pbservice/server.py", check, careless),
     )
-    episode = replay_of(lab("test", *GET, *whose, "--world", "sim", "--seed", 1, status=1))[-2:]
+    done = lab("test", *GET, *whose, "--world", "sim", "--seed", 1, status=1)
+    assert re.search(r"pb-1 → pb-2: Forward\(viewnum=2, writes=\[\]\)[^─]*the episode begins", done.stdout)
+    episode = replay_of(done)[-2:]
     test, saved = "pbservice::test_sweep_of_a_get", tmp_path / "run.json"
     lab("shrink", test, "--seed", 1, "--out", saved, *whose, status=0)
     assert json.loads(saved.read_text())["episode"] == episode[1]

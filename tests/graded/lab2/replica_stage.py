@@ -66,10 +66,13 @@ class Replicas(Stage, ABC):
             self.the_clerk_writes_elsewhere_and_returns,
             self.the_clerk_restarts,
             self.many_requests_pile_up,
-            self.the_slow_server_restarts,
             self.a_rival_answers_and_is_cut_off,
-            self.a_rival_answers_and_its_voter_restarts,
         ]
+
+    @property
+    def restarts(self) -> list[Routine]:
+        """Further meanwhiles, in which a replica loses its memory. One sweep of each suite has them."""
+        return [self.the_slow_server_restarts, self.a_rival_answers_and_its_voter_restarts]
 
     @property
     def voters(self) -> list[str]:

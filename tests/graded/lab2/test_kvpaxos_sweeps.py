@@ -48,14 +48,15 @@ async def test_sweep_of_an_append(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=60.0, rules="B7", episodes=20)
+@graded(part="B+", points=1, within=60.0, rules="B6 B7", episodes=30)
 async def test_sweep_of_a_get(cluster: Cluster) -> None:
     """Each step of a Get may be stopped while the other servers go on.
 
-    ck-1 reads at kv-0. Catches: a Get that is answered from a state that is older than the Get.
+    ck-1 reads at kv-0. Meanwhile, a server may also restart. Catches: a Get that is answered from a state that is older
+    than the Get; a server that votes although it has lost its memory, or that the others go on waiting for.
     """
     stage = await Store.start(cluster)
-    await stage.sweep(stage.read(CLERK), *stage.meanwhiles)
+    await stage.sweep(stage.read(CLERK), *stage.meanwhiles, *stage.restarts)
     await stage.check()
 
 

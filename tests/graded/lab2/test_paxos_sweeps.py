@@ -45,13 +45,11 @@ class Agreement(Stage):
 
     @property
     def meanwhiles(self) -> list[Routine]:
-        """All that can happen while a step is stopped."""
+        """What can happen while a step is stopped, apart from restarts."""
         return [
             self.a_rival_decides_and_is_cut_off,
             self.a_rival_gets_promises,
-            self.a_rival_decides_and_its_voter_restarts,
             self.a_rival_goes_on_to_the_next_instance,
-            self.the_proposer_restarts,
             self.the_instance_is_forgotten,
         ]
 
@@ -167,15 +165,17 @@ class Agreement(Stage):
             await peers.min(number)
 
 
-@graded(part="A+", points=1, within=90.0, rules="A2 A3", episodes=45)
+@graded(part="A+", points=1, within=90.0, rules="A2 A3 B6", episodes=45)
 async def test_sweep_of_three_peers(cluster: Cluster) -> None:
     """Each step of an agreement of three peers may be stopped while the others go on.
 
-    px-2 got the last instance decided, and px-0 proposes in the next one. Catches: a message from an old ballot that
-    changes what an acceptor remembers; a proposer that counts a reply which is out of date.
+    px-2 got the last instance decided, and px-0 proposes in the next one. Meanwhile, a peer may also restart. Catches:
+    a message from an old ballot that changes what an acceptor remembers; a proposer that counts a reply which is out of
+    date; a peer that votes although it has lost its memory.
     """
     stage = await Agreement.start(cluster, 3, first=2)
-    await stage.sweep(stage.agree(), *stage.meanwhiles, until=stage.until_decided)
+    restarts = stage.a_rival_decides_and_its_voter_restarts, stage.the_proposer_restarts
+    await stage.sweep(stage.agree(), *stage.meanwhiles, *restarts, until=stage.until_decided)
     await stage.check()
 
 

@@ -91,18 +91,22 @@ class Groups(StoreStage):
 
     @property
     def during_an_operation(self) -> list[Routine]:
-        """All that can happen while a step of an operation is stopped."""
-        moves = self.the_shard_moves_and_its_old_copy_stays, self.the_clerk_goes_on_and_the_shard_moves_away_and_back
-        return [*self._always, self.others_write_and_read, *moves]
+        """What can happen while a step of an operation is stopped."""
+        return [
+            self.others_write_and_read,
+            self.the_groups_exchange_shards,
+            self.the_shard_moves_and_its_old_copy_stays,
+            self.the_clerk_goes_on_and_the_shard_moves_away_and_back,
+        ]
 
     @property
     def during_a_move(self) -> list[Routine]:
-        """All that can happen while a step of a move is stopped."""
-        return [*self._always, self.the_shard_begins_to_move_back, self.the_shard_moves_back_and_begins_to_leave_again]
-
-    @property
-    def _always(self) -> list[Routine]:
-        return [self.the_groups_exchange_shards, self.the_last_group_leaves_and_one_joins, self.a_server_restarts]
+        """What can happen while a step of a move is stopped."""
+        return [
+            self.the_groups_exchange_shards,
+            self.the_shard_begins_to_move_back,
+            self.the_shard_moves_back_and_begins_to_leave_again,
+        ]
 
     async def move(self) -> None:
         """Begin to move the swept shard to group 101."""

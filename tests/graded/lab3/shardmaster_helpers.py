@@ -429,8 +429,11 @@ class Masters(Waiting):
             await self._check_restarted(name, configs)
         return configs
 
-    async def agreed_by(self, at: Sequence[Clerk]) -> list[Config]:
-        """Return all configurations, after checking that they are valid and that all these clerks get the same."""
+    async def agreed_by(self, at: Sequence[Clerk], may_grow: bool = False) -> list[Config]:
+        """Return all configurations, after checking that they are valid and that all these clerks get the same.
+
+        Set `may_grow` if a change was never answered. It can still make another configuration at any time.
+        """
         newest = await at[0].query()
         configs = []
         for num in range(newest.num + 1):
@@ -446,7 +449,9 @@ class Masters(Waiting):
                     config,
                     f"{at[0].name} got that from its master. Does your result depend on the order of a dict or set?",
                 )
-            expect_equal(f"Query(-1) by {ck.name}", await ck.query(), newest, f"{at[0].name} got that from its master")
+            if not may_grow:
+                hint = f"{at[0].name} got that from its master"
+                expect_equal(f"Query(-1) by {ck.name}", await ck.query(), newest, hint)
         return configs
 
     async def agreed_without_each(self) -> None:

@@ -36,25 +36,28 @@ async def test_sweep_of_a_get(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3 B6", episodes=32, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B3 B6 B7", episodes=32, long=True)
 async def test_sweep_of_giving_a_shard(cluster: Cluster) -> None:
     """Each step of a shard's old group may be stopped while the shard moves on.
 
-    A shard moves from group 100, which has three servers, to group 101. Catches: a server that falls behind and then
-    answers, proposes or deletes something for a configuration that is long over.
+    A shard moves from group 100, which has three servers, to group 101. Meanwhile, all groups may also leave. Catches:
+    a server that falls behind and then answers, proposes or deletes something for a configuration that is long over;
+    data that is lost when the last group leaves.
     """
     stage = await Groups.start(cluster, replicated=A)
-    await stage.sweep(stage.move(), *stage.during_a_move, until=stage.until_moved)
+    meanwhiles = *stage.during_a_move, stage.the_last_group_leaves_and_one_joins
+    await stage.sweep(stage.move(), *meanwhiles, until=stage.until_moved)
     await stage.check()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B4 B8", episodes=32, long=True)
+@graded(part="B+", points=1, within=90.0, rules="B4 B8 B11", episodes=32, long=True)
 async def test_sweep_of_receiving_a_shard(cluster: Cluster) -> None:
     """Each step of a shard's new group may be stopped while the shard moves on.
 
-    A large shard moves from group 100 to group 101, which has three servers. Catches: data from an earlier move that is
-    taken for the data of a later one; a server that confirms a shard which its group does not have yet.
+    A large shard moves from group 100 to group 101, which has three servers. Meanwhile, one of these may also restart.
+    Catches: data from an earlier move that is taken for the data of a later one; a server that confirms a shard which
+    its group does not have yet.
     """
     stage = await Groups.start(cluster, replicated=B, large=True)
-    await stage.sweep(stage.move(), *stage.during_a_move, until=stage.until_moved)
+    await stage.sweep(stage.move(), *stage.during_a_move, stage.a_server_restarts, until=stage.until_moved)
     await stage.check()

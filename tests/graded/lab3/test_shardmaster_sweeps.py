@@ -57,7 +57,7 @@ class Configurations(Replicas):
         await super().check()
         asked = list(self.masters.asked)
         clerks = [Clerk(self.masters, self.at[name]) for name in self.voters]
-        check_order(await self.masters.agreed_by(clerks), asked)
+        check_order(await self.masters.agreed_by(clerks, may_grow=True), asked)
 
 
 @graded(part="A+", points=1, within=60.0, rules="A9", episodes=25)
@@ -85,14 +85,14 @@ async def test_sweep_of_a_leave(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="A+", points=1, within=60.0, rules="A5", episodes=15)
+@graded(part="A+", points=1, within=60.0, rules="A5 A11", episodes=20)
 async def test_sweep_of_a_query(cluster: Cluster) -> None:
     """Each step of a Query may be stopped while the other masters go on.
 
-    ck-1 asks sm-0 for the newest configuration. Catches: a Query that is answered from a state that is older than the
-    Query.
+    ck-1 asks sm-0 for the newest configuration. Meanwhile, a master may also restart. Catches: a Query that is answered
+    from a state that is older than the Query; a master that votes although it has lost its memory.
     """
     stage = await Configurations.start(cluster)
     stage.newest = NEWEST
-    await stage.sweep(stage.ask(NEWEST), *stage.meanwhiles)
+    await stage.sweep(stage.ask(NEWEST), *stage.meanwhiles, *stage.restarts)
     await stage.check()
