@@ -103,6 +103,8 @@ LOSE: Final = Fate((), False, 0.0)
 """The request is lost."""
 NONE: Final = Faults()
 """No faults. A tap with these odds only counts requests."""
+WATCHING: Final = Faults()
+"""Equal to `NONE`, but the simulation draws no random numbers for it. For `NONE`, saved runs depend on them."""
 UNRELIABLE: Final = Faults(request_lost=0.1, reply_lost=0.2)
 """The unreliable network of the original course: 10 % of requests are lost, then 20 % of the remaining replies."""
 EVIL: Final = Faults(request_lost=0.1, reply_lost=0.2, duplicate=0.1, reorder=0.2)

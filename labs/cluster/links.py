@@ -19,7 +19,7 @@ from typing import Any, Final
 import msgspec
 
 from labs.cluster.errors import ForbiddenReply
-from labs.cluster.faults import NONE, Faults, Slowdown
+from labs.cluster.faults import NONE, WATCHING, Faults, Slowdown
 from labs.cluster.recording import Recording
 from labs.cluster.traps import MOST_CAUGHT, Catcher, Message, Trap
 from labs.traces.recorder import Recorder
@@ -187,7 +187,7 @@ class Links(Recording):
 
     def tap_everything(self) -> None:
         """Put a tap without faults on the links of all servers and clerks that start from now on."""
-        self._usual_tap = NONE
+        self._usual_tap = WATCHING
 
     def untap(self, dst: str) -> None:
         """Remove the taps from the links to `dst`, and release what they hold. The counts of the taps are kept."""

@@ -79,7 +79,10 @@ Catcher = Callable[[Message], bool]
 
 def is_caught(message: Message, catchers: list[Catcher]) -> bool:
     """Offer a message to one catcher after the other, until one takes it."""
-    return any(catch(message) for catch in tuple(catchers))
+    for catch in tuple(catchers):  # noqa: SIM110  # `any` is slower, and a sweep calls this for each message
+        if catch(message):
+            return True
+    return False
 
 
 class Trap:

@@ -117,7 +117,7 @@ class Tap:
             self._carry_out(call)
 
     def _carry_out(self, call: "TappedCall") -> None:
-        call.fate = UNHARMED if self.faults is NONE else self.faults.draw(self.random)
+        call.fate = UNHARMED if self.faults == NONE else self.faults.draw(self.random)
         call.silent = self.faults.silent
         if not call.fate.copies:
             call.lost("lose request")

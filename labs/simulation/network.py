@@ -34,7 +34,7 @@ from common.wire import (
     response_frame,
 )
 from labs.cluster import Link, MessageCounts
-from labs.cluster.faults import NONE, Fate, Faults, Slowdown, as_json
+from labs.cluster.faults import NONE, WATCHING, Fate, Faults, Slowdown, as_json
 from labs.cluster.traps import Catcher, Message, is_caught
 from labs.course.tracebacks import own_traceback
 from labs.simulation.choices import Choices
@@ -357,6 +357,9 @@ class Network:
 
     def _send_through_tap(self, call: SimCall[Any], faults: Faults) -> None:
         src, dst = call.src.name, call.dst_name
+        if faults is WATCHING:
+            self._send(call, self.delay(src, dst))
+            return
         fate = self._fate(src, dst, faults)
         call.silent = faults.silent
         if not fate.copies:

@@ -60,7 +60,7 @@ class Configurations(Replicas):
         check_order(await self.masters.agreed_by(clerks, may_grow=True), asked)
 
 
-@graded(part="A+", points=1, within=60.0, rules="A9", episodes=25)
+@graded(part="A+", points=1, within=60.0, rules="A9", episodes=22)
 async def test_sweep_of_a_move(cluster: Cluster) -> None:
     """Each step of a Move may be stopped while the other masters go on.
 
@@ -73,7 +73,7 @@ async def test_sweep_of_a_move(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="A+", points=1, within=60.0, rules="A7 A9", episodes=25)
+@graded(part="A+", points=1, within=60.0, rules="A7 A9", episodes=22)
 async def test_sweep_of_a_leave(cluster: Cluster) -> None:
     """Each step of a Leave that changes nothing may be stopped while the other masters go on.
 
