@@ -15,7 +15,6 @@ from common.protocol import View
 from labs.cluster import Cluster
 from labs.cluster.grading import graded
 from viewservice_helpers import Players, expect_view, play
-from reasons import REASON
 
 SUITE = "viewservice"
 
@@ -29,7 +28,7 @@ async def test_hidden(cluster: Cluster) -> None:
 
     async def scenario(players: Players) -> None:
         view = await players.rounds({"ck1": 0}, lambda view: view.primary == "ck1")
-        expect_view(view, View(7, "ck1", ""), REASON)
+        expect_view(view, View(7, "ck1", ""), "the secret reason")
 
     await play(cluster, scenario)
 '''
@@ -41,7 +40,9 @@ def graded(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("class")
     right(folder / "class" / "alice")
     (folder / "hidden").mkdir()
-    (folder / "hidden" / "test_more.py").write_text(HIDDEN)
+    (folder / "hidden" / "test_more.py").write_text(
+        f"from reasons import REASON{HIDDEN}".replace('"the secret reason"', "REASON")
+    )
     (folder / "hidden" / "reasons.py").write_text('REASON = "the secret reason"')
     words = ("--tests", folder / "hidden", "--lab", "viewservice", "-k", "first_primary or hidden")
     lab("grade", folder / "class", "--out", folder / "out", *words, status=0)

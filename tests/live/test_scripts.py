@@ -23,10 +23,10 @@ SESSION = (
     "append a y",
     "release pb-2 pb-3",
     "until answered",
-    "hold-replies pb-2 pb-3",
+    "hold-replies ck-1 pb-2",
     "append a z",
-    "deliver pb-2 pb-3 2",
-    "release pb-2 pb-3",
+    "deliver ck-1 pb-2 1",
+    "release ck-1 pb-2",
     "until answered",
     "tap pb-3 delay=0.01",
     "cut pb-3 pb-2",
@@ -39,17 +39,17 @@ SESSION = (
 def test_a_session_can_be_saved_as_a_script_and_as_a_test(tmp_path: Path) -> None:
     done = up(tmp_path, "lab1", *SESSION, "save again.lab", "save saved.py")
     assert done.returncode == 0, done.stdout
-    assert answers(done)["get a"].startswith('"oldxy"')
+    assert answers(done)["get a"].startswith('"oldxyz"')
     kept = (tmp_path / "again.lab").read_text().splitlines()
     assert set(SESSION) <= set(kept), "the script must contain every command as it was typed"
 
     again = up(tmp_path, "lab1", options=("--script", "again.lab"))
     assert again.returncode == 0, again.stdout
-    assert answers(again)["get a"].startswith('"oldxy"')
+    assert answers(again)["get a"].startswith('"oldxyz"')
 
     saved = (tmp_path / "saved.py").read_text()
     for line in (
-        'await asking.check(ck_1, "a", "oldxy")',
+        'await asking.check(ck_1, "a", "oldxyz")',
         'late_1 = cluster.spawn(ck_1.append("a", "y"))',
         'await asking.put(ck_1, "it\'s \\"odd\\"", "a\\\\b")',
         'await held_request(cluster, "pb-4", "vs", 1)',
@@ -59,9 +59,9 @@ def test_a_session_can_be_saved_as_a_script_and_as_a_test(tmp_path: Path) -> Non
     tested = lab(*test, "--out", tmp_path / "out", "--world=both", "--seeds=2", status=0)
     assert "2 passed" in tested.stdout
 
-    (tmp_path / "saved.py").write_text(saved.replace('"oldxy"', '"oldxz"'))
+    (tmp_path / "saved.py").write_text(saved.replace('"oldxyz"', '"oldxz"'))
     failed = lab(*test, "--out", tmp_path / "out-2", "--world=sim", "--seed=1", status=1)
-    assert 'Get("a") gave "oldxy", expected "oldxz"' in " ".join(failed.stdout.split()).replace("by ck-1 ", "")
+    assert 'Get("a") gave "oldxyz", expected "oldxz"' in " ".join(failed.stdout.split()).replace("by ck-1 ", "")
 
 
 def test_a_script_ends_at_an_unexpected_result(tmp_path: Path) -> None:

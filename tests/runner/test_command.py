@@ -113,7 +113,7 @@ def test_json_has_one_entry_per_test(lab: Lab, tmp_path: Path) -> None:
     test = "tests/graded/lab1/test_viewservice.py::test_first_primary"
     common: dict[str, Any] = {"title": "First primary", "suite": "viewservice", "status": "passed", "failed_seeds": []}
     common |= {"pass_rate": 1.0, "decision": "", "starved": 0, "message": "", "replay": "", "essential": False}
-    common["cause"] = ""
+    common |= {"cause": "", "repeat": ""}
     twice = {"points": 2, "max_points": 2, "runs": 2, "passes": 2, "interval": [0.3424, 1.0]}
     thrice = {"points": 0, "max_points": 0, "runs": 3, "passes": 3, "interval": [0.4385, 1.0]}
     assert found == {

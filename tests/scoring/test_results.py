@@ -49,6 +49,7 @@ def test_one_failed_run_of_many_fails_the_test() -> None:
         "replay": "replay 3",
         "essential": False,
         "cause": "",
+        "repeat": "",
     }
 
 

@@ -316,7 +316,7 @@ async def test_late_transfer(cluster: Cluster) -> None:
         await service.check(ck, "a", new, f"{new} had that value when old messages from {old} arrived again")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B5")
+@graded(part="B+", points=0.5, within=90.0, rules="B5")
 async def test_appends_during_transfer(cluster: Cluster) -> None:
     """Operations during a transfer are neither lost nor executed twice.
 
@@ -354,7 +354,7 @@ async def test_appends_during_transfer(cluster: Cluster) -> None:
         await service.check(clerks[0], key, value, "pb-1 should have sent it to pb-2 when pb-2 became backup")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B10")
+@graded(part="B+", points=0.5, within=60.0, rules="B10")
 async def test_any_text(cluster: Cluster) -> None:
     """Keys and values may be any text of any length.
 
@@ -396,7 +396,7 @@ async def until_settled_by_itself(service: Service) -> None:
     await service.cluster.sleep(TRANSFER_WITHIN)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B5")
+@graded(part="B+", points=0.5, within=90.0, rules="B5")
 async def test_transfer_without_operations(cluster: Cluster) -> None:
     """A new backup gets all data even if no clerk sends a request.
 
@@ -712,7 +712,7 @@ async def test_backup_comes_back(cluster: Cluster) -> None:
     await service.check(ck, "k", "D", "pb-3 had that value, and pb-2 had been its backup long enough to get it")
 
 
-@graded(part="B+", points=1, within=120.0, rules="B10")
+@graded(part="B+", points=0.5, within=120.0, rules="B10")
 async def test_long_keys(cluster: Cluster) -> None:
     """Keys may be as long as values.
 

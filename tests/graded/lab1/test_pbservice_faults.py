@@ -48,7 +48,7 @@ A loop with a pause of 10 ms makes a fifth of that.
 # --- unreliable servers and crashes -----------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=120.0, rules="B2")
+@graded(part="B+", points=0.5, within=120.0, rules="B2")
 async def test_at_most_once_with_backup(cluster: Cluster) -> None:
     """at-most-once Append; two unreliable servers.
 
@@ -66,7 +66,7 @@ async def test_at_most_once_with_backup(cluster: Cluster) -> None:
     await service.check(ck, "counter", expected, "pb-1 had that value, and pb-2 should have the same")
 
 
-@graded(part="B+", points=1, within=120.0, rules="B2 B3", unhurried=True)
+@graded(part="B+", points=0.5, within=120.0, rules="B2 B3", unhurried=True)
 async def test_ten_appenders_unreliable(cluster: Cluster) -> None:
     """Concurrent Append()s to the same key; unreliable.
 
@@ -251,7 +251,7 @@ async def test_primary_that_slept(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=2, within=60.0, rules="B1 B3")
+@graded(part="B+", points=5, within=60.0, rules="B1 B3")
 async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     """The reply to a Ping confirms no Get, whether it is fresh or late.
 

@@ -33,7 +33,7 @@ SUITE = "kvpaxos"
 # --- servers that die, hang, are paused, or come back ----------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=120.0, rules="B8 B10 B11")
+@graded(part="B+", points=0.5, within=120.0, rules="B8 B10 B11")
 async def test_servers_die(cluster: Cluster) -> None:
     """Two of five servers die under load.
 
@@ -90,7 +90,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(put, get)
 
 
-@graded(part="B+", points=1, within=60.0, rules="A8 B9")
+@graded(part="B+", points=1.5, within=60.0, rules="A8 B9")
 async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     """Half of the servers are no majority.
 

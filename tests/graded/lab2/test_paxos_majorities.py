@@ -7,7 +7,7 @@ from labs.testing import Cluster, expect_equal, graded
 SUITE = "paxos"
 
 
-@graded(part="A+", points=1, within=90.0, rules="A3 A8", essential=True)
+@graded(part="A+", points=0.5, within=90.0, rules="A3 A8", essential=True)
 async def test_decision_survives(cluster: Cluster) -> None:
     """A decision survives the loss of any one peer.
 
