@@ -5,11 +5,11 @@ Labs import only `testing` and `layout`. These are the packages. Each one import
 * `support`: Helpers for all other packages: paths, files, exit statuses, text, HTML.
 * `course`: The course and its labs, as `course.toml` and the manifests describe them, and the labs of a submission.
 * `traces`: What happened in a run: events, the clients' history, and exports for other tools.
+* `linearizability`: Checks whether a history is linearizable. If not, it finds the answers that prove this.
 * `cluster`: What a graded test uses: servers, links, faults and clerks, the same in both worlds.
 * `processes`: The real world: one operating-system process per server, links, lost messages.
 * `sandbox`: Confines the servers of a submission for grading. A student's `lab test` does not import it.
 * `simulation`: The simulated world: servers as coroutines, virtual time, one seed.
-* `linearizability`: Checks whether a history is linearizable. If not, it finds the answers that prove this.
 * `scoring`: The points of a test, and how certain its result is. `grade` adds up the points for a class.
 * `report`: The page that shows a run, with a picture of each failure.
 * `runner`: `lab test` finds graded tests, runs them and shows the results.

@@ -325,7 +325,7 @@ def grade(**options: Any) -> int:
     docs/staff/grading.md describes the files.
     """
     from labs.grade import grading_run
-    from labs.grade.grader import GradingResources
+    from labs.grade.running.grader import GradingResources
 
     plan = GradingResources.taken_from(options)
     return grading_run.grade(grading_run.GradeOptions(plan=plan, **options))
@@ -373,7 +373,7 @@ def regrade(**options: Any) -> int:
     lab regrade grades --student alice --add -10% --reason "two days late"
     """
     from labs.grade import regrade as again
-    from labs.grade.grader import GradingResources
+    from labs.grade.running.grader import GradingResources
 
     plan = GradingResources.taken_from(options)
     return again.regrade(again.RegradeOptions(plan=plan, **options))
@@ -603,7 +603,7 @@ def linearizable(files: tuple[Path, ...], **options: Any) -> int:
 
     Exit status: 0 all are linearizable, 1 one is not, 2 one could not be checked, 3 stopped by --steps.
     """
-    from labs.linearizability import judging
+    from labs.linearizability.files import judging
 
     return judging.judge_files(files, judging.Options(**options))
 
@@ -671,7 +671,7 @@ def recheck(course: Course, run: str, json: bool, steps: int | None) -> int:
 
     RUN is its folder, or its name in `runs`, such as `latest`. A lab with its own check uses that one.
     """
-    from labs.linearizability.judging import judge_run
+    from labs.linearizability.files.judging import judge_run
 
     return judge_run(course, run, json, steps)
 

@@ -21,9 +21,9 @@ import msgspec
 
 from labs.benchmark.figures import Figure, Options, command
 from labs.linearizability import STEP_LIMIT, by_key, check
+from labs.linearizability.files.reading import read
+from labs.linearizability.keys.search import Budget, search
 from labs.linearizability.micro_operations import MicroOperation, transaction
-from labs.linearizability.reading import read
-from labs.linearizability.search import Budget, search
 from labs.linearizability.values import encoded
 from labs.traces.history import Operation
 

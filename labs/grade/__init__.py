@@ -1,17 +1,14 @@
 """`lab grade`: grade many submissions, each with its own `lab test`.
 
-* `grading_run`: The command `lab grade`. `regrade` is the command `lab regrade`.
-* `facts`: What an output folder knows. `journal` stores them, and `rules` computes the grades and the missing runs.
-* `intake`: Finds the submissions. `labs.archives.unpacking` copies them safely. `roster` reads class lists.
-* `submissions`: The copies in the output folder, and which work counts for whom. `dry_run` only shows this.
-* `scale`: The tests and points that all grades of a folder use. `corrections` reads corrections by hand.
-* `grader`: Starts the jobs whose results are missing.
-* `job`: Grades one submission: it starts `lab test` as a process, watches it, and reads its results.
-* `local`: Runs jobs on this machine. `budget` decides how many at once.
-* `dask_cluster`: Runs jobs on other machines.
-* `grades`: The grades, as they are written to `results.json`.
-* `publishing`: Writes the results, with `result_files`, `classpage`, `studentpage`, `gradescope` and `classroom`.
-* `progress`: Shows the progress in the terminal, and `summary` the end.
+* `grading_run`: The command `lab grade`. `dry_run` only shows what it would do.
+* `regrade`: The command `lab regrade`. `corrections` reads its corrections by hand.
+
+Each folder imports only those above it:
+
+* `ledger`: The facts of an output folder, and the grades that follow from them.
+* `intake`: Downloads and class lists, and which work belongs to whom.
+* `output`: The files, pages and lines that show the grades.
+* `running`: Runs the tests whose results are missing.
 
 How it works, and why:
 

@@ -7,10 +7,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
-from labs.grade import roster, spreadsheet
-from labs.grade.facts import Adjustment
-from labs.grade.grades import Grade
-from labs.grade.result_files import ROSTER
+from labs.grade.intake import roster, spreadsheet
+from labs.grade.ledger.facts import Adjustment
+from labs.grade.ledger.grades import Grade
+from labs.grade.output.result_files import ROSTER
 from labs.support.usage import BadUsage
 
 _AMOUNT: Final = re.compile(r"([-+]?(?:\d+[.,]?\d*|[.,]\d+)(?:e[-+]?\d+)?)\s*(%?)", re.IGNORECASE)

@@ -9,13 +9,14 @@ from typing import Final
 
 from labs.archives import unpacking
 from labs.course import Course
-from labs.grade import budget, scale
-from labs.grade.entry import StudentEntry
-from labs.grade.facts import JournalHeader, Work
-from labs.grade.grader import GradingResources
-from labs.grade.grades import Grade, joined
-from labs.grade.rules import Ledger, Stage, to_run
-from labs.grade.submissions import Submission, files_of, take_in
+from labs.grade.intake.entry import StudentEntry
+from labs.grade.ledger import scale
+from labs.grade.ledger.facts import JournalHeader, Work
+from labs.grade.ledger.grades import Grade, joined
+from labs.grade.ledger.rules import Ledger, Stage, to_run
+from labs.grade.running import budget
+from labs.grade.running.grader import GradingResources
+from labs.grade.running.submissions import Submission, files_of, take_in
 from labs.processes.quota import TESTS_PER_CORE, tests_at_once
 from labs.support.paths import short
 from labs.support.text import readable, visible

@@ -14,15 +14,19 @@ from rich.text import Text
 from labs.archives import unpacking
 from labs.course import VARIABLE, Course
 from labs.course.version import version
-from labs.grade import classroom, dry_run, export, intake, result_files, roster, rules, scale, submissions
-from labs.grade.columns import is_blank
-from labs.grade.entry import StudentEntry
-from labs.grade.facts import HandedIn, JournalHeader, Results, Selection, Settings, Tested, Withdrawn, Work
-from labs.grade.grader import Grader, GradingResources, terminal
-from labs.grade.grades import Grade, test_grades
-from labs.grade.journal import FILE, ColumnChosen, Journal, locked, now, resume_course
-from labs.grade.publishing import class_result, publish
-from labs.grade.submissions import Submission, files_of, take_in
+from labs.grade import dry_run
+from labs.grade.intake import export, finding, roster
+from labs.grade.intake.columns import is_blank
+from labs.grade.intake.entry import StudentEntry
+from labs.grade.ledger import rules, scale
+from labs.grade.ledger.facts import HandedIn, JournalHeader, Results, Selection, Settings, Tested, Withdrawn, Work
+from labs.grade.ledger.grades import Grade, test_grades
+from labs.grade.ledger.journal import FILE, ColumnChosen, Journal, locked, now, resume_course
+from labs.grade.output import classroom, result_files
+from labs.grade.output.publishing import class_result, publish
+from labs.grade.running import submissions
+from labs.grade.running.grader import Grader, GradingResources, terminal
+from labs.grade.running.submissions import Submission, files_of, take_in
 from labs.scoring.confidence import Policy
 from labs.scoring.results import Attempt
 from labs.support.paths import command, short
@@ -71,7 +75,7 @@ def grade(request: GradeOptions) -> int:
         classroom.check()
     request = replace(request, course=resume_course(request.out) or request.course)
     entries, has_labels = _entries(request)
-    handed_in = list(intake.real_paths(request.sources, entries))
+    handed_in = list(finding.real_paths(request.sources, entries))
     entries = [_with_place(entry, request.sources) for entry in entries]
     if request.dry_run:
         _check_folder(request.out, handed_in)
@@ -87,7 +91,7 @@ def grade(request: GradeOptions) -> int:
             header = _header(journal, request, there)
             _announce_column(journal, request, header)
             journal.add(header)
-        _remember_options(journal, request, [*handed_in, *intake.repositories(entries)])
+        _remember_options(journal, request, [*handed_in, *finding.repositories(entries)])
         works = _works(journal, request, there, has_labels)
         changed = _hand_in(journal, request, works, has_labels)
         _check_removed(journal.ledger, journal, request.out)
@@ -175,14 +179,14 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
     lab = scale.name(request.course, journal.opened) if journal.opened else " ".join(request.lab)
     known = list(journal.ledger.works), lab, request.column or journal.column
     if request.roster or not saved.is_file():
-        return intake.find(request.course, request.sources, request.roster, single, *known), True
+        return finding.find(request.course, request.sources, request.roster, single, *known), True
     problem = "its paths are relative to its old place"
     try:
         if request.sources and roster.read(saved).column("path") is None:
-            return intake.find(request.course, request.sources, saved, single, *known), True
+            return finding.find(request.course, request.sources, saved, single, *known), True
     except BadUsage as error:  # for example, none of the submissions has a row
         problem = str(error)
-    entries = intake.find(request.course, request.sources, None, single)
+    entries = finding.find(request.course, request.sources, None, single)
     print(visible(f"The folder's copy of the class list is not used: {problem}"))
     return entries, False
 

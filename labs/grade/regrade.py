@@ -10,15 +10,16 @@ from rich.text import Text
 
 from labs.archives import unpacking
 from labs.course import Course
-from labs.grade import corrections, rules, scale
+from labs.grade import corrections
 from labs.grade.corrections import Names, named
-from labs.grade.facts import Corrected, Fact, JournalHeader, Regraded, Results, Tested, Work, by_team
-from labs.grade.grader import Grader, GradingResources, terminal
-from labs.grade.grades import Effort, Grade, TestGrade
-from labs.grade.journal import FILE, Journal, RunsDiscarded, locked, now, resume_course
-from labs.grade.publishing import publish
-from labs.grade.result_files import SUBMISSIONS
-from labs.grade.submissions import files_of
+from labs.grade.ledger import rules, scale
+from labs.grade.ledger.facts import Corrected, Fact, JournalHeader, Regraded, Results, Tested, Work, by_team
+from labs.grade.ledger.grades import Effort, Grade, TestGrade
+from labs.grade.ledger.journal import FILE, Journal, RunsDiscarded, locked, now, resume_course
+from labs.grade.output.publishing import publish
+from labs.grade.output.result_files import SUBMISSIONS
+from labs.grade.running.grader import Grader, GradingResources, terminal
+from labs.grade.running.submissions import files_of
 from labs.runner.suites_run import catalogue
 from labs.scoring.results import Attempt
 from labs.support.text import printable

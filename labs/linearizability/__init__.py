@@ -2,32 +2,10 @@
 
 A history is linearizable if a single server that does one operation at a time could have given the same answers.
 
-Each key is checked on its own. This is enough, because a history is linearizable if and only if the history of each key
-is linearizable (Herlihy and Wing, "Linearizability: a correctness condition for concurrent objects", 1990, theorem 1).
-
-`deciding` runs three checks. A key goes through the next check only if the previous one could not decide:
-
-* `glance`: Tries the most likely order of the operations. Most correct histories pass this check.
-* `epochs`: Finds every mistake in almost linear time, if each value shows which write it comes from.
-* `search`: Tries all orders. This always works, but it can take exponential time: the problem is NP-complete.
-
-Transactions and swaps tie keys together. Such keys are checked as one object, which is strict serializability:
-
-* `serial_steps`: Finds out which writes each value can come from.
-* `serial_graph`: Derives which operations must come before which others.
-* `serial_search`: Searches among the orders that are left.
-* `serial_proof`: Finds a few operations that contradict each other, with `serial_excerpts`.
-* `serial_explain`: Names the anomaly.
-
-The other modules explain the result and read histories from files:
-
-* `explain`: Names the first wrong answer, and a few other operations that prove the mistake.
-* `ranks`: Replaces times by their order, so that no two events are simultaneous.
-* `phrases`: Describes operations in words.
-* `picture`: Draws the explanation as a page.
-* `reading`: Reads histories from files, with `json_history` for our format, and `jepsen` for others.
-* `initial`: Keys that do not start empty.
-* `judging`: The commands `lab linearizable` and `lab recheck`. `file_result` puts their results into words.
+* `keys`: Checks gets, puts and appends, one key at a time. The tests of labs 1 to 3 need only this.
+* `transactions`: Checks keys that transactions or swaps tie together.
+* `files`: The commands `lab linearizable` and `lab recheck`, which read histories from files.
+* `values`, `micro_operations`, `phrases`: Values that are not strings, the parts of a transaction, and both in words.
 
 The search gives up after a number of steps, not after a time, so a history has the same verdict on every machine. If
 it gives up, the verdict is "inconclusive", never "passed".
@@ -38,9 +16,9 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from labs.linearizability.deciding import Undecided, decide
-from labs.linearizability.explain import explain, order_before
-from labs.linearizability.search import Budget, LimitExceeded
+from labs.linearizability.keys.deciding import Undecided, decide
+from labs.linearizability.keys.explain import explain, order_before
+from labs.linearizability.keys.search import Budget, LimitExceeded
 from labs.linearizability.values import shown
 from labs.support.garbage import no_collection
 from labs.traces.history import Operation
@@ -114,7 +92,7 @@ def has_transactions(operations: Iterable[Operation]) -> bool:
 
 
 def _check_transactions(operations: list[Operation], step_limit: float, is_thorough: bool) -> LazyVerdict:
-    from labs.linearizability import serial_explain, serial_search, serial_steps
+    from labs.linearizability.transactions import serial_explain, serial_search, serial_steps
 
     def refuted(found: serial_explain.Finding) -> Verdict:
         return Verdict(False, found.text, found.operations, found.anomaly, found.key)

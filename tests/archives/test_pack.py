@@ -9,8 +9,8 @@ import pytest
 from labs import cli, starter
 from labs.archives import unpacking
 from labs.course import inherited_course
-from labs.grade import intake
-from labs.grade.submissions import files_of, take_in
+from labs.grade.intake import finding
+from labs.grade.running.submissions import files_of, take_in
 from labs.runner import suites_run
 from labs.support.usage import BadUsage
 
@@ -31,7 +31,7 @@ def lab(line):
 
 def received(archive):
     """Return the folder that the grader makes of an archive."""
-    (entry,) = intake.find(inherited_course(), [Path(archive)], None)
+    (entry,) = finding.find(inherited_course(), [Path(archive)], None)
     assert take_in(inherited_course(), entry, Path("grades")).packages
     return files_of(entry, Path("grades"))
 

@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from labs.grade import budget
-from labs.grade.budget import Parallelism
-from labs.grade.grades import Grade
+from labs.grade.ledger.grades import Grade
+from labs.grade.running import budget
+from labs.grade.running.budget import Parallelism
 from labs.processes import quota
 
 

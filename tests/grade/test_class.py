@@ -14,12 +14,13 @@ import pytest
 from msgspec.structs import replace
 
 from labs.course import inherited_course
-from labs.grade import grader, grades, local, progress, scale
-from labs.grade.facts import Graded, JournalHeader, Selection
 from labs.grade.grading_run import GradeOptions, grade
-from labs.grade.job import GradingResult
-from labs.grade.journal import Journal
+from labs.grade.ledger import grades, scale
+from labs.grade.ledger.facts import Graded, JournalHeader, Selection
+from labs.grade.ledger.journal import Journal
 from labs.grade.regrade import RegradeOptions, regrade
+from labs.grade.running import grader, local, progress
+from labs.grade.running.job import GradingResult
 from labs.runner.suites_run import catalogue
 from labs.scoring.results import Failure
 from labs.support import space

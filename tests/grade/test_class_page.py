@@ -2,7 +2,7 @@
 
 import pytest
 
-from labs.grade import classpage
+from labs.grade.output import classpage
 from tests.browser import browser, page
 from tests.grade.test_export import grade, ran, result
 

@@ -15,8 +15,8 @@ import psutil
 import pytest
 
 from labs.archives import unpacking
-from labs.grade import dask_cluster
-from labs.grade.job import GradingJob, GradingResult
+from labs.grade.running import dask_cluster
+from labs.grade.running.job import GradingJob, GradingResult
 from labs.sandbox.layers import Layer, Name
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox

@@ -9,7 +9,7 @@ import pytest
 from labs.archives import unpacking
 from labs.archives.apart import apart
 from labs.course import inherited_course
-from labs.grade import intake
+from labs.grade.intake import finding
 from labs.support.usage import BadUsage
 
 ROLES = "lab1_pbservice/roles.py"
@@ -40,7 +40,7 @@ class Course:
         else:
             zipfile.ZipFile(io.BytesIO(zipped(files))).extractall(source)
         (self.folder / "class.csv").write_text(class_list)
-        found = intake.find(inherited_course(), [source], self.folder / "class.csv")
+        found = finding.find(inherited_course(), [source], self.folder / "class.csv")
         self.entries = {entry.name: entry for entry in found}
         for entry in found:
             assert not entry.team or len({(each.source, each.only) for each in found if each.team == entry.team}) == 1

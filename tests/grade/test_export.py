@@ -8,9 +8,10 @@ import zipfile
 import openpyxl
 import pytest
 
-from labs.grade import export, result_files, roster
-from labs.grade import grades as shapes
-from labs.grade.grades import VERSION, ClassResult, Grade
+from labs.grade.intake import export, roster
+from labs.grade.ledger import grades as shapes
+from labs.grade.ledger.grades import VERSION, ClassResult, Grade
+from labs.grade.output import result_files
 from labs.support.usage import BadUsage
 
 

@@ -13,7 +13,7 @@ from xml.etree import ElementTree
 import pytest
 
 from labs.grade.grading_run import _make_folder
-from labs.grade.journal import locked
+from labs.grade.ledger.journal import locked
 from tests.commands import LIMIT, lab
 from tests.grade.classes import (
     QUICK,

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from labs.course import inherited_course
-from labs.grade import classroom, gradescope
+from labs.grade.output import classroom, gradescope
 from labs.handout import autograders
 from tests.commands import LIMIT, ROOT
 from tests.grade.test_regrade import entry, grade

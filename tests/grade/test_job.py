@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from labs.course import inherited_course
-from labs.grade.job import CRASHED, ENDED, GradingJob, Running, told
+from labs.grade.running.job import CRASHED, ENDED, GradingJob, Running, told
 from labs.processes import logs
 from labs.processes.leftovers import KEEPERS
 from labs.scoring.results import ATTEMPTS, Attempt, Failure, Status

@@ -19,13 +19,14 @@ import pytest
 
 from labs.course import inherited_course
 from labs.course.version import version
-from labs.grade import intake, result_files
 from labs.grade.corrections import Names
-from labs.grade.facts import HandedIn, JournalHeader, Settings, Work
-from labs.grade.grader import Grader, GradingResources
-from labs.grade.job import GradingResult
-from labs.grade.journal import GradingStarted, Journal, now
-from labs.grade.rules import Ledger, Run, Stage
+from labs.grade.intake import finding
+from labs.grade.ledger.facts import HandedIn, JournalHeader, Settings, Work
+from labs.grade.ledger.journal import GradingStarted, Journal, now
+from labs.grade.ledger.rules import Ledger, Run, Stage
+from labs.grade.output import result_files
+from labs.grade.running.grader import Grader, GradingResources
+from labs.grade.running.job import GradingResult
 from labs.runner.in_processes import PROOF
 from labs.runner.suites_run import catalogue
 from labs.sandbox.limits import Limits
@@ -330,7 +331,7 @@ def find_again(out: Path, *sources: Path) -> set[Path]:
     """Find submissions as `lab grade` does. Return the files that a later call would close to the servers."""
     out.mkdir(exist_ok=True)
     Journal(inherited_course(), out).add_sources(
-        intake.real_paths(sources, intake.find(inherited_course(), sources, None))
+        finding.real_paths(sources, finding.find(inherited_course(), sources, None))
     )
     return set(new_grader(out)._handed_in())
 

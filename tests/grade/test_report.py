@@ -11,8 +11,8 @@ import msgspec
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from labs.grade import result_files
-from labs.grade.grades import ClassResult, Grade
+from labs.grade.ledger.grades import ClassResult, Grade
+from labs.grade.output import result_files
 from tests.grade.test_regrade import entry
 
 

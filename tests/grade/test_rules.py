@@ -4,9 +4,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from labs.grade import grades as shapes
-from labs.grade import rules
-from labs.grade.facts import (
+from labs.grade.ledger import grades as shapes
+from labs.grade.ledger import rules
+from labs.grade.ledger.facts import (
     Adjustment,
     Corrected,
     Graded,
@@ -17,9 +17,9 @@ from labs.grade.facts import (
     Settings,
     Work,
 )
-from labs.grade.facts import Tested as Ran  # pytest would take this name for a class of tests
-from labs.grade.grades import Correction, Grade
-from labs.grade.rules import Ledger, Stage
+from labs.grade.ledger.facts import Tested as Ran  # pytest would take this name for a class of tests
+from labs.grade.ledger.grades import Correction, Grade
+from labs.grade.ledger.rules import Ledger, Stage
 from labs.scoring.results import Attempt, assume
 
 WORK = Work("x", "x", "x", "class/x", "digest")

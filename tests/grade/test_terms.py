@@ -23,9 +23,12 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 from msgspec.structs import replace
 
 from labs.course import inherited_course
-from labs.grade import grader, grades, intake, local, regrade, scale, submissions
+from labs.grade import regrade
 from labs.grade.grading_run import GradeOptions, grade
-from labs.grade.job import GradingResult
+from labs.grade.intake import finding
+from labs.grade.ledger import grades, scale
+from labs.grade.running import grader, local, submissions
+from labs.grade.running.job import GradingResult
 from labs.scoring.results import Attempt
 
 STUDENTS = ("ann", "bob", "cem", "dan")
@@ -69,7 +72,7 @@ class Term(RuleBasedStateMachine):
             (regrade, "catalogue", lambda *given: [test for test in self.catalogue() if given[-1] in test.test]),
             (local, "LOOK_EVERY", 0),
             (submissions, "apart", lambda function, *arguments: function(*arguments)),
-            (intake, "apart", lambda function, *arguments: function(*arguments)),
+            (finding, "apart", lambda function, *arguments: function(*arguments)),
         ):
             self.stack.enter_context(patch.object(module, name, value))
         self.teams = {"ann": "red", "bob": "red", "cem": "", "dan": ""}

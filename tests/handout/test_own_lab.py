@@ -12,8 +12,8 @@ import pytest
 from labs.course import VARIABLE, CourseSettings, inherited_course
 from labs.course.manifest import read_toml
 from labs.course.version import version
-from labs.grade import dask_cluster
-from labs.grade.job import GradingJob, GradingResult, told
+from labs.grade.running import dask_cluster
+from labs.grade.running.job import GradingJob, GradingResult, told
 from labs.handout import given_code, handout
 from labs.handout.new_lab import new_lab
 from labs.support.files import all_files

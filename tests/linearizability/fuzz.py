@@ -18,11 +18,11 @@ from typing import Final
 from msgspec.structs import replace
 
 from labs.linearizability import STEP_LIMIT, check, legal_prefix
-from labs.linearizability.epochs import Ambiguous, end, find_flaw, legal_order
-from labs.linearizability.explain import MANY, Judge, expected_value, relaxed
-from labs.linearizability.glance import is_plain
-from labs.linearizability.ranks import Ranked, ranked
-from labs.linearizability.search import Budget, search
+from labs.linearizability.keys.epochs import Ambiguous, end, find_flaw, legal_order
+from labs.linearizability.keys.explain import MANY, Judge, expected_value, relaxed
+from labs.linearizability.keys.glance import is_plain
+from labs.linearizability.keys.ranks import Ranked, ranked
+from labs.linearizability.keys.search import Budget, search
 from labs.traces.history import Operation, OperationKind
 
 UNIQUE: Final = (

@@ -9,9 +9,9 @@ from random import Random
 import pytest
 
 from labs.linearizability import check, check_lazily
+from labs.linearizability.files.reading import read
+from labs.linearizability.keys.search import Budget, search
 from labs.linearizability.phrases import describe
-from labs.linearizability.reading import read
-from labs.linearizability.search import Budget, search
 from labs.traces.history import History, Operation, OperationKind
 from tests.linearizability.fuzz import compare, is_linearizable, random_history
 

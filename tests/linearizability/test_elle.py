@@ -5,9 +5,9 @@ import re
 
 import pytest
 
-from labs.linearizability import judging
-from labs.linearizability.file_result import STRICT
-from labs.linearizability.recording import BadLine
+from labs.linearizability.files import judging
+from labs.linearizability.files.file_result import STRICT
+from labs.linearizability.files.recording import BadLine
 from tests.linearizability.test_formats import as_edn, as_log, judge, verdict
 
 

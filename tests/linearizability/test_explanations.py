@@ -6,12 +6,13 @@ from random import Random
 import pytest
 
 from labs.benchmark.checker import list_appends, transactions
-from labs.linearizability import check, serial_explain, serial_proof
-from labs.linearizability.explain import unanswered, until
+from labs.linearizability import check
+from labs.linearizability.files.picture import page
+from labs.linearizability.keys.explain import unanswered, until
 from labs.linearizability.micro_operations import MicroOperation, transaction
-from labs.linearizability.picture import page
-from labs.linearizability.serial_excerpts import Part
-from labs.linearizability.serial_explain import NO_PROOF
+from labs.linearizability.transactions import serial_explain, serial_proof
+from labs.linearizability.transactions.serial_excerpts import Part
+from labs.linearizability.transactions.serial_explain import NO_PROOF
 from labs.traces.history import Operation
 from tests.linearizability.all_orders import any_order_fits, execute
 from tests.linearizability.test_serializability import small_history

@@ -8,11 +8,12 @@ import random
 import pytest
 
 from labs.course import read_course
-from labs.linearizability import check, judging, reading
-from labs.linearizability.deciding import decide
-from labs.linearizability.explain import explain
-from labs.linearizability.reading import read
-from labs.linearizability.recording import BadLine
+from labs.linearizability import check
+from labs.linearizability.files import judging, reading
+from labs.linearizability.files.reading import read
+from labs.linearizability.files.recording import BadLine
+from labs.linearizability.keys.deciding import decide
+from labs.linearizability.keys.explain import explain
 from labs.support.usage import BadUsage
 from labs.traces.history import History, Operation
 

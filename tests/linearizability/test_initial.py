@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from labs.linearizability import judging
+from labs.linearizability.files import judging
 from labs.support.usage import BadUsage
 from tests.linearizability.test_formats import READS, as_edn, get, in_turn, put
 

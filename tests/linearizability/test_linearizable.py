@@ -14,7 +14,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from labs.cli import lab
-from labs.linearizability import judging
+from labs.linearizability.files import judging
 from labs.support.usage import BadUsage
 from tests import commands
 

@@ -19,7 +19,7 @@ LABS: Final = ("lab1_pbservice", "lab2_kvpaxos", "lab3_shardkv")
 BORROWS: Final = {"lab3_shardkv": ("lab2_kvpaxos.durable", "lab2_kvpaxos.paxos", "lab2_kvpaxos.paxosrsm")}
 """The labs that may import another lab, and the packages that they may import."""
 PACKAGES: Final = (
-    *("support", "course", "traces", "cluster", "processes", "sandbox", "simulation", "linearizability", "scoring"),
+    *("support", "course", "traces", "linearizability", "cluster", "processes", "sandbox", "simulation", "scoring"),
     *("report", "runner", "prompt", "debugger", "live", "starter", "archives", "grade", "handout", "mistakes"),
     "benchmark",
 )
@@ -146,14 +146,30 @@ def test_only_the_start_of_a_process_reads_the_course_from_the_environment() -> 
     }
 
 
-@pytest.mark.parametrize("package", PACKAGES)
-def test_no_modules_import_each_other_in_a_circle(package: str) -> None:
-    modules = {f"labs.{package}.{file.stem}": file for file in files(f"labs/{package}/*.py")}
+def test_no_modules_import_each_other_in_a_circle() -> None:
+    modules = {name_of(file)[:-3].replace("/", "."): file for file in files("labs/**/[!_]*.py")}
     graph = {
-        module: {other for _, name in imported(file) for other in modules if within(name, other)}
+        module: {other for _, name in imported(file) for other in (name, name.rpartition(".")[0]) if other in modules}
         for module, file in modules.items()
     }
     assert len([*TopologicalSorter(graph).static_order()]) == len(modules)
+
+
+def test_a_folder_of_the_grader_imports_only_those_before_it() -> None:
+    folders = ["ledger", "intake", "output", "running"]
+    for place, folder in enumerate(folders, 1):
+        later = [f"labs.grade.{each}" for each in folders[place:]]
+        assert not [
+            each for file in files(f"labs/grade/{folder}/**/*.py") for each in forbidden_imports(file, None, later)
+        ]
+
+
+@pytest.mark.parametrize("file", files("labs/*/**/__init__.py"), ids=name_of)
+def test_a_package_that_lists_its_modules_lists_all(file: Path) -> None:
+    text = ast.get_docstring(ast.parse(file.read_text())) or ""
+    parts = [*file.parent.glob("[!_]*.py"), *(each.parent for each in file.parent.glob("*/__init__.py"))]
+    if "\n* `" in text:
+        assert not [part.stem for part in parts if not re.search(rf"`{part.stem}(\.py)?`", text)]
 
 
 def test_nothing_imports_the_private_parts_of_pytest() -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from labs.course import inherited_course
 from labs.course.submission import lent_labs
-from labs.grade.job import GradingJob, Running
+from labs.grade.running.job import GradingJob, Running
 from labs.runner.options import lab_names
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox

@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from labs.course import VARIABLE, inherited_course
-from labs.grade.journal import Journal
+from labs.grade.ledger.journal import Journal
 from labs.runner.discovery import graded_items
 from labs.runner.selection import course_tests
 from labs.support.usage import BadUsage

@@ -5,7 +5,8 @@ import json
 import pytest
 
 from labs.cluster.grading import GradingInfo
-from labs.grade import classpage, classroom, grades, studentpage
+from labs.grade.ledger import grades
+from labs.grade.output import classpage, classroom, studentpage
 from labs.runner.watching import WatchPlan
 from labs.scoring.points import limits, max_points, total
 from labs.scoring.results import Attempt, assume

@@ -10,7 +10,7 @@ import pytest
 from labs.archives import unpacking
 from labs.course import inherited_course
 from labs.course.version import version
-from labs.grade import intake
+from labs.grade.intake import finding
 from labs.handout import handout
 from labs.starter.update import BEFORE, apply, write_list
 from tests.commands import lab_of
@@ -125,7 +125,7 @@ def test_a_whole_repository_is_graded_by_the_students_own_code(repository: Path,
     handout(inherited_course(), tmp_path / "later", ["lab2"])
     assert lab_of(repository, "update", tmp_path / "later").returncode == 0
     source = repository if form == "folder" else Path(shutil.make_archive(str(tmp_path / "x"), form, repository))
-    (entry,) = intake.find(inherited_course(), [source], None)
+    (entry,) = finding.find(inherited_course(), [source], None)
     unpacking.take(inherited_course(), entry.source or source, tmp_path / "taken")
     assert {file.name for file in (tmp_path / "taken").iterdir()} == {"lab1_pbservice", "lab3_shardkv", "transactions"}
     assert (tmp_path / "taken" / OWN.removeprefix("mine/")).read_text() == "my code"

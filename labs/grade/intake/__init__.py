@@ -1,0 +1,7 @@
+"""Downloads and class lists, and which work belongs to whom.
+
+* `finding`: Finds the submissions, also in the `downloads` of platforms. Each becomes an `entry`.
+* `roster`: Reads a class list, with `spreadsheet` for its file and `headings` for the names of its columns.
+* `matching`: Combines the class list with the submissions. `owners` finds the students of one submission.
+* `export`: Writes the points back into the class list. `columns` chooses their column.
+"""

@@ -1,0 +1,122 @@
+"""Split the download of a whole class into the work of each student.
+
+Each platform has one module with a `part.Reader`. This module does what is the same for all of them.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from os.path import isdir
+from pathlib import Path
+from typing import Final
+
+from labs.archives import unpacking
+from labs.archives.apart import SubmissionRefused, apart
+from labs.grade.intake.downloads import blackboard, brightspace, canvas, gradescope, moodle
+from labs.grade.intake.downloads.part import Part, Reader
+from labs.grade.intake.entry import StudentEntry
+from labs.support.usage import BadUsage
+
+READERS: Final[dict[str, Reader]] = {
+    "Gradescope": gradescope.read,
+    "Blackboard": blackboard.read,
+    "Brightspace": brightspace.read,
+    "Moodle": moodle.read,
+    "Canvas": canvas.read,  # last, because its pattern also fits some names from other platforms
+}
+
+
+@dataclass(frozen=True)
+class Download:
+    """A folder or an archive that may have come from a platform."""
+
+    source: Path
+    names: Sequence[str]
+    """The files and folders at its top."""
+    has_lab: Callable[[str], bool]
+    """Whether one of `names` is or contains a lab or an archive."""
+    above: str = ""
+    """The folder in the archive that contains `names`, with a last slash."""
+
+    def read(self) -> tuple[list[StudentEntry], set[str]]:
+        """Return an entry for each student or group, and the names that are not from the platform."""
+        readings = {platform: list(read(self.names, self._content)) for platform, read in READERS.items()}
+        platform = max(readings, key=lambda each: len(readings[each]))
+        owned = defaultdict(list)
+        for part in readings[platform]:
+            if part.id:
+                owned[part.id].append(part)
+        entries = [self._entry(platform, each) for parts in owned.values() for each in self._by_owner(parts)]
+        return entries, set(self.names) - {part.path for part in readings[platform]}
+
+    def _content(self, name: str) -> bytes:
+        try:
+            return apart(unpacking.read_file, self.source, self.above + name)
+        except SubmissionRefused:
+            raise BadUsage(f"Cannot read {name} in {self.source}. Download the submissions again.") from None
+
+    def _by_owner(self, parts: list[Part]) -> Iterator[list[Part]]:
+        """Group the parts that have the same id by their owner's name. An unclear part never replaces a clear one."""
+        named = defaultdict(list)
+        for part in parts:
+            if not part.unclear:
+                named[part.name].append(part)
+        unclear = [part for part in parts if part.unclear]
+        without_lab = {name for name in named if unclear and not any(self.has_lab(each.path) for each in named[name])}
+        for part in unclear if named else ():
+            if part.name in without_lab:  # such as 00123_lab1.zip beside report.pdf
+                named[part.name].append(part)
+            else:
+                print(f"Left out, because it is not clear whose file this is: {part.path}")
+        yield from named.values() or [unclear]
+
+    def _entry(self, platform: str, parts: list[Part]) -> StudentEntry:
+        first = parts[0]
+        folders = self._added_folders(parts) if platform == "Canvas" else []
+        kept, remarks = self._newest([part for part in parts if part not in folders])
+        remarks += [f"the archive counts, and not the folder {part.path}, which is not from Canvas" for part in folders]
+        entry = StudentEntry(
+            first.id,
+            first.id if first.unclear else first.name or first.id,  # it could be the name of another student
+            self.source,
+            only=tuple(dict.fromkeys(f"{self.above}{part.path}/" for part in kept)),
+            late=any(part.late for part in parts),
+            team=first.team,
+            remark="; ".join(remarks),
+            platform=platform,
+            aliases=first.aliases,
+        )
+        doubt = _doubt(parts)
+        return replace(entry, refused=doubt, unmatched=True, team="") if doubt else entry
+
+    def _added_folders(self, parts: list[Part]) -> list[Part]:
+        """Return the folders beside a student's archive in an unpacked download."""
+        if not any(unpacking.is_archive(self.source / part.path) for part in parts):
+            return []
+        return [part for part in parts if isdir(self.source / part.path)]
+
+    def _newest(self, parts: list[Part]) -> tuple[list[Part], list[str]]:
+        """Return the parts of the newest attempt that may contain a lab, and remarks about this choice."""
+        series = defaultdict(list)
+        for part in parts:
+            series[part.series].append(part)
+        older, remarks = set(), []
+        for versions in series.values():
+            attempts = {part.attempt for part in versions}
+            if len(attempts) == 1 or None in attempts:
+                continue
+            versions.sort(key=lambda part: part.attempt or 0, reverse=True)
+            if newest := next((part for part in versions if self.has_lab(part.path)), None):
+                older |= {part for part in versions if part.attempt != newest.attempt}
+                which = "newest" if newest.attempt == versions[0].attempt else "newest with a lab"
+                remarks.append(f"of {len(attempts)} attempts, the {which} counts: {newest.path}")
+        return [part for part in parts if part not in older], remarks
+
+
+def _doubt(parts: list[Part]) -> str:
+    """Return why these parts may belong to different students, or ""."""
+    path, count = Counter(part.path for part in parts).most_common(1)[0]
+    if count > 1:  # the names differ only in unusual characters, so both would be copied to the same place
+        return f"several files or folders have a name like {path}. Staff can remove all but one"
+    other = next((part for part in parts if (part.name, part.team) != (parts[0].name, parts[0].team)), None)
+    return f"it is not clear whose files {parts[0].path} and {other.path} are" if other else ""

@@ -1,0 +1,27 @@
+"""Blackboard: `Lab 1_alee_attempt_2026-03-02-21-14-03_lab1.zip` belongs to the user or group alee.
+
+Each attempt also has a receipt, whose name ends with the time and `.txt`.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from os.path import commonprefix
+from typing import Final
+
+from labs.grade.intake.downloads.part import Content, Part
+
+_NAME: Final = re.compile(r"(?P<head>[^_]*_.+?)_[^\W\d_]+_(?P<time>\d{4}(-\d\d){5})(_.*|\.txt)")
+
+
+def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
+    """Yield the parts of a download.
+
+    Both the title and a username may contain `_`. The title is the beginning that all names have in common. In a small
+    download, this may include a piece of the usernames, so the class list is searched for the longer readings first.
+    """
+    matches = list(filter(None, map(_NAME.fullmatch, names)))
+    title_words = max(1, commonprefix([match["head"] for match in matches]).count("_"))  # noqa: RUF071 (no paths)
+    for match in matches:
+        words = match["head"].split("_")
+        users = tuple("_".join(words[start:]) for start in range(1, title_words + 1))
+        yield Part(match[0], users[-1], users[-1], attempt=int(match["time"].replace("-", "")), aliases=users)

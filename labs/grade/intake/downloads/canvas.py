@@ -1,0 +1,32 @@
+"""Canvas: `leeann_LATE_123_45678_lab1.zip` is the file 45678 of the user 123.
+
+The file of a group has the name of the group, and the id of one member.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from labs.grade.intake.downloads.part import Content, Part
+
+_NAME: Final = re.compile(
+    r"(?P<name>.*?)_(?P<late>LATE_)?(?P<id>\d+)_((?P<upload>\d{5,30})_(?P<file>.*)|text\.html|link\.html)", re.ASCII
+)
+_ID: Final = re.compile(r"_\d+(?=_(?:\d{5,}_|text\.html|link\.html))", re.ASCII)
+_COPY: Final = re.compile(r"-\d+(?=(\.tar)?\.\w+$)")
+"""A second upload of `lab1.zip` is called `lab1-1.zip`."""
+
+
+def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
+    """Yield the parts of a download."""
+    for match in filter(None, map(_NAME.fullmatch, names)):
+        unclear = len(_ID.findall(match[0])) > 1
+        yield Part(
+            match[0],
+            match["id"],
+            match["name"],
+            late=bool(match["late"]) or (unclear and "_LATE_" in match[0]),
+            attempt=int(match["upload"]) if match["upload"] else None,
+            series=_COPY.sub("", match["file"] or ""),
+            unclear=unclear,
+        )

@@ -1,0 +1,267 @@
+"""Write the points into the class list, so that the gradebook can import it. Every changed grade is announced."""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+from enum import Enum
+from typing import Final, NamedTuple
+
+from labs.grade.intake import spreadsheet
+from labs.grade.intake.columns import AWAITS_GRADE, END_OF_LINE, Column, column, grade_in, is_blank, new_column
+from labs.grade.intake.roster import Index, Roster, same
+from labs.grade.intake.spreadsheet import Row, number
+from labs.grade.ledger.grades import ClassResult, Grade
+from labs.support.usage import BadUsage
+
+__all__ = ["Change", "Column", "Plan", "column", "plan"]
+
+_CANVAS: Final = (
+    *("student", "last name", "first name", "id", "sis user id", "sis login id", "integration id", "root account"),
+    "section",
+)
+"""The columns about the student, in the order that Canvas requires."""
+_BLACKBOARD_GRADES: Final = re.compile(r"\|\d+$")
+
+
+class Change(NamedTuple):
+    """A cell that gets a new grade."""
+
+    line: int
+    student: str
+    old: str
+    new: str
+
+
+class Plan(NamedTuple):
+    """An export, and what staff must know about it."""
+
+    column: Column
+    content: bytes
+    """The CSV file."""
+    workbook: bytes
+    """Empty unless the class list is a workbook."""
+    changes: list[Change]
+    lines: list[str]
+    """Plain text for the terminal."""
+    needs_attention: bool
+
+
+class Kept(Enum):
+    """Why a cell stays as it is."""
+
+    EXCUSED = "excused"
+    NO_WORK = "there is no work to grade"
+    NO_NUMBER = "the cell has a text or formula. Empty it to get the points"
+    ONLY_CORRECTED = "there is no work to grade, only a correction. Change the grade in the gradebook itself"
+    AMBIGUOUS = "it is unclear which work is theirs"
+    NOT_GRADED = "the grading gave no reliable result. Grade them again"
+    MAYBE_THEIRS = "the work without a row may be theirs"
+    NOT_DOWNLOADED = "no work was found, but the list does not say that none was handed in. Check the download"
+    MAYBE_TOO_HIGH = "an essential test was inconclusive, so the points may be too high. Grade them again"
+
+
+def plan(table: Roster, result: ClassResult, wanted: str | None = None) -> Plan:
+    """Return the class list with the points in the column `wanted`, or else in the lab's column.
+
+    If the column is unclear, a new one is added. The tests have run by now, so it is too late to refuse.
+    """
+    problems = []
+    try:
+        target = column(table, result.lab, wanted)
+    except BadUsage as error:
+        target = new_column(table, result.lab)
+        problems.append(f"No existing column is written, because {error}")
+    grades, strays, ungraded = _by_line(table, result.submissions)
+    if strays:
+        problems.append(f"Not exported, as the class list has no row for it: {', '.join(map(_named, strays))}")
+    if ungraded:
+        problems.append(f"Left unchanged (there is no grade yet. Run lab grade): {'; '.join(ungraded)}")
+    changes, kept = _changes(table, target, target.maximum or result.max_points, grades, bool(strays))
+    lines = [_summary(target, result, changes)]
+    if target.position is None and _is_from_blackboard(table):
+        lines.append("Blackboard adds a new column as text, which counts in no total. Change it to a score there.")
+    lines += [f"Replaced for {each.student}: {each.old} -> {each.new}" for each in changes if not is_blank(each.old)]
+    for why, students in kept.items():
+        told = lines if why in (Kept.EXCUSED, Kept.NO_WORK) else problems
+        told.append(f"Left unchanged ({why.value}): {'; '.join(students)}")
+    cells = {each.line: each.new for each in changes}
+    lines += _surprises([grades[line] for line in cells])
+    problems += _doubts(list(grades.values()))
+    return Plan(target, *_files(table, target, cells, result), changes, lines + problems, bool(problems))
+
+
+def _surprises(written: list[Grade]) -> list[str]:
+    """Name the grades that follow the rules, but that staff may not expect."""
+    surprises = {
+        "0 points, as the work could not be used (see the remarks)": [
+            grade for grade in written if grade.outcome != "missing" and not grade.points and not _has_results(grade)
+        ],
+        "Timed out, so only the finished tests count": [grade for grade in written if grade.outcome == "timed out"],
+        "Above the maximum, which your gradebook may refuse": [
+            grade for grade in written if grade.points > grade.max_points
+        ],
+    }
+    return [f"{text}: {'; '.join(map(_named, grades))}" for text, grades in surprises.items() if grades]
+
+
+def _doubts(grades: list[Grade]) -> Iterator[str]:
+    """Yield the reasons to distrust the grades that are exported."""
+    if low := [_named(grade) for grade in grades if _lacks_verdicts(grade) and not _unreliable(grade)]:
+        yield f"May be too low, as some tests were inconclusive or have no result: {'; '.join(low)}"
+    if len(grades) > 1 and not any(grade.points for grade in grades):
+        yield "Nobody has any points. Check that you have graded the right submissions and the right lab"
+
+
+def _has_results(grade: Grade) -> bool:
+    return any(test.ran for test in grade.tests)
+
+
+def _lacks_verdicts(grade: Grade) -> bool:
+    """Whether tests give no points through no fault of the work. A time limit or an absent suite is such a fault."""
+    begun = {test.suite for test in grade.tests if test.ran}
+    has_gaps = grade.outcome == "graded" and any(not test.ran and test.suite in begun for test in grade.tests)
+    return has_gaps or bool(grade.unclear)
+
+
+def _unreliable(grade: Grade) -> Kept | None:
+    """Return why the results of the tests must not be exported, or None."""
+    never_began = grade.outcome == "timed out" and not _has_results(grade)
+    if grade.harness_failed or never_began or not grade.max_points or (_lacks_verdicts(grade) and not grade.points):
+        return Kept.NOT_GRADED
+    return Kept.MAYBE_TOO_HIGH if any(test.essential for test in grade.unclear) else None
+
+
+def _named(grade: Grade) -> str:
+    return grade.id if grade.name in ("", grade.id) else f"{grade.name} ({grade.id})"
+
+
+def _summary(target: Column, result: ClassResult, changes: list[Change]) -> str:
+    scale = f"out of {result.max_points:g}"
+    if target.maximum not in (None, result.max_points):
+        scale = f"scaled from {result.max_points:g} to {target.maximum:g} points"
+    elif target.maximum is None and target.position is not None:
+        scale += " (not scaled: the list has no maximum)"
+    count = "1 grade goes" if len(changes) == 1 else f"{len(changes)} grades go"
+    return f"{count} into the {'new ' * (target.position is None)}column {target.name!r}, {scale}."
+
+
+def _by_line(table: Roster, grades: list[Grade]) -> tuple[dict[int, Grade], list[Grade], list[str]]:
+    """Return the grade for each line of the list, the work that belongs to no line, and the ids without a grade."""
+    ids = {row.line: name for row, name in table.students([grade.id] for grade in grades)}
+    index, exact = Index((name, line) for line, name in ids.items()), set(ids.values())
+    found: dict[int, Grade] = {}
+    strays = []
+    # There may be a student 101 and an old submission "copy 101". The exact ids go first.
+    for grade in sorted(grades, key=lambda each: each.id not in exact):
+        line = index.find(grade.id if grade.outcome == "refused" else same(grade.id))
+        if line is not None and line not in found:
+            found[line] = grade
+        elif grade.outcome != "missing":
+            strays.append(grade)
+    return found, strays, [name for line, name in ids.items() if line not in found]
+
+
+def _changes(
+    table: Roster, target: Column, maximum: float, grades: dict[int, Grade], has_strays: bool
+) -> tuple[list[Change], dict[Kept, list[str]]]:
+    """Return the cells that change, and the students whose points are not written."""
+    changes = []
+    kept = defaultdict(list)
+    mark = _decimal_mark(table, target)
+    for row in table.student_rows:
+        if (grade := grades.get(row.line)) is None:
+            continue
+        old = "" if target.position is None else row.cells[target.position].strip()
+        old = "a formula" if (row.line, target.position) in table.sheet.formulas else old
+        factor = maximum / (grade.max_points or 1)
+        new = f"{round(grade.points * factor, 2):.10g}".replace(".", mark)
+        if why := _why_kept(grade, old, new, table.may_have_work(row, target.name), has_strays):
+            kept[why].append(_named(grade) + ("" if is_blank(old) else f" keeps {old}"))
+        elif number(old) != number(new):
+            changes.append(Change(row.line, _named(grade), old, new))
+    return changes, kept
+
+
+def _why_kept(grade: Grade, cell: str, new: str, may_have_work: bool, has_strays: bool) -> Kept | None:
+    """Return why a cell must not get the points `new` of a grade, or None if it gets them.
+
+    A student without work may have points from a correction. These do not show that there is no work, so they are held
+    back for the same reasons as a 0.
+    """
+    old, is_missing = grade_in(cell), grade.outcome == "missing"
+    no_work = is_missing or grade.outcome == "refused"
+    is_settled = number(old) == number(new) or (bool(old) and not grade.points)
+    reasons = [
+        (Kept.EXCUSED, old.lower() in ("ex", "excused", "exempt")),
+        (_unreliable(grade), True),
+        (Kept.AMBIGUOUS, grade.unmatched or (grade.outcome == "refused" and not grade.source)),
+        (Kept.NOT_DOWNLOADED, is_missing and (AWAITS_GRADE.fullmatch(cell) or (may_have_work and not is_settled))),
+        (Kept.NO_WORK, no_work and old and not grade.points),
+        (Kept.ONLY_CORRECTED, no_work and number(old) not in (None, 0, number(new))),
+        (Kept.MAYBE_THEIRS, is_missing and has_strays),
+        (Kept.NO_NUMBER, old and number(old) is None),
+    ]
+    return next((why for why, applies in reasons if why and applies), None)
+
+
+def _decimal_mark(table: Roster, target: Column) -> str:
+    """Return the mark in the list's own grades and maxima. Without any, files with ";" get decimal commas."""
+    positions = [each for each in (target.position, table.column("maximum grade")) if each is not None]
+    numbers = (re.fullmatch(r"\d+([.,])\d\d?", row.cells[each].strip()) for row in table.rows for each in positions)
+    return next((found[1] for found in numbers if found), "," if table.sheet.separator == ";" else ".")
+
+
+# --- the files -------------------------------------------------------------------------------------------------------
+
+
+def _files(table: Roster, target: Column, cells: dict[int, str], result: ClassResult) -> tuple[bytes, bytes]:
+    """Return the CSV file and the workbook, with these cells (by line) in the column."""
+    sheet, position = table.sheet, target.position
+    if position is None:
+        position = len(table.head)
+        cells = cells | {sheet.rows[0].line: target.name}
+        if table.points_possible:
+            cells[table.points_possible.line] = f"{result.max_points:g}"
+    separator, encoding = sheet.separator, sheet.encoding
+    if table.points_possible:  # Canvas can read neither tabs nor UTF-16, nor a byte order mark before "LastName"
+        separator, encoding = separator.replace("\t", ","), "utf-8" if table.column("student") is None else "utf-8-sig"
+    elif _is_from_blackboard(table):  # it takes tabs only in a file called .xls
+        separator, encoding = ",", "utf-8-sig"
+    content = spreadsheet.as_csv(_rows(table, position, cells), separator, encoding, _is_from_blackboard(table))
+    return content, spreadsheet.as_workbook(sheet, position, cells, table.student_columns) if sheet.workbook else b""
+
+
+def _is_from_blackboard(table: Roster) -> bool:
+    has_its_columns = None not in map(table.column, ("username", "last access", "availability"))
+    return has_its_columns or any(map(_BLACKBOARD_GRADES.search, table.head))
+
+
+def _rows(table: Roster, position: int, cells: dict[int, str]) -> Iterator[list[str]]:
+    shown = _shown(table, position)
+    for row in [table.sheet.rows[0], *table.rows]:
+        written = [*_with_names_as_text(table, row), ""]
+        written[position] = cells.get(row.line, written[position])
+        yield [written[each] for each in shown]
+
+
+def _with_names_as_text(table: Roster, row: Row) -> Iterator[str]:
+    for position, cell in enumerate(row.cells):
+        is_formula = position in table.name_columns and re.search(r"(^|[;\t\r\n]) *[=+@-].", cell)
+        yield spreadsheet.as_text(cell) if is_formula else cell
+
+
+def _shown(table: Roster, position: int) -> list[int]:
+    """Return the columns of the CSV file.
+
+    Canvas, Brightspace and Blackboard would import the other grades, too, although these may be out of date by then.
+    So they are left out.
+    """
+    shown: list[int | None]
+    if table.points_possible and None not in (table.column("id"), table.column("section")):
+        shown = [*map(table.column, _CANVAS), position]
+    elif (end := table.column(END_OF_LINE)) is not None:
+        shown = [table.column("org defined id"), table.column("username"), position, end]
+    else:
+        others = {each for each, name in enumerate(table.head) if not _BLACKBOARD_GRADES.search(name)}
+        return sorted({*others, position})
+    return [each for each in shown if each is not None]

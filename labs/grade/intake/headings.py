@@ -1,0 +1,91 @@
+"""The names that the platforms give to the columns of a class list. docs/staff/gradebooks.md lists the sources."""
+
+import re
+import unicodedata
+from functools import lru_cache
+from typing import Final
+
+from labs.grade.intake.spreadsheet import Row
+
+IDS: Final = (
+    *("id", "identifier", "sis login id", "sis user id", "username", "id number", "student id", "student number"),
+    *("org defined id", "sid", "login", "netid", "user id", "github username", "roster identifier"),
+    *("email address", "email"),
+)
+"""The columns that may identify a student, the best first."""
+NAMES: Final = ("name", "full name", "student", "student name")
+FIRST_AND_LAST: Final = ("first name", "last name")
+TEAMS: Final = ("team", "team name", "team id", "group name")
+"""A column "Group" is often a tutorial group. It names teams only in Moodle's worksheet."""
+
+_SYNONYMS: Final = {
+    "identifier": ("identifiant", "identificador", "identificatie", "identificativo"),
+    "id number": ("id-nummer", "matrikelnummer", "numéro d'identification", "número de id"),
+    "username": ("anmeldename", "benutzername", "nom d'utilisateur", "nombre de usuario", "gebruikersnaam"),
+    "email address": ("e-mail-adresse", "adresse de courriel", "dirección de correo", "e-mailadres"),
+    "full name": ("vollständiger name", "nom complet", "nombre completo", "nome completo", "volledige naam"),
+    "first name": ("given name", "vorname", "prénom", "nombre", "nome", "voornaam"),
+    "last name": (
+        *("surname", "family name", "nachname", "nom", "nom de famille", "apellido(s)", "apellidos"),
+        *("sobrenome", "cognome", "achternaam"),
+    ),
+    "group": ("gruppe", "groupe", "grupo", "gruppo", "groep", "grupp", "grup", "группа", "グループ"),
+    "status": ("statut", "estado", "stato"),
+    "grade": ("bewertung", "calificación", "valutazione", "cijfer"),
+    "maximum grade": ("max points", "bestwertung", "note maximale", "calificación máxima", "nota máxima"),
+}
+_DECORATION: Final = re.compile(
+    r" \(\d+\)$"  # Canvas
+    r"| ?(\[[^\[\]]*\] ?)?\|\d+$| \[Total Pts.*"  # Blackboard
+    r"| (Points|Text) Grade( <.*)?$"  # Brightspace
+    r"|^Assignment: | \(Real\)$",  # Moodle
+    re.IGNORECASE,
+)
+
+
+def _letters(heading: str) -> str:
+    return re.sub(r"[\s_.'\u2019\ufeff\u200b-]", "", unicodedata.normalize("NFKC", heading).casefold())
+
+
+_ENGLISH: Final = {_letters(word): _letters(english) for english, words in _SYNONYMS.items() for word in words}
+
+
+def title(heading: str) -> str:
+    """Return a heading without the platform's additions: "Lab 1" for "Lab 1 (4711)"."""
+    return _DECORATION.sub("", heading.strip())
+
+
+@lru_cache(maxsize=1024)
+def key(heading: str) -> str:
+    """Return the same text for all spellings of a heading, such as "First Name", "first_name" and "Vorname"."""
+    heading = heading[:500]  # an assignment "Team (4711)" has grades, not teams, so only text columns lose additions
+    letters = _letters(title(heading) if " Text" in heading else heading)
+    return _ENGLISH.get(letters, letters)
+
+
+def worksheet_maximum(rows: list[Row]) -> int | None:
+    """Return the column of the maximum if these are the students of Moodle's grading worksheet, or else None.
+
+    Moodle translates the headings, but the order is the same in all languages: "Participant 101" comes first, the
+    maximum follows the grade, and the time of the last grading (or "-") comes later.
+    """
+    rows = [row for row in rows if re.fullmatch(r"\D{3,}\d+", row.cells[0].strip())]
+    if len({row.cells[0].strip().rstrip("0123456789") for row in rows}) != 1:
+        return None
+    cells = rows[0].cells
+    times = [column for column, cell in enumerate(cells) if cell == "-" or re.search(r"\d{4}.* \d+:\d\d", cell[:99])]
+    for column in reversed(range(3, max(times, default=0))):
+        is_constant = all(row.cells[column : column + 1] == [cells[column]] for row in rows)
+        if is_constant and re.fullmatch(r"\d+[.,]\d\d+", cells[column]):
+            return column
+    return None
+
+
+def from_headings(rows: list[Row]) -> list[Row]:
+    """Remove titles above the column names. Return [] if there are no column names."""
+    ids = set(map(key, (*IDS, "first name")))
+    known = ids | set(map(key, (*NAMES, *FIRST_AND_LAST, *TEAMS, "path")))
+    counts = [len(keys & known) if keys & ids else 0 for keys in (set(map(key, row.cells)) for row in rows[:50])]
+    if any(counts):  # a title may contain one of the names, too: "Email, staff@example.org"
+        return rows[counts.index(max(counts)) :]
+    return rows if worksheet_maximum(rows[1:]) else []

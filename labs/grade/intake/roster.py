@@ -1,0 +1,264 @@
+"""Read a class list: the students, with their ids, names and teams. `export` writes it again with the points."""
+
+import csv
+import re
+import unicodedata
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator
+from functools import cached_property
+from itertools import compress
+from pathlib import Path
+from typing import Final
+
+from labs.grade.intake import headings, spreadsheet
+from labs.grade.intake.headings import FIRST_AND_LAST, IDS, NAMES, TEAMS, key
+from labs.grade.intake.spreadsheet import Row, Sheet
+from labs.support.usage import BadUsage
+
+__all__ = ["IDS", "Index", "Roster", "Row", "loose", "plain", "read", "same"]
+
+LONGEST_ID: Final = 500
+"""Longer cells are not converted. Students write some of them, and the time for this can grow quadratically."""
+POINTS_POSSIBLE: Final = "Points Possible"
+"""In a class list from Canvas, the row below the column names begins with this text."""
+TEST_STUDENT: Final = ("Student, Test", "Test Student")
+"""Canvas adds this test student if staff have used the student view."""
+_STAFF: Final = ("teacher", "instructor", "hta", "ta")
+"""The roles of staff in Classroom 50."""
+_NO_WORK: Final = (
+    *("missing", "no submission", "keine abgabe", "pas de travail remis", "sin entrega", "nenhum envio"),
+    *("nessuna consegna", "geen ingestuurde opdracht"),
+)
+"""The statuses with which Gradescope and Moodle say that nothing was handed in."""
+_ENROLLED: Final = ("", "-", "active", "enrolled")
+"""The statuses that are not about an assignment."""
+_LATENESS: Final = "lateness (h:m:s)"
+_SUMMARY: Final = re.compile(
+    r"((grand |sub|class |overall )?(totals?|average)|sum|mean|median|count|summe|gesamt|mittelwert|moyenne)"
+    r"( ?[:(].*)?",
+    re.IGNORECASE,
+)
+_LATE: Final = re.compile(r"\b(late|später|zu spät|verspätet|retard|tarde?|ritardo|laat|atrasado)\b", re.IGNORECASE)
+_NO_TEAM: Final = (
+    *("", "none", "n/a", "no team", "solo", "default group", "default team", "standard-gruppe", "groupe par défaut"),
+    *("grupo por defecto", "grupo predefinido", "grupo padrão", "gruppo di default", "standaardgroep", "standardgrupp"),
+    *("grup per defecte", "grup bawaan", "группа по умолчанию", "デフォルトグループ"),
+)
+"""Moodle puts all students without a team into a default group."""
+
+
+class Index:
+    """Finds the line of an id in constant time, however the id is spelled."""
+
+    def __init__(self, ids: Iterable[tuple[str, int]]) -> None:
+        self._exact: dict[str, set[int]] = defaultdict(set)
+        self._loose: dict[str, set[int]] = defaultdict(set)
+        for name, line in ids:
+            if loose(name):
+                self._exact[plain(name)].add(line)
+                self._loose[loose(name)].add(line)
+
+    def find(self, spelling: str) -> int | None:
+        """Return the only line with this id, or None. The exact spelling wins."""
+        lines = self._exact.get(plain(spelling)) or self._loose.get(loose(spelling), set())
+        return next(iter(lines)) if len(lines) == 1 else None
+
+
+class Roster:
+    """A class list."""
+
+    def __init__(self, sheet: Sheet) -> None:
+        self.sheet = sheet
+        self.head = sheet.rows[0].cells
+        width = len(self.head)
+        self.rows = [Row(line, (cells + [""] * width)[:width]) for line, cells in sheet.rows[1:]]
+        self._columns = {key(name): number for number, name in reversed(list(enumerate(self.head)))}
+        # Lists with English headings need no guessing.
+        is_english = any(name.strip().lower() in (*IDS[1:], *NAMES, *FIRST_AND_LAST) for name in self.head)
+        has_maximum = self.column("maximum grade") is not None
+        maximum = headings.worksheet_maximum(self.rows) if has_maximum or not is_english else None
+        if maximum:
+            by_position = {"identifier": 0, "grade": maximum - 1, "maximum grade": maximum}
+            if maximum > 3 and 1 not in map(self.column, ("status", *IDS)):  # anonymous grading leaves out the names
+                by_position["full name"] = 1
+            self._columns = {key(name): number for name, number in by_position.items()} | self._columns
+        is_translated = "bewertung" in map(str.lower, self.head) and has_maximum  # its identifier is called "ID"
+        self.is_worksheet = is_translated or None not in (self.column("identifier"), self.column("grade"))
+        self._has_unknown_status = bool(maximum) and not is_english and self.column("status") is None
+        self.name_columns = {self.column(name) for name in (*NAMES, *FIRST_AND_LAST)} - {None}
+        self._team_column = self.column(*TEAMS, *["group"] * self.is_worksheet)
+        self.label_columns = {*map(self.column, (*IDS, "path")), *self.name_columns} - {None}
+        """The columns that say whom a row is about."""
+        self.student_columns = {each for each in (*self.label_columns, self._team_column) if each is not None}
+
+    def column(self, *names: str) -> int | None:
+        """Return the number of the first column with one of these names (in any spelling), or None."""
+        return next((self._columns[name] for name in map(key, names) if name in self._columns), None)
+
+    def cell(self, row: Row, *names: str) -> str:
+        """Return the cell of a row in the column with one of these names, or "" if there is no such column."""
+        column = self.column(*names)
+        return "" if column is None else row.cells[column].strip()
+
+    def name(self, row: Row) -> str:
+        """Return the name of a student, or "" if the list has no names."""
+        return self.cell(row, *NAMES) or " ".join(self.cell(row, part) for part in FIRST_AND_LAST).strip()
+
+    def ids(self, row: Row) -> list[str]:
+        """Return all ids of a student, such as number, login and email address."""
+        columns = (column for name in IDS if (column := self.column(name)) is not None)
+        return [name for column in columns for name in self._ids([row], column) if name]
+
+    def team(self, row: Row) -> str:
+        """Return the team of a student, or ""."""
+        team = "" if self._team_column is None else plain(row.cells[self._team_column])
+        return "" if key(team) in map(key, _NO_TEAM) else team
+
+    @cached_property
+    def assignments(self) -> list[str]:
+        """The assignments in Gradescope's export of a whole course, or [] for any other list."""
+        return [name for name in self.head if self.column(f"{name} - {_LATENESS}") is not None]
+
+    def late(self, row: Row, assignment: str = "") -> bool:
+        """Whether Moodle or Gradescope marked the student's work as late. `assignment` is one of `assignments`."""
+        lateness = self.cell(row, f"{assignment} - {_LATENESS}", _LATENESS)
+        return bool(_LATE.search(self.cell(row, "status")) or re.search("[1-9]", lateness))
+
+    def may_have_work(self, row: Row, assignment: str = "") -> bool:
+        """Whether the list leaves open that the student has handed in work, or may still do so.
+
+        Moodle translates the status, so any unknown text can mean "submitted". It adds remarks after " - ". Of these,
+        only an extension of the deadline contains a year.
+        """
+        status, _, remarks = self.cell(row, "status").casefold().partition(" -")
+        if self._has_unknown_status or status not in (*_NO_WORK, *_ENROLLED) or re.search(r"\d{4}", remarks):
+            return True
+        names = [assignment] if assignment in self.assignments else self.assignments
+        return any(self.cell(row, f"{name} - submission time") for name in names)
+
+    @cached_property
+    def student_rows(self) -> list[Row]:
+        """The rows about students, without those about the assignments or the whole class."""
+        return [row for row in self.rows if self._is_student(row)]
+
+    @cached_property
+    def points_possible(self) -> Row | None:
+        """The row with the maxima in a list from Canvas. A student with the same name would also have an id."""
+        return next((row for row in self.rows if self._labels(row) == [POINTS_POSSIBLE]), None)
+
+    def students(self, known: Iterable[Iterable[str]]) -> Iterator[tuple[Row, str]]:
+        """Yield the row and the id of each student. `known` has the names of each submission, such as id and full name.
+
+        The ids are in the column that contains the most submissions. So these may be named by number, login, email
+        address or name. If several columns are equally good, use the one whose name comes first in `IDS`.
+
+        A column with empty or equal cells may stop the grading. A student must not be able to choose it with the names
+        of a few files. So it must contain more than half of the class, and its submissions count only half.
+
+        A student with an empty cell, such as one who has no login yet, gets another id from the same row. The rows of
+        staff are left out, unless there is a submission for them.
+        """
+        rows = self.student_rows
+        submissions = [{loose(same(name)) for name in names} - {""} for names in known]
+        preferred = [column for name in IDS if (column := self.column(name)) is not None]
+        others = [number for number in range(len(self.head)) if number not in (*preferred, self._team_column)]
+        columns = [self._ids(rows, number) for number in [*preferred, *others, None]]
+        is_real = [self.name(row) not in TEST_STUDENT and self.cell(row, "role").lower() not in _STAFF for row in rows]
+
+        def rating(column: list[str]) -> float:
+            everybody = set(map(loose, column))
+            found = sum(not names.isdisjoint(everybody) for names in submissions)
+            cells = list(compress(column, is_real))
+            if column is columns[0] or len(set(cells) - {""}) == len(cells):
+                return found
+            return found / 2 if 2 * found > len(cells) else 0
+
+        def has_submission(name: str) -> bool:  # a repository has a name such as lab-1-alee
+            return bool(name) and any(f"-{each}".endswith(f"-{loose(name)}") for names in submissions for each in names)
+
+        ids = max(columns, key=rating)
+        for row, name, real in zip(rows, ids, is_real, strict=True):
+            if real or has_submission(name):
+                yield row, name or next(iter(self.ids(row)), "")
+
+    def ids_like(self, earlier: Collection[str]) -> dict[int, str]:
+        """Return the id in each line, from the column that has these earlier ids, or {} if there is no such column.
+
+        Students must keep their ids, even if late work is named by number and the other submissions by login.
+        Otherwise, each of them would get a second grade, for a missing submission.
+        """
+        ids = {row.line: name for row, name in self.students([name] for name in earlier)}
+        # A spreadsheet may have dropped the leading zeros since then.
+        listed = Index((name, line) for line, name in ids.items())
+        taken = set(earlier)
+        ids |= {line: name for name in earlier if (line := listed.find(name)) and ids[line] not in taken}
+        names = set(ids.values()) - {""}
+        return ids if len(names) == len(ids) and not names.isdisjoint(earlier) else {}
+
+    def spellings(self, row: Row, name: str) -> set[str]:
+        """Return the names that a submission may have if it belongs to this row, whose id is `name`.
+
+        Participant 101 may hand in "101" or "Participant 101". But "eve 101" is somebody else's submission.
+        """
+        return {name, *(plain(cell) for cell in row.cells if same(cell) == name)}
+
+    def _ids(self, rows: list[Row], column: int | None) -> list[str]:
+        """Return the students' ids if these are in this column. None stands for the whole name.
+
+        Students choose their names, so "Eve 101" does not stand for participant 101. Neither does the name "101",
+        unless most of the names are numbers.
+        """
+        ids = [same(self.name(row) if column is None else row.cells[column]) for row in rows]
+        if self.is_worksheet and column == self.column("identifier", "id"):
+            return [re.sub(r"^\D+(?=\d+$)", "", cell) for cell in ids]  # translations have no space: Deelnemer101
+        if column is not None and column not in self.name_columns:
+            return ids
+        ids = [self.name(row) if cell.isdigit() else cell for row, cell in zip(rows, ids, strict=True)]
+        are_numbers = 2 * sum(map(str.isdigit, ids)) > len(ids)
+        return [f"{name} (name)" if name.isdigit() and not are_numbers else name for name in ids]
+
+    def _labels(self, row: Row) -> list[str]:
+        """Return the cells that say whom a row is about."""
+        return [cell for column in self.label_columns if column is not None and (cell := plain(row.cells[column]))]
+
+    def _is_student(self, row: Row) -> bool:
+        labels = self._labels(row)
+        is_summary = len(labels) == 1 and (labels[0] == POINTS_POSSIBLE or _SUMMARY.fullmatch(labels[0]))
+        return bool(labels) and not is_summary and row.cells != self.head
+
+
+def same(name: str) -> str:
+    """Convert an id to a form that does not depend on the program that wrote it.
+
+    For example, 101 is "Participant 101" in Moodle, and may be 101.0 in a spreadsheet.
+    """
+    return plain(name) if len(name) > LONGEST_ID else re.sub(r"^(\D+ )?(\d+)(\.0)?$", r"\2", plain(name))
+
+
+def plain(name: str) -> str:
+    """Remove the spaces around a name, and choose one of the ways in which Unicode can write it."""
+    return (name if len(name) > LONGEST_ID else unicodedata.normalize("NFKC", name)).strip()
+
+
+def loose(name: str) -> str:
+    """Remove the differences in letter case, leading zeros, and the "#" that Brightspace puts before ids."""
+    name = plain(name).lstrip("#'").casefold()
+    return (name.lstrip("0") or "0") if name.isdigit() else name
+
+
+def read(file: Path) -> Roster:
+    """Read a class list. Its format and the line with the columns are detected. Raises `BadUsage`."""
+    try:
+        sheet = spreadsheet.read(file.read_bytes(), headings.from_headings)
+    except (OSError, ValueError, csv.Error) as error:
+        raise BadUsage(f"cannot read the roster {file}: {error}") from None
+    if not sheet.rows:
+        raise BadUsage(f"expected the columns id, name and path (at least id) in the roster {file}, but it has no id")
+    table = Roster(sheet)
+    width = len(table.head)
+    for line, cells in sheet.rows:
+        ends_with_status = len(cells) - 1 == table.column("status") and cells[-1].strip().casefold() in _NO_WORK
+        is_short = any(table.head[len(cells) :]) and not _SUMMARY.fullmatch(cells[0].strip()) and not ends_with_status
+        if is_short or any(map(str.strip, cells[width:])):
+            raise BadUsage(f"{file}, line {line}: expected {width} cells ({', '.join(table.head)}), got {len(cells)}")
+    return table

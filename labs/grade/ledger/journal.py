@@ -1,0 +1,232 @@
+"""The journal of an output folder: its facts, and a few notes about the calls of the command.
+
+All other files are made from it. Lines are only added, and each is on the disk before the grader continues. So after a
+grader was killed, the next one continues after the last complete line, and no finished result is lost.
+"""
+
+import fcntl
+import os
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from labs.course import VARIABLE, Course, choose
+from labs.grade.ledger import rules
+from labs.grade.ledger.facts import Fact, Graded, JournalHeader, Regraded, Rescaled, Tested
+from labs.grade.ledger.grades import Effort, Grade, TestGrade, is_hidden
+from labs.runner.discovery import current_id
+from labs.scoring.results import Attempt
+from labs.support import jsonlines, space
+from labs.support.usage import BadUsage
+
+FILE: Final = "journal.jsonl"
+
+
+class ColumnChosen(msgspec.Struct, tag="column", tag_field="event"):
+    """Staff have named the column of the class list that gets the points."""
+
+    name: str
+    time: float
+
+
+class LimitsChosen(msgspec.Struct, tag="limits", tag_field="event"):
+    """Staff have given `--limits` or `--seconds`. Later calls without these options use the same."""
+
+    limits: str | None
+    seconds: float | None
+
+
+class SourcesFound(msgspec.Struct, tag="found", tag_field="event"):
+    """Submissions or a roster were found at these paths. Servers must not read them, also in later calls."""
+
+    paths: list[bytes]
+    """The paths are bytes, because a file name need not be valid text."""
+    time: float
+
+
+class GradingStarted(msgspec.Struct, tag="began", tag_field="event"):
+    """The tests of a submission were started."""
+
+    id: str
+    digest: str
+    run: str
+    """The folder of the run, relative to the output folder, or "" if it ran on another machine."""
+    time: float
+    version: str = ""
+    """The version of the tests and the harness."""
+
+
+class RunsDiscarded(msgspec.Struct, tag="discarded", tag_field="event"):
+    """The runs of a regrade have not changed any grade. The next one must not continue them."""
+
+    ids: list[str]
+
+
+class GradingTime(msgspec.Struct, tag="worked", tag_field="event"):
+    """A call of the command has ended. `effort` says how long it took and why."""
+
+    effort: Effort
+    time: float
+
+
+Event = Fact | ColumnChosen | LimitsChosen | SourcesFound | GradingStarted | RunsDiscarded | GradingTime
+
+
+class Journal:
+    """All events in an output folder, from this and earlier calls of the command."""
+
+    def __init__(self, course: Course, folder: Path) -> None:
+        self.course = course
+        self._file = folder / FILE
+        self.ledger = rules.Ledger()
+        self.column: str | None = None
+        self.limits = LimitsChosen(None, None)
+        self.sources: set[Path] = set()
+        """All folders and archives in which submissions were found, and all rosters."""
+        self.begun: dict[str, list[GradingStarted]] = {}
+        """For each submission, the runs that began after its newest results. They were interrupted, or are still
+        running."""
+        self.runs: dict[str, int] = {}
+        """The number of runs of each submission."""
+        self.efforts: list[Effort] = []
+        self._ids: dict[str, str | None] = {}
+        """The current id of each test in the file, or None if the test no longer exists."""
+        for event in _events(self._file):
+            self._note(self._with_current_ids(event))
+
+    @property
+    def opened(self) -> JournalHeader | None:
+        """The scale and the settings of the folder, or None if nothing was graded yet."""
+        return self.ledger.header
+
+    @property
+    def grades(self) -> dict[str, Grade]:
+        """The grades that the facts give. Each use computes them."""
+        return rules.grades(self.ledger)
+
+    @property
+    def removed(self) -> set[str]:
+        """The ids of the tests that an earlier release has graded here, and that no longer exist."""
+        graded = self.opened.settings.tests if self.opened else ()
+        return {test for test in graded if self._ids.get(test, test) is None}
+
+    def _with_current_ids(self, event: Event) -> Event:
+        """Update the ids of tests that have moved to another file since the event was written."""
+        match event:
+            case JournalHeader():
+                self._ids = {test.test: _current_id(self.course, test) for test in event.catalogue}
+                for test in event.catalogue:
+                    test.test = self._ids[test.test] or test.test
+                tests = tuple(self._ids.get(old) or old for old in event.settings.tests)
+                event.settings = msgspec.structs.replace(event.settings, tests=tests)
+            case Rescaled() | Regraded() if event.header:
+                self._with_current_ids(event.header)
+        for results in _results_in(event).values():
+            for result in results:
+                result.id = self._ids.get(result.id) or result.id
+        return event
+
+    def add(self, event: Event) -> None:
+        """Add an event, and wait until it is on the disk."""
+        jsonlines.append(self._file, event, lasting=True)
+        self._note(event)
+
+    def add_sources(self, paths: Iterable[Path]) -> None:
+        """Record those of these folders and archives that are new."""
+        if new := set(paths) - self.sources:
+            self.add(SourcesFound(sorted(map(os.fsencode, new)), now()))
+
+    def _note(self, event: Event) -> None:
+        match event:
+            case ColumnChosen():
+                self.column = event.name
+            case LimitsChosen():
+                self.limits = event
+            case SourcesFound():
+                self.sources.update(Path(os.fsdecode(path)) for path in event.paths)
+            case GradingStarted():
+                self.begun.setdefault(event.id, []).append(event)
+                self.runs[event.id] = self.runs.get(event.id, 0) + 1
+            case GradingTime():
+                self.efforts.append(event.effort)
+            case RunsDiscarded():
+                self._end_runs(event.ids)
+            case _:
+                self.ledger.note(event)
+                self._end_runs(_results_in(event))
+
+    def _end_runs(self, students: Iterable[str]) -> None:
+        for name in students:
+            self.begun.pop(name, None)
+
+
+def _results_in(event: Event) -> dict[str, list[TestGrade]]:
+    """Return the results of tests that an event has for each student."""
+    match event:
+        case Tested():
+            return dict.fromkeys(event.students, event.results.tests)
+        case Regraded():
+            return {name: results.tests for name, results in event.results.items()}
+        case Graded():
+            return {event.grade.id: event.grade.tests}
+        case Rescaled():
+            return {grade.id: grade.tests for grade in event.grades}
+    return {}
+
+
+def resume_course(folder: Path) -> Course | None:
+    """Choose the course with which a folder was graded, if any, unless the user has named one. Raises `BadUsage`."""
+    if os.environ.get(VARIABLE):
+        return None
+    file = ""
+    for event in _events(folder / FILE):
+        header = event.header if isinstance(event, Rescaled | Regraded) else event
+        file = header.course if isinstance(header, JournalHeader) else file
+    if file and not os.path.isfile(file):
+        raise BadUsage(f"{folder} was graded with {file}, which is gone. Name its new place with --course")
+    return choose(Path(file)) if file else None
+
+
+def _events(file: Path) -> list[Event]:
+    """Return the complete lines of a journal, or [] if there is none. Raises `BadUsage`."""
+    try:
+        lines = jsonlines.read(file, msgspec.Raw) if file.is_file() else []
+        return [msgspec.json.decode(line, type=Event) for line in lines]
+    except msgspec.MsgspecError as error:
+        raise BadUsage(f"{file} is no journal that this version can read: {error}") from None
+
+
+def _current_id(course: Course, test: Attempt) -> str | None:
+    """Return today's id of a test, or None if it no longer exists."""
+    return test.test if is_hidden(test.test) else current_id(course, test.test, test.suite)
+
+
+def now() -> float:
+    """Return the time in seconds since 1970."""
+    return round(time.time(), 3)
+
+
+@contextmanager
+def locked(folder: Path) -> Iterator[None]:
+    """Lock the output folder, so that no other command writes to it.
+
+    Raises `BadUsage` if it is already locked, or if the disk becomes full.
+    """
+    with (folder / ".lock").open("a") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError:
+            raise BadUsage(f"another lab grade works in {folder}: wait for it, or use another folder") from None
+        try:
+            yield
+        except OSError as error:
+            if error.errno not in space.FULL:
+                raise
+            raise BadUsage(
+                f"the disk is full, so the grading in {folder} has stopped. This costs nobody points. "
+                "Free some space, and run the same command again"
+            ) from None

@@ -1,0 +1,98 @@
+"""The page of a class: the distribution of points, the tests that fail most, all grades, and how long it took."""
+
+import statistics
+from typing import Final
+
+from labs.grade.ledger.facts import by_team
+from labs.grade.ledger.grades import OUTCOMES, ClassResult, Effort, Grade, TestGrade
+from labs.grade.output.look import MARKS, clock
+from labs.scoring.points import ESSENTIAL_RULE, SuiteScore, by_suite
+from labs.support.html import render
+
+BINS: Final = 10
+"""The number of bars in the distribution of points. Submissions with all points have an extra bar."""
+
+
+def page(result: ClassResult, students: str) -> str:
+    """Return the page. `students` is the folder with the pages of the students."""
+    count = len(result.submissions)
+    teams = by_team(result.submissions, lambda grade: grade)
+    works = [members[0] for members in teams]
+    has_teams = any(grade.team for grade in result.submissions)
+    return render(
+        "grade/output/classpage.html",
+        title=f"{result.lab}: {count} {'student' if has_teams else 'submission'}{'' if count == 1 else 's'}",
+        result=result,
+        students=students,
+        tiles=_tiles(result),
+        steps=_distribution(result),
+        failing=_failing(works),
+        limited=[(members, score) for members in teams for score in by_suite(members[0].tests) if _is_limited(score)],
+        has_teams=has_teams,
+        essential_rule=ESSENTIAL_RULE,
+        named=any(grade.name != grade.id for grade in result.submissions),
+        regraded=any(grade.before is not None for grade in result.submissions),
+        graded=[members for members in teams if any(test.ran for test in members[0].tests)],
+        efforts=[(effort, _graded_in(effort, works)) for effort in result.efforts if effort.seconds],
+        marks=MARKS,
+        clock=clock,
+    )
+
+
+def _is_limited(score: SuiteScore) -> bool:
+    """Whether an essential test has failed, or costs points because it did not run."""
+    return score.points < score.earned or any(test.status == "failed" for test in score.failed_essential)
+
+
+def _tiles(result: ClassResult) -> list[tuple[str, str]]:
+    """Return the most important figures, each with its caption."""
+    there = result.handed_in_points
+    tiles = []
+    if there:
+        tiles = [
+            (f"{statistics.median(there):g}", "median points"),
+            (f"{statistics.mean(there):.1f}", "average points"),
+            (f"{min(there):g} to {max(there):g}", "lowest and highest points"),
+        ]
+    for outcome in OUTCOMES:
+        number = sum(grade.outcome == outcome for grade in result.submissions)
+        if number:
+            tiles.append((str(number), outcome))
+    if teams := len({grade.team for grade in result.submissions} - {""}):
+        tiles.append((str(teams), "team" if teams == 1 else "teams"))
+    unclear = sum(bool(grade.unclear) for grade in result.submissions)
+    if unclear:
+        tiles.append((str(unclear), "with inconclusive tests"))
+    if result.seconds:
+        tiles.append((clock(result.seconds), "grading time"))
+    return tiles
+
+
+def _distribution(result: ClassResult) -> list[int]:
+    """Return the number of submissions in each bar of the distribution."""
+    counts = [0] * (BINS + 1)
+    for points in result.handed_in_points:
+        counts[min(BINS, int(BINS * points / result.max_points)) if result.max_points else 0] += 1
+    return counts
+
+
+def _failing(works: list[Grade]) -> list[tuple[TestGrade, int, int]]:
+    """Return the failed tests, worst first.
+
+    With each test, return how many submissions failed it, and how many ran it.
+    """
+    runs: dict[str, list[TestGrade]] = {}
+    for grade in works:
+        for test in grade.tests:
+            if test.ran:
+                runs.setdefault(test.id, []).append(test)
+    counted = [
+        (tests[0], sum(test.status in ("failed", "error") for test in tests), len(tests)) for tests in runs.values()
+    ]
+    return sorted((each for each in counted if each[1]), key=lambda each: -each[1] / each[2])
+
+
+def _graded_in(effort: Effort, works: list[Grade]) -> list[Grade]:
+    """Return the submissions that were graded in one call of the command."""
+    end = effort.began + effort.seconds
+    return [grade for grade in works if effort.began <= grade.began <= end and grade.seconds]

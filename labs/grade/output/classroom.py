@@ -1,0 +1,118 @@
+"""Write a grade in GitHub Actions: the step's outputs and summary, and the `result.json` of Classroom 50."""
+
+import base64
+import json
+import math
+import os
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any, Final
+
+from labs.grade.ledger.grades import Grade
+from labs.grade.output import look
+from labs.scoring.points import by_suite
+from labs.scoring.results import Status
+from labs.support.usage import BadUsage
+
+STATUSES: Final[dict[Status, str]] = {"passed": "pass", "inconclusive": "error", "error": "error"}
+SHOWN: Final = 500
+"""Longer messages are cut after this many characters, because all results must fit into one environment variable."""
+IDENTITY: Final = {
+    "classroom": "CLASSROOM",
+    "assignment": "ASSIGNMENT",
+    "submission": "SUBMISSION_TAG",
+    "commit": "COMMIT_URL",
+    "release": "RELEASE_URL",
+}
+"""Fields of Classroom 50's result, and the environment variables in which its runner passes them."""
+
+
+def check(environment: Mapping[str, str] = os.environ) -> None:
+    """Raise `BadUsage` if this is not a step of a GitHub workflow."""
+    if "GITHUB_OUTPUT" not in environment:
+        raise BadUsage("--github is for a step of a GitHub workflow, which has GITHUB_OUTPUT in its environment")
+
+
+def write(grade: Grade, environment: Mapping[str, str] = os.environ) -> None:
+    """Write the outputs and the summary of this step. Under Classroom 50, also write `./result.json`."""
+    encoded = base64.b64encode(json.dumps(results(grade)).encode()).decode()
+    with Path(environment["GITHUB_OUTPUT"]).open("a") as output:
+        output.write(f"result={encoded}\npoints={grade.points:g}\nmax_points={grade.max_points}\n")
+    if "GITHUB_STEP_SUMMARY" in environment:
+        with Path(environment["GITHUB_STEP_SUMMARY"]).open("a") as output:
+            output.write(summary(grade))
+    if grade.outcome != "broken" and all(name in environment for name in IDENTITY.values()):
+        Path("result.json").write_text(json.dumps(classroom50(grade, environment), indent=2))
+
+
+def classroom50(grade: Grade, environment: Mapping[str, str]) -> dict[str, Any]:
+    """Return the result for Classroom 50. Its runner adds the repository's owner.
+
+    It takes only whole points, and the score must be the sum of the rows. So each suite is one row, and is rounded up.
+    """
+    rows: list[dict[str, Any]] = [
+        {
+            "test-name": score.suite + " (inconclusive)" * any(test.status == "inconclusive" for test in score.tests),
+            "passed": score.points == score.max_points,
+            "score": math.ceil(score.points),
+            "max-score": math.ceil(score.max_points),
+        }
+        for score in by_suite(grade.tests)
+    ]
+    return {
+        "schema": "classroom50/result/v1",
+        **{field: environment[name] for field, name in IDENTITY.items()},
+        "review": environment.get("REVIEW_URL") or environment["COMMIT_URL"],
+        "datetime": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",
+        "score": sum(row["score"] for row in rows),
+        "max-score": sum(row["max-score"] for row in rows),
+        "tests": rows,
+    }
+
+
+def results(grade: Grade) -> dict[str, Any]:
+    """Return the results for the action autograding-grading-reporter, which workflows of earlier handouts use.
+
+    The action adds up the tests itself. So the points that a failed essential test costs are its negative score.
+    """
+    limited = [score for score in by_suite(grade.tests) if score.failed_essential]
+    lost = {score.failed_essential[0].id: score.earned - score.points for score in limited}
+    return {
+        "version": 1,
+        "status": "pass" if grade.points == grade.max_points else "fail",
+        "max_score": grade.max_points,
+        "tests": [
+            {
+                "name": f"{test.suite}: {test.title}",
+                "status": STATUSES.get(test.status, "fail"),
+                "score": test.points - lost.get(test.id, 0),
+                "message": test.message[:SHOWN],
+                "test_code": test.replay,
+                "filename": "",
+                "line_no": 0,
+                "duration": test.seconds,
+            }
+            for test in grade.tests
+        ],
+    }
+
+
+def summary(grade: Grade) -> str:
+    """Return the grade as Markdown, with a table of the tests."""
+    lines = [f"## {grade.points:g} of {grade.max_points} points", ""]
+    if grade.remarks:
+        lines += [_plain(grade.remarks), ""]
+    lines += ["| | Test | Points | |", "|---|---|---|---|"]
+    for test in grade.tests:
+        sign = look.MARKS[test.status][0]
+        lines.append(
+            f"| {sign} | {test.suite}: {test.title} | {test.points:g}/{test.max_points} | {_plain(test.message)} |"
+        )
+    return "\n".join(lines) + "\n"
+
+
+def _plain(words: str) -> str:
+    """Escape a text from a submission, so that it cannot contain Markdown or HTML."""
+    shown = " ".join(words.split())[:SHOWN]
+    return "".join(f"&#{ord(each)};" if each in "\\`*_{}[]<>()#+-.!|~&@:" else each for each in shown)

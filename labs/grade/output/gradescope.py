@@ -1,0 +1,64 @@
+"""Convert a grade to the `results.json` that Gradescope expects from an autograder."""
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+from labs.grade.ledger.grades import Grade, TestGrade
+from labs.grade.output import look
+from labs.scoring.results import Status
+
+STATUSES: Final[dict[Status, str]] = {"passed": "passed", "failed": "failed", "error": "failed"}
+"""The only two statuses in Gradescope. A test that did not run or gave no verdict has no status there."""
+
+
+def results(grade: Grade) -> dict[str, Any]:
+    """Return the content of the file."""
+    return {
+        "score": grade.points,
+        "execution_time": round(grade.seconds),
+        "output": _headline(grade),
+        "output_format": "text",
+        "visibility": "visible",
+        "stdout_visibility": "hidden",
+        "extra_data": {
+            "submission": grade.digest,
+            "outcome": grade.outcome,
+            "version": grade.version,
+            "missing_layers": grade.missing_layers,  # for staff: students do not see this
+        },
+        "tests": list(_tests(grade)),
+    }
+
+
+def _headline(grade: Grade) -> str:
+    passed = f"{grade.count('passed')} of {len(grade.tests)} tests passed"
+    before = f"before: {grade.before:g} points" if grade.before is not None else ""
+    unclear = f"{len(grade.unclear)} inconclusive: submit again, or ask staff to grade again" if grade.unclear else ""
+    return "\n".join(filter(None, (grade.remarks, passed, unclear, before)))
+
+
+def _tests(grade: Grade) -> Iterator[dict[str, Any]]:
+    suites = list(dict.fromkeys(test.suite for test in grade.tests))
+    numbers = dict.fromkeys(suites, 0)
+    for test in grade.tests:
+        numbers[test.suite] += 1
+        told: dict[str, Any] = {
+            "name": f"{test.suite}: {test.title}",
+            "number": f"{suites.index(test.suite) + 1}.{numbers[test.suite]}",
+            "output": _output(test),
+            "output_format": "text",
+            "tags": [test.suite, f"part {test.part}"],
+            "visibility": "visible",
+        }
+        if test.status in STATUSES:
+            told |= {"status": STATUSES[test.status], "score": test.points, "max_score": test.max_points}
+        else:  # Gradescope shows every score below the maximum as a failure, so the name carries the points
+            told["name"] += f" ({look.MARKS[test.status][1]}: {test.points:g} of {test.max_points} points)"
+        yield told
+
+
+def _output(test: TestGrade) -> str:
+    logs = [f"\n{name} wrote\n{log}" for name, log in test.logs.items()]
+    verdict = "inconclusive, because the machine was too busy" if test.status == "inconclusive" else ""
+    again = f"\nagain: {test.replay}" if test.replay else ""
+    return "\n".join(part for part in (verdict, test.message, test.where, *logs, again) if part)

@@ -1,0 +1,137 @@
+"""Write the files of an output folder from the grades. Files that would not change are left alone."""
+
+import csv
+import io
+import re
+from pathlib import Path
+from typing import Final
+from xml.etree import ElementTree
+
+import msgspec
+
+from labs.grade.intake import export, roster, spreadsheet
+from labs.grade.ledger.grades import ClassResult, Grade, TestGrade
+from labs.grade.output import classpage, gradescope, studentpage
+from labs.scoring.points import percent
+
+RESULTS: Final = "results.json"
+GRADES: Final = "grades.csv"
+ROSTER: Final = "roster.csv"
+"""A copy of the class list, as it was given to `lab grade`. A workbook gets this name, too."""
+IMPORT: Final = "import.csv"
+"""The class list with the points, to be imported into the program that it came from."""
+IMPORT_WORKBOOK: Final = "import.xlsx"
+"""The same as a workbook, if the class list is one."""
+JUNIT: Final = "junit.xml"
+CLASS_PAGE: Final = "index.html"
+STUDENTS: Final = "students"
+GRADESCOPE: Final = "gradescope"
+RUNS: Final = "runs"
+SUBMISSIONS: Final = "submissions"
+
+_NOT_IN_XML: Final = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
+
+
+def write_roster(out: Path, file: Path) -> None:
+    """Copy the class list. Later, `write_class` writes it again with the points."""
+    _write(out / ROSTER, file.read_bytes())
+
+
+def write_class(out: Path, result: ClassResult, column: str | None = None) -> export.Plan | None:
+    """Write the files about the whole class. Return the export into `column`, or None if there is no class list."""
+    _write(out / RESULTS, _json(result))
+    _write(out / GRADES, grade_book(result).encode())
+    _write(out / JUNIT, junit(result))
+    _write(out / CLASS_PAGE, classpage.page(result, STUDENTS).encode())
+    if not (out / ROSTER).is_file():
+        return None
+    plan = export.plan(roster.read(out / ROSTER), result, column)
+    _write(out / IMPORT, plan.content)
+    if plan.workbook:
+        _write(out / IMPORT_WORKBOOK, plan.workbook)
+    elif (out / IMPORT_WORKBOOK).exists():
+        plan.lines.append(f"{IMPORT_WORKBOOK} is not kept up to date, as the class list is no workbook. Use {IMPORT}.")
+    return plan
+
+
+def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None) -> None:
+    """Write the files about one submission."""
+    _write(out / STUDENTS / f"{grade.folder}.html", studentpage.page(grade.for_student(), f"../{CLASS_PAGE}").encode())
+    write_gradescope(out, grade, gradescope_file)
+
+
+def write_gradescope(out: Path, grade: Grade, also: Path | None = None) -> None:
+    """Write the results of one submission for Gradescope. Some tests may not have run yet."""
+    content = _json(gradescope.results(grade.for_student()))
+    _write(out / GRADESCOPE / f"{grade.folder}.json", content)
+    if also is not None:  # it contains the seed, and is not in the output folder, which is closed to the servers
+        _write(also, content, mode=0o600)
+
+
+def _json(value: object) -> bytes:
+    return msgspec.json.format(msgspec.json.encode(value), indent=2) + b"\n"
+
+
+def _write(file: Path, content: bytes, mode: int = 0o666) -> None:
+    """Write a file, unless it has this content already. Other programs never see a half-written file."""
+    if file.is_file() and file.read_bytes() == content:
+        return
+    file.parent.mkdir(parents=True, exist_ok=True)
+    draft = file.with_name(f".{file.name}.draft")
+    draft.touch(mode)
+    draft.write_bytes(content)
+    draft.replace(file)
+
+
+# --- grades.csv ------------------------------------------------------------------------------------------------------
+
+
+def grade_book(result: ClassResult) -> str:
+    """Return a CSV table with a row for each student."""
+    text = io.StringIO()
+    table = csv.writer(text, lineterminator="\n")
+    head = ("id", "name", "points", "max_points", "percent", "outcome", "inconclusive", "before", "version", "note")
+    table.writerow(head)
+    for grade in result.submissions:
+        share = f"{percent(grade.points, grade.max_points):.1f}" if grade.max_points else ""
+        before = "" if grade.before is None else f"{grade.before:g}"
+        row = [grade.id, grade.name, f"{grade.points:g}", str(grade.max_points), share, grade.outcome]
+        row += [str(len(grade.unclear)), before, grade.version, " ".join(grade.remarks.split())]
+        table.writerow([spreadsheet.as_text(value) for value in row])
+    return text.getvalue()
+
+
+# --- junit.xml -------------------------------------------------------------------------------------------------------
+
+
+def junit(result: ClassResult) -> bytes:
+    """Return JUnit XML with a suite for each student and a case for each test."""
+    suites = ElementTree.Element("testsuites", name=result.lab)
+    for grade in result.submissions:
+        counts = {
+            "tests": len(grade.tests),
+            "failures": grade.count("failed"),
+            "errors": grade.count("error", "inconclusive"),
+            "skipped": grade.count("skipped"),
+        }
+        suite = ElementTree.SubElement(suites, "testsuite", name=_xml(grade.id), time=f"{grade.seconds:.3f}")
+        for name, count in counts.items():
+            suite.set(name, str(count))
+        for test in grade.tests:
+            _case(suite, test)
+    ElementTree.indent(suites)
+    return b'<?xml version="1.0" encoding="utf-8"?>\n' + ElementTree.tostring(suites, "unicode").encode() + b"\n"
+
+
+def _case(suite: ElementTree.Element, test: TestGrade) -> None:
+    name = test.id.rpartition("::")[2]
+    case = ElementTree.SubElement(suite, "testcase", classname=test.suite, name=name, time=f"{test.seconds:.3f}")
+    kind = {"failed": "failure", "error": "error", "inconclusive": "error", "skipped": "skipped"}.get(test.status)
+    if kind:
+        why = ElementTree.SubElement(case, kind, message=_xml(f"{test.status}: {test.title}"))
+        why.text = _xml("\n".join(filter(None, (test.message, test.where))))
+
+
+def _xml(text: str) -> str:
+    """Replace characters that are not allowed in XML."""
+    return _NOT_IN_XML.sub("?", text)

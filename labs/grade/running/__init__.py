@@ -1,0 +1,8 @@
+"""Run the tests whose results are missing.
+
+* `submissions`: The copies in the output folder, and which work counts for whom.
+* `grader`: Starts the jobs, and shows their `progress`.
+* `job`: Grades one submission: it starts `lab test` as a process, watches it, and reads its results.
+* `local`: Runs jobs on this machine. `budget` decides how many at once.
+* `dask_cluster`: Runs jobs on other machines.
+"""

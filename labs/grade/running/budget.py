@@ -1,0 +1,53 @@
+"""Decide how many submissions and tests run at the same time, and explain afterwards what limited the speed."""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from labs.grade.ledger.grades import Grade
+from labs.processes.quota import TESTS_PER_CORE, tests_at_once
+
+SUBMISSIONS_PER_CORE: Final = 6
+"""Grade this many submissions at the same time on each core. Each runs one test at a time."""
+BUSY: Final = 0.85
+"""If the processors were busy for at least this share of the time, they were the bottleneck."""
+IDLE_SLOTS: Final = 0.7
+"""If a smaller share of the slots was in use on average, grading had to wait for the last submissions."""
+
+
+class Parallelism(NamedTuple):
+    """How many submissions and tests run at the same time."""
+
+    at_once: int
+    """The number of submissions."""
+    workers: int
+    """The number of tests of each submission."""
+
+
+def share(submissions: int, at_once: int | None, workers: int | None) -> Parallelism:
+    """Decide how many submissions and tests run at the same time, unless the user chose that.
+
+    Each extra worker for a submission costs processor time. So first fill all slots with submissions. Only if there are
+    fewer submissions than slots, run several tests of each.
+    """
+    tests = tests_at_once(TESTS_PER_CORE)
+    if at_once is None:
+        at_once = tests_at_once(SUBMISSIONS_PER_CORE) if workers is None else tests // workers
+    at_once = max(1, min(at_once, submissions))
+    return Parallelism(at_once, workers or max(1, tests // at_once))
+
+
+def limit(seconds: float, shared: Parallelism, busy: float | None, done: Sequence[Grade]) -> str:
+    """Explain in one sentence what limited the speed. `busy` is None if it is not known, as on a cluster."""
+    used = sum(grade.seconds for grade in done) / (seconds * shared.at_once) if seconds else 1.0
+    if busy is not None and busy >= BUSY:
+        return f"The processors: they were busy {busy:.0%} of the time."
+    if len(done) > 1 and used < IDLE_SLOTS:
+        slowest = max(done, key=lambda grade: grade.seconds)
+        return (
+            f"The slowest submission: {slowest.id} took {slowest.seconds:.0f} s of {seconds:.0f} s, and was still "
+            f"running when most others were finished."
+        )
+    tests = shared.at_once * shared.workers
+    one = "One test ran at a time" if tests == 1 else f"{tests} tests ran at the same time"
+    load = "" if busy is None else f", and the processors were busy {busy:.0%} of the time"
+    return f"Waiting: tests spend most of their time waiting. {one}{load}."

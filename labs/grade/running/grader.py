@@ -1,0 +1,378 @@
+"""Run the tests whose results are missing, for `lab grade` and `lab regrade`."""
+
+import errno
+import shutil
+import site
+import sys
+import tempfile
+import time
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from os.path import exists, realpath
+from pathlib import Path
+from types import ModuleType
+from typing import Any, Final, Protocol, Self, cast
+
+import psutil
+from rich.console import Console
+
+from labs.archives import unpacking
+from labs.course import Course
+from labs.course.submission import FILE, packages
+from labs.course.version import version
+from labs.grade.ledger import scale
+from labs.grade.ledger.facts import Results, Tested, Work
+from labs.grade.ledger.grades import Effort, Grade, is_hidden
+from labs.grade.ledger.journal import GradingStarted, GradingTime, Journal, LimitsChosen, now
+from labs.grade.ledger.rules import Ledger, Run, Stage, to_run
+from labs.grade.output import result_files
+from labs.grade.running import budget, local
+from labs.grade.running.job import GradingJob, GradingResult, Running, missing_program
+from labs.grade.running.progress import ProgressTable
+from labs.grade.running.submissions import files_of
+from labs.processes import building
+from labs.processes.files import remove_tree
+from labs.runner.display import Terminal
+from labs.runner.in_processes import PROOF
+from labs.runner.options import lab_names
+from labs.sandbox import layers
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import Sandbox
+from labs.scoring.results import Attempt
+from labs.support import space
+from labs.support.text import visible
+from labs.support.usage import BadUsage
+
+WIDTH: Final = 120
+"""If the output does not go to a terminal, it is this many characters wide."""
+COULD_REACH: Final = (
+    "The submissions run one after the other, because they could reach each other's servers here. In Docker, "
+    "--cap-add SYS_PTRACE prevents that."
+)
+COULD_DISTURB: Final = (
+    "The submissions run one after the other, because only namespaces and Landlock together keep them from "
+    "disturbing each other. If you accept this risk, -n 12 grades twelve at once."
+)
+NO_DETAILS: Final = "The machine was busy, so this test was repeated after the hidden tests. Its details are not shown."
+
+
+@dataclass(frozen=True, slots=True)
+class GradingResources:
+    """The resources for grading. They should not affect the grades."""
+
+    at_once: int | None = None
+    workers: int | None = None
+    """How many submissions run at once (`at_once`), and how many tests of each. None means automatic."""
+    limits: Limits | None = None
+    """The limits for submissions in the sandbox. None means that they are trusted, and run without a sandbox."""
+    seconds: float = 3600.0
+    """The time limit for each submission."""
+    cluster: str | None = None
+    """The address of a Dask scheduler, or None to grade on this machine."""
+    chosen: LimitsChosen | None = None
+    """The options `--limits` and `--seconds`, or None if neither was given."""
+
+    @classmethod
+    def taken_from(cls, options: dict[str, Any]) -> Self:
+        """Make a plan from some of the command line's options, and remove them from `options`. Raises `BadUsage`."""
+        limits, seconds, sandbox = options.pop("limits"), options.pop("seconds"), options.pop("sandbox")
+        if limits is not None and not sandbox:
+            raise BadUsage("--limits are kept by the sandbox: leave out --no-sandbox")
+        rest = {name: options.pop(name) for name in ("at_once", "workers", "cluster")}
+        plan = cls(limits=Limits() if sandbox else None, seconds=Limits().seconds, **rest)
+        return plan if limits is None and seconds is None else plan._with(LimitsChosen(limits, seconds))
+
+    def or_as_before(self, journal: Journal) -> Self:
+        """Return this plan, with the limits of the folder's earlier calls if it has none of its own."""
+        return self if self.chosen or journal.limits == LimitsChosen(None, None) else self._with(journal.limits)
+
+    def _with(self, chosen: LimitsChosen) -> Self:
+        given = Limits.parse(chosen.limits or "")
+        return replace(self, limits=self.limits and given, seconds=chosen.seconds or given.seconds, chosen=chosen)
+
+
+class Desk(Protocol):
+    """Receives the results of the runs. `lab grade` saves each at once, and `lab regrade` saves all at the end."""
+
+    @property
+    def ledger(self) -> Ledger:
+        """The facts that say what has to run."""
+
+    def progress(self, run: Run, attempts: list[Attempt]) -> None:
+        """Receive the results of a run so far."""
+
+    def save(self, tested: Tested) -> list[Grade]:
+        """Add results to the ledger. Return the grades of their students, or [] if more tests have to run."""
+
+
+def terminal() -> Console:
+    """Return the console of a command that grades."""
+    return Terminal(width=None if sys.stdout.isatty() else WIDTH)
+
+
+class Grader:
+    """Runs what `rules.to_run` asks for, stage by stage."""
+
+    def __init__(self, out: Path, journal: Journal, plan: GradingResources, desk: Desk) -> None:
+        header = desk.ledger.header
+        assert header, "a folder gets its scale before anything runs"
+        self._out = out.absolute()
+        self._journal = journal
+        self._header = header
+        self._plan = plan
+        self._desk = desk
+        self._hidden = {Path(test.test).parent for test in header.catalogue if is_hidden(test.test)}
+        """The folders with tests that students do not have."""
+        times = (file.stat().st_mtime for folder in self._hidden for file in folder.glob("*.py"))
+        self._changed = min(now(), max(times, default=0.0))
+        """When the hidden tests were last changed before this call. Runs from before that time are not continued."""
+        self._layers: list[layers.Layer] | None = None
+        """The layers of the sandbox, tested before any submission ran. None if the jobs have to test them."""
+        self._stage = Stage.PUBLIC
+        self._runs: dict[str, Run] = {}
+        """The runs of this stage, by the id of the team's first member."""
+        self._open_runs: dict[str, Path] = {}
+        """The folders of the runs that have begun in this call, and have not finished."""
+        self._began: dict[str, float] = {}
+        self._failed_once: set[str] = set()
+        self._done: dict[str, Grade] = {}
+        self._board: ProgressTable
+
+    def run(self, console: Console, without_files: Sequence[Grade] = ()) -> list[Effort]:
+        """Run all that is missing. Return how long it took, or [] if nothing had to run. Raises `KeyboardInterrupt`.
+
+        `without_files` are new grades that need no run. They are shown like the others.
+        """
+        if self._hidden and self._plan.cluster:
+            raise BadUsage("other machines do not have the tests of --tests: grade without --cluster")
+        runs = [run for stage in Stage for run in self._due(stage)]
+        self._check_programs(runs)
+        tests: Counter[str] = Counter()
+        for run in runs:
+            tests[run.team[0].id] += len(run.tests)
+        shared = budget.share(len(tests), self._plan.at_once, self._plan.workers)
+        if runs and (why := self._why_one_by_one()) and shared.at_once > 1:
+            shared = budget.share(1, 1, self._plan.workers)
+            console.print(why, highlight=False, soft_wrap=True)
+        heading = f"{scale.name(self._journal.course, self._header)}, {shared.at_once} at once"
+        heading += f" with {shared.workers} workers" * (shared.workers > 1)
+        todo = len({work.id for run in runs for work in run.team}) + len(without_files)
+        if kept := len(self._journal.ledger.students) - todo:
+            console.print(f"{kept} of {kept + todo} submissions have their grade already", highlight=False)
+        self._board = ProgressTable(console, heading, todo, tests)
+        for grade in without_files:
+            self._show(grade)
+        return [self._measure(shared)] if runs else []
+
+    def _check_programs(self, runs: list[Run]) -> None:
+        """Raise `BadUsage` if this machine lacks a compiler. That must not cost anybody points."""
+        for run in [] if self._plan.cluster else runs:
+            folder = self.folder(run.team[0])
+            if program := missing_program(self._journal.course, folder, run.tests):
+                typo = f" If the name is a mistake, correct it in {folder / FILE}" * (folder / FILE).exists()
+                raise BadUsage(
+                    f"{visible(run.team[0].id)} needs the program {program!r}, which this machine lacks. No test has "
+                    f"run. Install it, and run the same command again.{typo}"
+                )
+
+    def _due(self, stage: Stage) -> list[Run]:
+        """Return the runs of a stage.
+
+        Second chances need a quiet machine, which a cluster is not. They count towards the time limit of the
+        submission, because Gradescope stops autograders that take longer.
+        """
+        runs = to_run(self._desk.ledger, stage)
+        if stage is Stage.UNCLEAR:
+            runs = [run for run in runs if not self._plan.cluster and run.spent < self._plan.seconds]
+        return [run for run in runs if self.folder(run.team[0]).is_dir()]
+
+    def _measure(self, shared: budget.Parallelism) -> Effort:
+        """Run all stages, and record how long they took, even if they are interrupted."""
+        cluster = self._plan.cluster
+        began, clock, used = now(), time.monotonic(), _busy_seconds()
+        try:
+            with self._board.shown():
+                for stage in Stage:
+                    shared = self._run_stage(stage, shared)
+        except OSError as error:
+            if error.errno in space.FULL:  # the next call must not take over results that the full disk has caused
+                for folder in self._open_runs.values():
+                    shutil.rmtree(folder, ignore_errors=True)
+            raise
+        finally:
+            ran = [grade for name, grade in self._done.items() if name in self._began]
+            seconds = time.monotonic() - clock
+            busy = None if cluster else min(1.0, (_busy_seconds() - used) / (seconds * (psutil.cpu_count() or 1)))
+            effort = Effort(
+                began=began,
+                seconds=round(seconds, 3),
+                submissions=len(self._done),
+                at_once=shared.at_once,
+                workers=shared.workers,
+                where=cluster or "this machine",
+                busy=busy,
+                limit=budget.limit(seconds, shared, busy, ran),
+            )
+            self._journal.add(GradingTime(effort, now()))
+        return effort
+
+    def _run_stage(self, stage: Stage, shared: budget.Parallelism) -> budget.Parallelism:
+        """Run one stage. Return how many jobs ran at once, which only a cluster may change."""
+        self._stage, self._runs = stage, {run.team[0].id: run for run in self._due(stage)}
+        at_once, workers = (1, 1) if stage is Stage.UNCLEAR else (shared.at_once, shared.workers)
+        jobs = [(run.team[0], self._job(run, workers)) for run in self._runs.values()]
+        if jobs and stage is Stage.HIDDEN:
+            self._board.say("the public tests are over, now the hidden tests run")
+        if jobs and self._plan.cluster:
+            return cast(budget.Parallelism, _machines().run(self._journal.course, self._plan.cluster, jobs, self))
+        local.run(jobs, at_once, self)
+        return shared
+
+    def _check_space(self) -> None:
+        """Raise `OSError` if the disk is full. A server that cannot write its log may fail a test."""
+        if space.is_full(self._out):
+            raise OSError(errno.ENOSPC, "No space left on device")
+
+    def _why_one_by_one(self) -> str:
+        """Prepare the sandbox. Return why submissions must not run at the same time, or "" if they may."""
+        if self._plan.limits is None or self._plan.cluster:  # trusted, or checked in dask_cluster.py
+            return ""
+        ours = [self._out, *self._hidden, *_installed_solutions(self._journal.course)]
+        secret = [*map(Path.resolve, ours), *self._handed_in()]
+        sandbox = Sandbox.prepare(self._journal.course, self._plan.limits, self._out)
+        sandbox.check_secret(*secret, Path(tempfile.gettempdir()).resolve())  # servers run copies of their code there
+        sandbox.close_files(*secret)
+        self._layers = sandbox.layers
+        if not sandbox.keeps_apart:
+            return COULD_REACH
+        return "" if (sandbox.has_namespaces and sandbox.has("landlock")) or self._plan.at_once else COULD_DISTURB
+
+    def _handed_in(self) -> list[Path]:
+        """Return the folders and archives from which submissions were taken, now or earlier, and the rosters.
+
+        Only a student can have put a link into these paths. It can lead anywhere, so we do not follow it. If we closed
+        its target, such as /tmp, no server could start any more.
+        """
+        return [path for path in self._journal.sources if exists(path) and realpath(path) == str(path)]
+
+    def _job(self, run: Run, workers: int) -> GradingJob:
+        settings = self._header.settings
+        repeat, policy = settings.repeat, settings.policy
+        if run.must_prove and not settings.until_confident and (repeat or 1) < PROOF:  # as often as in `Runner`
+            repeat, policy = PROOF, "all"
+        return GradingJob(
+            id=run.team[0].id,
+            tests=run.tests,
+            workers=workers,
+            limits=self._plan.limits,
+            seconds=self._plan.seconds - run.spent,
+            repeat=repeat,
+            until_confident=settings.until_confident,
+            policy=policy,
+            patience=settings.patience,
+            reference=self._lent(run.team[0]),
+            layers=self._layers,
+        )
+
+    def _lent(self, work: Work) -> str | None:
+        """Return the labs whose reference solutions a submission may use, separated by commas.
+
+        A lab is left out if the submission's own solution of it is graded. In Docker, that could use the copy, too.
+        """
+        graded = {self._journal.course.find_suites(test.suite)[0].package for test in self._header.catalogue}
+        with suppress(BadUsage):  # its grade will show this error
+            graded &= set(packages(self._journal.course, self.folder(work)))
+        labs = lab_names(self._header.settings.reference)
+        return ",".join(lab for lab in labs if self._journal.course.known[lab].package not in graded) or None
+
+    def _earlier_runs(self, name: str, digest: str) -> list[Path]:
+        """Return the folders of the runs since the last results that had the same files and the same tests."""
+        return [
+            self._out / run.run
+            for run in self._journal.begun.get(name, [])
+            if run.run
+            and (run.digest, run.version) == (digest, version(self._journal.course))
+            and run.time >= self._changed
+        ]
+
+    def _show(self, grade: Grade) -> None:
+        self._done[grade.id] = grade
+        self._board.finish(grade)
+
+    # --- called by local.run and dask_cluster.run ---------------------------------------------------------------------
+
+    def folder(self, entry: Work) -> Path:
+        """Return the folder with the files of a submission."""
+        return files_of(entry, self._out)
+
+    def begin(self, entry: Work, job: GradingJob, slot: int) -> Running:
+        """Start a job on this machine. If it was interrupted or has crashed before, it continues where it stopped."""
+        digest = unpacking.digest(self.folder(entry))  # staff may have corrected the files
+        earlier = [] if self._stage is Stage.UNCLEAR else self._earlier_runs(entry.id, digest)
+        run = f"{result_files.RUNS}/{entry.folder}/{self._journal.runs.get(entry.id, 0) + 1}"
+        self._check_space()
+        self.begun(entry, run, digest)
+        self._open_runs[entry.id] = self._out / run
+        return Running(self._journal.course, job, self.folder(entry), self._out / run, earlier)
+
+    def begun(self, entry: Work, run: str, digest: str = "") -> None:
+        """Record that a submission was started."""
+        self._journal.add(GradingStarted(entry.id, digest, run, now(), version(self._journal.course)))
+        self._began[entry.id] = now()
+        self._board.begin(entry, len(self._runs[entry.id].tests))
+
+    def progress(self, entry: Work, attempts: list[Attempt]) -> None:
+        """Receive the results so far."""
+        self._check_space()
+        self._board.progress(entry, attempts)
+        if attempts and self._stage is not Stage.UNCLEAR:
+            self._desk.progress(self._runs[entry.id], attempts)
+
+    def finish(self, entry: Work, came: GradingResult, slot: int) -> bool:
+        """Save the result of a job. Return True to run it again, after the first failure of the harness."""
+        self._check_space()
+        self._open_runs.pop(entry.id, None)
+        if came.outcome == "broken" and entry.id not in self._failed_once:
+            self._failed_once.add(entry.id)
+            return True
+        # A program has megabytes, and a class has hundreds of them.
+        remove_tree(self._out / result_files.RUNS / entry.folder / building.FOLDER)
+        tests, repeated = came.tests, self._stage is Stage.UNCLEAR
+        if repeated and self._hidden:  # the servers of the hidden tests may have left a message for these
+            tests = [
+                test if test.hidden else test.without_details("" if test.status == "passed" else NO_DETAILS)
+                for test in tests
+            ]
+        began, layers = self._began[entry.id], came.missing_layers
+        results = Results(
+            came.outcome, came.note, tests, came.seconds, began, slot, version(self._journal.course), layers, repeated
+        )
+        grades = self._desk.save(Tested([work.id for work in self._runs[entry.id].team], results, now()))
+        if not grades:
+            self._board.interrupt(entry)
+        for grade in grades:
+            self._show(grade)
+        return False
+
+
+def _installed_solutions(course: Course) -> list[Path]:
+    """Return the reference solutions that somebody has installed into this machine's Python with pip."""
+    folders = map(Path, site.getsitepackages([sys.base_prefix]))
+    return [folder / package for folder in folders for package in course.packages if exists(folder / package)]
+
+
+def _machines() -> ModuleType:
+    """Import the module that grades on a cluster. Raises `BadUsage` if Dask is not installed."""
+    try:
+        from labs.grade.running import dask_cluster
+    except ImportError as error:
+        raise BadUsage(f"--cluster needs Dask: pip install 'distributed-systems-labs[cluster]' ({error})") from None
+    return dask_cluster
+
+
+def _busy_seconds() -> float:
+    """Return the busy time of all processors since the machine was started, in seconds."""
+    times = psutil.cpu_times()
+    return float(sum(times[:3]) + sum(getattr(times, name, 0.0) for name in ("irq", "softirq", "steal")))

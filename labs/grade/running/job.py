@@ -1,0 +1,362 @@
+"""Grade one submission: start a `lab test` for it, watch it, and stop it when its time is over.
+
+Each finished test adds a line to `attempts.jsonl`. So if the time runs out, the finished tests still count.
+"""
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections import Counter
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from labs.course import Course
+from labs.course.submission import commands, packages
+from labs.grade.ledger.grades import Outcome, TestGrade, points, test_grades
+from labs.processes import building, files, leftovers, logs, system
+from labs.runner.options import TestOptions
+from labs.sandbox.layers import FOUND, Findings, Layer, Name
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import missing_layers
+from labs.scoring.confidence import Policy
+from labs.scoring.results import ATTEMPTS, Attempt, Failure, Points, by_test, folder_name, read_attempts, remarks
+from labs.support import jsonlines
+from labs.support.usage import BadUsage
+
+GRACE: Final = 10.0
+"""After `lab test` was told to stop, it has this many seconds to clean up."""
+WORDS: Final = 2000
+"""If `lab test` itself fails, this many characters from the end of its output are shown."""
+CONTINUED: Final = "after-crash"
+"""After a crash, the other tests run in a subfolder of the run. It has this name and a number."""
+CRASHED: Final = "the harness crashed during this test. Perhaps the servers made it use too much memory."
+ENDED: Final = "the harness ended during this test, for example because it was killed."
+
+
+class GradingJob(msgspec.Struct):
+    """How to grade one submission. This object may be sent to another machine."""
+
+    id: str
+    tests: list[Attempt]
+    """The tests to run, each with an empty result."""
+    workers: int
+    limits: Limits | None
+    """The limits for its servers in the sandbox. None means that it is trusted, and runs without a sandbox."""
+    seconds: float
+    """The time limit."""
+    repeat: int | None
+    until_confident: bool
+    policy: Policy
+    patience: float
+    reference: str | None = None
+    """The labs whose reference solutions it may use, separated by commas."""
+    layers: list[Layer] | None = None
+    """The layers of the sandbox, tested on this machine before any submission ran. None if they were not tested."""
+
+
+class GradingResult(msgspec.Struct):
+    """The result of a job."""
+
+    outcome: Outcome
+    note: str
+    tests: list[TestGrade]
+    seconds: float
+    missing_layers: list[Name] = []
+    """The protections of the sandbox that the machine does not support."""
+
+    @property
+    def points(self) -> Points:
+        """The points of all its tests."""
+        return points(self.tests)
+
+
+def broken(job: GradingJob, note: str) -> GradingResult:
+    """Return the result of a job that the harness could not run. It does not judge the submission."""
+    return GradingResult("broken", note, test_grades(job.tests, [], {}, note), 0.0)
+
+
+def told(run: Path) -> list[Attempt]:
+    """Return the results of a run so far, or [] if the file is damaged."""
+    try:
+        return read_attempts(run / ATTEMPTS)
+    except (OSError, ValueError):
+        return []
+
+
+def missing_program(course: Course, folder: Path, tests: Iterable[Attempt]) -> str:
+    """Return a compiler or an interpreter that these tests of a submission need and this machine lacks, or ""."""
+    try:
+        offered = commands(course, folder)
+    except BadUsage:  # its grade will show this error
+        return ""
+    needed = {suite.package for name in {test.suite for test in tests} if (suite := course.suite_named(name))}
+    return max((offered[package].missing_program() for package in needed & offered.keys()), default="")
+
+
+def _parts(run: Path) -> list[Path]:
+    """Return the folder of a run, and the folders in which it was continued after crashes."""
+    return [run, *sorted(run.glob(f"{CONTINUED}-*/"))]
+
+
+class Running:
+    """A running job. If there is nothing to run, it is over at once.
+
+    Errors in this class become the result of the job, so that other jobs can continue.
+    """
+
+    def __init__(self, course: Course, job: GradingJob, folder: Path, out: Path, earlier: Iterable[Path] = ()) -> None:
+        """`folder` has the submission's files. `out` is the new folder of the run.
+
+        `earlier` are the folders of earlier runs, oldest first. The tests that have finished there are not repeated.
+        """
+        self._course = course
+        self.job = job
+        self._folder = folder
+        self._out = out
+        self._part = out
+        """The folder of the current `lab test`. It differs from `_out` after a crash."""
+        self._began = time.monotonic()
+        self._process: subprocess.Popen[bytes] | None = None
+        self._told: float | None = None
+        """When the job was told to stop, or None if it was not."""
+        self._refused = ""
+        self._absent: dict[str, str] = {}
+        self._earlier = self._finished_in(earlier)
+        self._failed = ""
+        """Why the job could not be started, or "" if it was started."""
+        try:
+            self._begin()
+        except BadUsage as error:
+            self._refused = self._tidy(str(error))
+        except Exception as error:
+            self._failed = self._tidy(repr(error))
+
+    def _begin(self) -> None:
+        offered = packages(self._course, self._folder)
+        missing = [suite for suite in self._course.suites if suite.package not in offered]
+        self._absent = {suite.name: f"{suite.package} is not in the submission" for suite in missing}
+        if program := missing_program(self._course, self._folder, self.job.tests):
+            self._failed = f"the machine that graded it lacks the program {program!r}"
+        elif self._open_tests():
+            self._start()
+
+    def _open_tests(self) -> list[str]:
+        """Return the ids of the tests that the next `lab test` has to run.
+
+        Essential tests come first, because a timeout before one of them costs up to half of its suite's points.
+        """
+        finished = {attempt.test for attempt in self._earlier}
+        tests = sorted(self.job.tests, key=lambda test: not test.essential)
+        return [test.test for test in tests if test.suite not in self._absent and test.test not in finished]
+
+    @property
+    def _words(self) -> Path:
+        """The file with the output of the current `lab test`."""
+        return self._part.with_suffix(".txt")
+
+    @property
+    def attempts(self) -> list[Attempt]:
+        """The results of the tests that have finished."""
+        return [*self._earlier, *self._whole(told(self._part))]
+
+    @property
+    def seconds(self) -> float:
+        """How long it has been running."""
+        return time.monotonic() - self._began
+
+    def poll(self) -> GradingResult | None:
+        """Return the result if the job is over, or else None. Stop the job if it has reached its time limit."""
+        try:
+            return self._poll()
+        except Exception as error:
+            self.kill()
+            return broken(self.job, self._tidy(repr(error)))
+
+    def _poll(self) -> GradingResult | None:
+        if self._process is None or self._process.poll() is not None:
+            for log in files.find(self._part, "logs/*.log"):
+                logs.shorten(log, 2 * logs.MOST_KEPT)  # after a crash, nobody has shortened it
+            return None if self._continue_after_crash() else self._came()
+        if self._told is None and self.seconds > self.job.seconds:
+            self.stop()
+        elif self._told is not None and time.monotonic() - self._told > GRACE:
+            _kill(self._process)
+        return None
+
+    def wait(self) -> GradingResult:
+        """Wait until the job is over, and return its result."""
+        while (came := self.poll()) is None:
+            time.sleep(0.1)
+        return came
+
+    def stop(self) -> None:
+        """Tell the job to stop. It cleans up first."""
+        if self._told is None and self._process is not None:
+            self._told = time.monotonic()
+            self._process.send_signal(signal.SIGTERM)
+
+    def kill(self) -> None:
+        """Kill the job."""
+        if self._process is not None:
+            _kill(self._process)
+            self._process.wait()
+
+    # --- the process -------------------------------------------------------------------------------------------------
+
+    def _start(self) -> None:
+        self._out.parent.mkdir(parents=True, exist_ok=True)
+        command = [sys.executable, "-P", "-m", "labs.child", str(os.getpid()), *self._words_of(self._open_tests())]
+        environment = dict(os.environ)
+        if self.job.layers is not None:
+            environment[FOUND] = msgspec.json.encode(Findings(self.job.layers, exposed=False)).decode()
+        with self._words.open("wb") as words:
+            self._process = subprocess.Popen(
+                command,
+                stdin=subprocess.DEVNULL,
+                stdout=words,
+                stderr=subprocess.STDOUT,
+                cwd=self._out.parent,
+                env=environment,
+                start_new_session=True,  # Ctrl-C should reach only the grader, which then stops its jobs
+            )
+
+    def _words_of(self, ids: list[str]) -> list[str]:
+        """Return the arguments of `lab test` for this submission."""
+        job = self.job
+        workers = min(job.workers, len(ids) * (job.repeat or 1))
+        options = TestOptions(
+            course=self._course,
+            targets=tuple(str(self._course.locate(each)) for each in ids),
+            repeat=job.repeat,
+            until_confident=job.until_confident,
+            policy=job.policy,
+            workers=workers if workers > 1 else 0,
+            submission=self._folder,
+            out=self._part,
+            builds=self._out.parent / building.FOLDER,
+            patience=job.patience,
+            sandbox=job.limits is not None,
+            limits=None if job.limits is None else str(job.limits),
+            reference=job.reference or "",  # without the option and the sandbox, all labs would be lent
+        )
+        return ["test", *options.words()]
+
+    def _finished_in(self, runs: Iterable[Path]) -> list[Attempt]:
+        """Return the results of the job's tests that have finished in these runs. The first result of a test counts."""
+        open_tests = {test.test for test in self.job.tests}
+        found: list[Attempt] = []
+        for part in (part for run in runs for part in _parts(run)):
+            found += [attempt for attempt in self._whole(told(part)) if attempt.test in open_tests]
+            open_tests -= {attempt.test for attempt in found}
+        return found
+
+    def _whole(self, attempts: Iterable[Attempt]) -> list[Attempt]:
+        """Return the results of the tests that have finished all their repeats.
+
+        Others do not count, because a server could pass once, and then use up the time for the other repeats.
+        """
+        return [each for runs in by_test(attempts) if len(runs) == (self.job.repeat or 1) for each in runs]
+
+    # --- crashes -----------------------------------------------------------------------------------------------------
+
+    def _continue_after_crash(self) -> bool:
+        """If `lab test` has ended during a test, save a result for this test, and start the other tests.
+
+        Servers can cause a crash, by using up the harness's memory. So a crash is an error of the test. If the harness
+        has ended in another way, we do not know whose fault it is, and the test has no verdict. Return whether the job
+        runs again.
+        """
+        unfinished = self._unfinished()
+        if not unfinished:
+            return False
+        has_crashed = self._has_crashed()
+        if self._told is not None and not has_crashed:
+            return False
+        for test in unfinished:
+            failure = Failure(CRASHED if has_crashed else ENDED, seed=0, replay="", folder=str(self._folder_of(test)))
+            result = replace(test, status="inconclusive", runs=1, undecided=1)
+            if has_crashed:
+                result = replace(test, status="error")
+            jsonlines.append(self._part / ATTEMPTS, replace(result, failure=failure))
+        self._earlier = self.attempts
+        self._part = self._out / f"{CONTINUED}-{len(_parts(self._out))}"
+        if self._told is not None or not self._open_tests():
+            return False
+        self._start()
+        return True
+
+    def _unfinished(self) -> list[Attempt]:
+        """Return an empty result for each missing repeat of the tests that have begun."""
+        finished = Counter(attempt.test for attempt in told(self._part))
+        there = {each.with_suffix("") for depth in ("*", "*/*") for each in self._part.glob(depth)}  # repeats: name.2
+        begun = [test for test in self.job.tests if self._folder_of(test) in there]
+        return [test for test in begun for _ in range((self.job.repeat or 1) - finished[test.test])]
+
+    def _folder_of(self, test: Attempt) -> Path:
+        return self._part / folder_name(test.test)
+
+    def _has_crashed(self) -> bool:
+        assert self._process, "a test has begun"
+        return -self._process.returncode in system.CRASHES
+
+    # --- the result --------------------------------------------------------------------------------------------------
+
+    def _came(self) -> GradingResult:
+        attempts = self.attempts
+        outcome, note = self._ending(attempts)
+        otherwise = note if outcome in ("refused", "timed out") else "it did not run"
+        tests = test_grades(self.job.tests, attempts, self._absent, otherwise)
+        for test in tests:
+            test.message = self._tidy(test.message)
+            test.where = self._tidy(test.where)
+            test.logs = {name: self._tidy(log) for name, log in test.logs.items()}
+            test.replay = _replay(test, attempts)
+        if outcome == "graded":
+            absent = dict.fromkeys(self._absent[test.suite] for test in tests if test.suite in self._absent)
+            note = "; ".join([*absent, *remarks(attempts)])
+        return GradingResult(outcome, note, tests, round(self.seconds, 3), missing_layers(self._out))
+
+    def _ending(self, attempts: list[Attempt]) -> tuple[Outcome, str]:
+        if self._refused:
+            return "refused", self._refused
+        if self._failed:
+            return "broken", self._failed
+        ran = len({attempt.test for attempt in attempts})
+        wanted = sum(test.suite not in self._absent for test in self.job.tests)
+        if ran == wanted:
+            return "graded", ""
+        if self._told is not None:
+            return "timed out", f"timed out after {self.job.seconds:g} s; {ran} of {wanted} tests had run"
+        assert self._process, "with tests to run there is a process"
+        said = self._tidy(self._words.read_text(errors="replace")).strip()
+        status = self._process.returncode
+        return "broken", f"lab test ended with status {status} after {ran} of {wanted} tests: …{said[-WORDS:]}"
+
+    def _tidy(self, words: str) -> str:
+        """Make paths relative to the submission or its run, so that no folders of this machine are shown."""
+        for folder in map(str, (self._folder, self._out)):
+            words = words.replace(f"{folder}{os.sep}", "").replace(folder, "the submission")
+        return words
+
+
+def _kill(harness: "subprocess.Popen[bytes]") -> None:
+    """Kill a `lab test` and its servers. We cannot leave them to their keeper, because they may be blocking it."""
+    if harness.poll() is None:
+        leftovers.kill_servers(harness.pid)
+        harness.kill()
+
+
+def _replay(test: TestGrade, attempts: list[Attempt]) -> str:
+    """Return the command that repeats the test in the student's own repository, where the code is in `mine`."""
+    failures = (each.failure for each in attempts if (each.test, each.status) == (test.id, test.status))
+    failure = next(filter(None, failures), None)
+    if failure is None or not failure.replay or test.hidden:
+        return ""
+    name = test.id.rpartition("::")[2]
+    return f"./lab test {test.suite} -k {name} --world process --seed {failure.seed} --submission mine"

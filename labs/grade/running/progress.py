@@ -1,0 +1,152 @@
+"""Show the progress of grading: a live table in a terminal, or else plain lines."""
+
+import time
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Final
+
+from rich.console import Console, Group, RenderableType
+from rich.live import Live
+from rich.progress_bar import ProgressBar
+from rich.table import Table
+from rich.text import Text
+
+from labs.grade.ledger.facts import Work
+from labs.grade.ledger.grades import Grade
+from labs.scoring.results import Attempt
+
+LATEST: Final = 6
+"""The number of finished submissions in the live table. It shows the latest ones."""
+ENOUGH: Final = 0.05
+"""The remaining time is estimated only after this share of all tests has finished."""
+LINE_EVERY: Final = 15.0
+"""Without a terminal, a line shows the progress after this many seconds."""
+COLOURS: Final = {"graded": "", "timed out": "yellow", "refused": "red", "missing": "dim", "broken": "red"}
+
+
+@dataclass(slots=True)
+class _Row:
+    """A submission that is being graded."""
+
+    tests: int
+    since: float
+    attempts: list[Attempt] = field(default_factory=list)
+
+
+class ProgressTable:
+    """Shows the progress of grading."""
+
+    def __init__(self, console: Console, heading: str, todo: int, tests: dict[str, int]) -> None:
+        """`todo` is the number of students. `tests` has the number of tests of each submission that runs."""
+        self._console = console
+        self._heading = heading
+        self._todo = todo
+        self._tests = tests
+        self._total = max(sum(tests.values()), 1)
+        self._running: dict[str, _Row] = {}
+        self._interrupted: dict[str, int] = {}
+        """The number of finished tests of each submission that waits for its remaining tests."""
+        self._done: dict[str, Grade] = {}
+        self._began = self._printed = time.monotonic()
+
+    @contextmanager
+    def shown(self) -> Iterator[None]:
+        """Show the live table, if there is a terminal, until the context ends."""
+        if not self._console.is_terminal:
+            self._print_head()
+            yield
+            return
+        with Live(get_renderable=self._now, console=self._console, transient=True, refresh_per_second=4):
+            yield
+
+    def begin(self, entry: Work, tests: int) -> None:
+        """Record that a submission was started."""
+        self._running[entry.id] = _Row(tests, time.monotonic())
+
+    def progress(self, entry: Work, attempts: list[Attempt]) -> None:
+        """Save the results of a submission so far."""
+        if entry.id in self._running:
+            self._running[entry.id].attempts = attempts
+        if not self._console.is_terminal and time.monotonic() - self._printed >= LINE_EVERY:
+            self._print_head()
+
+    def interrupt(self, entry: Work) -> None:
+        """Record that some tests of a submission are finished, and that the others run later."""
+        self._interrupted[entry.id] = self._running.pop(entry.id).tests
+
+    def say(self, what: str) -> None:
+        """Print a line above the table."""
+        self._console.print(what, markup=False, highlight=False, soft_wrap=True)
+
+    def finish(self, grade: Grade) -> None:
+        """Record that a submission is finished."""
+        self._running.pop(grade.id, None)
+        self._done[grade.id] = grade
+        if not self._console.is_terminal:
+            self._console.print(_line(grade), soft_wrap=True)
+
+    def _print_head(self) -> None:
+        self._printed = time.monotonic()
+        self._console.print(self._head(), soft_wrap=True)
+
+    def _head(self) -> Text:
+        elapsed = time.monotonic() - self._began
+        done = len(self._done)
+        share = self._finished() / self._total
+        left = elapsed / share - elapsed if share > ENOUGH else 0.0
+        return Text.assemble(
+            (self._heading, "bold"),
+            f"  {done} of {self._todo} submissions, {share:.0%} of the tests  {_clock(elapsed)}",
+            f", about {_clock(left)} to go" if left else "",
+        )
+
+    def _now(self) -> RenderableType:
+        bar = Table.grid()  # without the table, no line break would follow the progress bar
+        bar.add_row(ProgressBar(total=self._total, completed=self._finished(), width=60))
+        table = Table("Submission", "Tests", "", "Points so far", "Seconds", box=None, padding=(0, 2, 0, 0))
+        for name, row in self._running.items():
+            table.add_row(*_running(name, row))
+        lines = [_line(grade) for grade in [*self._done.values()][-LATEST:]]
+        for line in lines:
+            line.no_wrap, line.overflow = True, "ellipsis"
+        return Group(self._head(), bar, table, *lines)
+
+    def _finished(self) -> float:
+        begun = Counter(self._interrupted)
+        begun.update({name: len({each.test for each in row.attempts}) for name, row in self._running.items()})
+        return sum(tests if name in self._done else begun[name] for name, tests in self._tests.items())
+
+
+def _running(name: str, row: _Row) -> Iterator[RenderableType]:
+    ran = len({attempt.test for attempt in row.attempts})
+    failed = len({attempt.test for attempt in row.attempts if attempt.status in ("failed", "error")})
+    yield Text(name)
+    yield f"{ran} of {row.tests}"
+    yield Text(f"{failed} failed" if failed else "", "red")
+    yield f"{sum(attempt.points for attempt in row.attempts if attempt.status == 'passed'):g}"
+    yield f"{time.monotonic() - row.since:.0f}"
+
+
+def _line(grade: Grade) -> Text:
+    """Describe the result of a submission in one line."""
+    failed = grade.count("failed", "error")
+    return Text.assemble(
+        (f"{grade.points:>6g}", "bold"),
+        f" of {grade.max_points}  {_plain(grade.id)}",
+        f" ({_plain(grade.name)})" if grade.name != grade.id else "",
+        (f"  {failed} of {len(grade.tests)} tests failed" if failed else "", "red"),
+        (f"  {len(grade.unclear)} inconclusive" if grade.unclear else "", "yellow"),
+        (f"  {_plain(grade.remarks)}" if grade.remarks else "", COLOURS[grade.outcome]),
+        f"  {grade.seconds:.0f} s" if grade.seconds >= 0.5 else "",
+    )
+
+
+def _plain(words: str) -> str:
+    """Remove line breaks and control characters, because the text comes from a submission."""
+    return "".join(each if each.isprintable() else " " for each in words)
+
+
+def _clock(seconds: float) -> str:
+    return f"{seconds // 60:.0f}:{seconds % 60:02.0f}"

@@ -1,0 +1,222 @@
+"""Copy submissions into an output folder, and decide which work each student has from now on."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from os.path import abspath, lexists
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from labs.archives import unpacking
+from labs.archives.apart import SubmissionRefused, apart
+from labs.course import Course
+from labs.course.submission import packages
+from labs.grade.intake.entry import StudentEntry
+from labs.grade.ledger.facts import Work
+from labs.grade.ledger.grades import joined
+from labs.grade.ledger.rules import Ledger
+from labs.grade.output import result_files
+from labs.support.text import readable, shown_part
+from labs.support.usage import BadUsage
+
+Works = Mapping[str, Work]
+"""The work of each student, by id."""
+Teams = Mapping[str, str]
+"""The team of each student in today's class list, or ""."""
+
+
+@dataclass(slots=True)
+class Submission:
+    """A submission that has no files, or whose files are in the output folder."""
+
+    entry: StudentEntry
+    digest: str = ""
+    """The hash of its files, or "" if there are none."""
+    refused: str = ""
+    """Why it cannot be graded, or "" if it can."""
+    remark: str = ""
+    """The files that were left out of it, in words."""
+    packages: tuple[str, ...] = ()
+    """The packages of its labs."""
+
+    @property
+    def work(self) -> Work:
+        """What the journal records about it."""
+        entry = self.entry
+        source, remark = readable(str(entry.source or "")), joined(entry.remark, self.remark)
+        labels = entry.late, entry.team, entry.unmatched
+        return Work(
+            entry.id, entry.name, entry.folder, source, self.digest, joined(self.refused), remark, *labels, by=entry.by
+        )
+
+
+def files_of(work: StudentEntry | Work, out: Path) -> Path:
+    """Return the folder of a submission's files in an output folder."""
+    return out.absolute() / result_files.SUBMISSIONS / work.folder
+
+
+def take_in(
+    course: Course, entry: StudentEntry, out: Path, ledger: Ledger | None = None, teams: Teams | None = None
+) -> Submission:
+    """Copy or unpack a submission into the output folder.
+
+    The copy there stays if the ledger knows this work already, because staff may have corrected the copy. It also stays
+    if it is of later work, or if the new work cannot be used.
+    """
+    if entry.source is None or entry.refused:
+        return Submission(entry, refused=entry.refused)
+    kept = files_of(entry, out)
+    scratch = kept.with_name(f".{entry.folder}.new")
+    unpacking.discard(scratch)
+    try:
+        submission = _unpack(course, entry, scratch / "files")
+        work, known = submission.work, ledger.students.get(entry.id) if ledger else None
+        stays = known is not None and kept.is_dir() and (work.digest == known.work.digest or _spoils(work, known.work))
+        if not stays and not (ledger and later_work(work, ledger, teams or {})):
+            unpacking.discard(kept)
+            if submission.digest:
+                (scratch / "files").rename(kept)
+    finally:
+        unpacking.discard(scratch)
+    return submission
+
+
+def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
+    assert entry.source
+    try:
+        remark = apart(unpacking.take, course, entry.source, folder, entry.only, entry.trusted)
+        submission = Submission(entry, unpacking.digest(folder), remark=remark)
+    except SubmissionRefused as error:
+        files = ", ".join(shown_part(part.rstrip("/")) for part in entry.only[: unpacking.MOST_SHOWN])
+        several = f" ({len(entry.only)} files have the name of this student: {files})" * (len(entry.only) > 1)
+        return Submission(entry, refused=f"{error}{several}")
+    with suppress(BadUsage):  # its grade will show this error
+        submission.packages = tuple(packages(course, folder))
+    return submission
+
+
+# --- which work counts -----------------------------------------------------------------------------------------------
+
+
+def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: bool = True) -> dict[str, Work]:
+    """Return the work of the students in `found`, given what the folder knows from earlier calls.
+
+    A call may name only some of the submissions, such as the late ones. So nobody loses work by being absent from it.
+    And it may name them a second time. So work that has not changed does not replace later work from another place.
+    `has_labels` is false if the names and teams of the folder come from a class list that this call could not use.
+    """
+    teams = {name: work.team for name, work in found.items()} if has_labels else {}
+    works, known = {}, ledger.works
+    for name, new in found.items():
+        old = known.get(name)
+        if old and _is_absent(new) and not _is_absent(old) and sources:
+            is_gone = _is_reassigned(old, found, known, sources)
+            works[name] = _without(new, ledger) if is_gone else _kept(old, new, known, teams)
+        elif later := later_work(new, ledger, teams):
+            works[name] = _kept(_handed_to(new, later), new, known, teams) if has_labels else later
+        elif old and _spoils(new, old):
+            doubt = f"the later work in {new.source} cannot be used: {new.refused}. Staff can mend or remove it"
+            works[name] = replace(old, doubt=doubt)
+        elif old and not has_labels:
+            works[name] = old if old.digest and old.digest == new.digest else replace(new, name=old.name)
+        else:
+            works[name] = new
+    return {name: _with_team(work, works, known) if work.team else work for name, work in works.items()}
+
+
+def later_work(work: Work, ledger: Ledger, teams: Teams) -> Work | None:
+    """If this work is unchanged, and the student or the team has replaced it by other work, return that."""
+    team = [each for each in ledger.students.values() if each.work.team == work.team] if work.team else []
+    for student in filter(None, (ledger.students.get(work.id), *team)):
+        now, earlier = student.work, student.replaced.get(work.source)
+        is_unchanged = earlier is not None and now.content != earlier.content == work.content
+        if is_unchanged and not (
+            now.is_missing or now.unmatched or _is_parted(_handed_to(work, now), ledger.works, teams)
+        ):
+            return now
+    return None
+
+
+def _is_absent(work: Work) -> bool:
+    """Whether a student has no work. In a team whose name may be misspelt, such a student is also unmatched."""
+    return work.is_missing or (work.unmatched and bool(work.team) and not work.digest)
+
+
+def _spoils(new: Work, old: Work) -> bool:
+    """Whether work that cannot be used would replace good work from another place."""
+    return bool(old.digest and new.refused and new.source) and not new.unmatched and new.source != old.source
+
+
+def _were_team(one: Work, other: Work) -> bool:
+    return bool(one.team) and one.team == other.team
+
+
+def _is_parted(work: Work, known: Works, teams: Teams) -> bool:
+    """Whether a student has this work from a partner who is no longer in the same team, or may have."""
+    if not work.team or work.by == work.id or work.id not in teams:
+        return False
+    givers = [work.by] if work.by else [name for name, other in known.items() if _were_team(work, other)]
+    team = teams[work.id]
+    return any(name != work.id and (not team or teams.get(name, team) != team) for name in givers)
+
+
+def _is_reassigned(old: Work, found: Works, known: Works, sources: Sequence[Path]) -> bool:
+    """Whether staff have cleared up the work of a student, or given it to somebody else."""
+    if not is_from(old, sources):
+        return False
+    others = ((new, known.get(new.id)) for new in found.values() if new.digest and new.digest == old.digest)
+    return old.unmatched or any(had is None or had.digest != new.digest or _were_team(old, had) for new, had in others)
+
+
+def _without(new: Work, ledger: Ledger) -> Work:
+    """Return the work of a student who has lost the newest one. Earlier work must be named again, to get its files."""
+    for earlier in reversed([*ledger.students[new.id].replaced.values()]):
+        if earlier.digest and (not earlier.team or earlier.by in ("", new.id)):
+            why = f"the earlier work in {earlier.source} may count. Staff can grade it again"
+            return replace(new, source=earlier.source, refused=why, unmatched=True, team="")
+    return new
+
+
+def _kept(old: Work, new: Work, known: Works, teams: Teams) -> Work:
+    """Return earlier work that stays, with today's name and team."""
+    if old.unmatched:
+        return old
+    if _is_parted(old, known, teams):
+        doubt = (
+            f"this work in {old.source} was graded for team {old.team}, which has changed since. Staff can run "
+            "lab grade again for each folder of submissions, beginning with the earliest"
+        )
+        return replace(old, doubt=doubt)
+    by = old.by if old.team else old.id
+    return replace(old, name=old.name if new.name == new.id else new.name, team=new.team, doubt="", by=by)
+
+
+def _with_team(work: Work, everybody: Works, known: Works) -> Work:
+    """Give a student without work that of the team, which may be from an earlier call. A team has only one work."""
+    partners = [each for each in everybody.values() if _were_team(work, each) and not (_is_absent(each) or each.doubt)]
+    if len({each.content for each in partners}) <= 1:
+        return _handed_to(work, partners[0]) if partners and _is_absent(work) else work
+    why = f"team {work.team} has several submissions. Staff can grade the one that counts again"
+    if _is_absent(work):
+        return replace(work, refused=why, unmatched=True, team="")
+    if any(each.id in known and known[each.id].team for each in partners):
+        return replace(work, doubt=work.doubt or why)
+    return replace(work, team="")  # each of them was graded alone
+
+
+def _handed_to(student: Work, work: Work) -> Work:
+    return replace(work, id=student.id, name=student.name, folder=student.folder)
+
+
+def withdrawn(found: Works, known: Works, sources: Sequence[Path]) -> Iterator[Work]:
+    """Yield the unmatched work that staff have since renamed, removed, or added to the class list."""
+    for old in known.values():
+        if old.unmatched and old.id not in found and (is_from(old, sources) or not lexists(old.source)):
+            yield old
+
+
+def is_from(work: Work, sources: Sequence[Path]) -> bool:
+    """Whether this work was found in one of these folders or archives."""
+    source = Path(readable(abspath(work.source)))
+    return bool(work.source) and any(source.is_relative_to(readable(abspath(each))) for each in sources)

@@ -1,0 +1,9 @@
+"""Check histories that are saved in files.
+
+* `judging`: The commands `lab linearizable` and `lab recheck`.
+* `reading`: Reads a file in any known format into a `recording`.
+* `json_history`: Our own format. `extras` decides about fields that it does not have.
+* `jepsen`: The formats of other tools, with `edn` and `jepsen_log`.
+* `initial`: Keys that do not start empty.
+* `file_result`: Puts a result into words, and `picture` draws it.
+"""

@@ -1,0 +1,46 @@
+"""Find the events of the clients in jepsen.log or history.txt.
+
+A log has many other messages, which are skipped. But a missing event can reverse the verdict. So any text that looks
+like an event must be read as one, or the log is refused.
+"""
+
+import re
+from collections.abc import Iterator
+from typing import Any, Final
+
+from labs.linearizability.files import edn
+from labs.linearizability.files.recording import BadLine
+
+LOGGED: Final = re.compile(r"(?:^|jepsen\.(?:util|print)[\s:-]+)(\d+)\s+(:.*)")
+LIKE_AN_EVENT: Final = re.compile(
+    r"(?:\d\s+|(?<!nemesis)\t):(?:invoke|ok|fail|info)\s+:"
+    r"|(?:^|\d)\W*(?:invoke|ok|fail|info)[\s,]+:(?:read|write|cas|txn|get|put|append|delete)\b"  # a damaged one
+    r"|^\{.*:type :invoke"
+)
+INVISIBLE: Final = re.compile(r"\x1b\[[\d;]*m|[\0\u200b\ufeff]")
+"""Colours, and what remains of UTF-16 in a file that is read as UTF-8."""
+SURPLUS: Final = "the text after a value"
+
+
+def entries(text: str) -> Iterator[tuple[int, Any]]:
+    """Yield the events with their lines. Raises `BadLine`."""
+    known: dict[str, dict[str, Any]] = {}  # a log of a register has only a few different events
+    for number, line in enumerate(text.split("\n"), 1):
+        match = LOGGED.search(line)
+        if len(LIKE_AN_EVENT.findall(INVISIBLE.sub("", line))) > bool(match):
+            if match:
+                raise BadLine(f"line {number} has several events. Put each event on a line of its own")
+            reason = "but is damaged, or not from jepsen.util"
+            raise BadLine(f"line {number} looks like an event, {reason}. Check history.edn instead")
+        if match:
+            if match[2] not in known:
+                known[match[2]] = _fields(match[2], number)
+            yield number, {":process": match[1], **known[match[2]]}
+
+
+def _fields(text: str, line: int) -> dict[str, Any]:
+    reader = edn.Reader(text, line)
+    fields = {name: reader.value() for name in (":type", ":f", ":value")}
+    if fields[":type"] in (":invoke", ":ok") and reader.has_more():  # after the other types, Jepsen prints the error
+        fields[SURPLUS] = True
+    return fields

@@ -1,0 +1,270 @@
+"""Read histories in our own format: one JSON object for each operation, on a line of its own or in an array.
+
+    {"client": "ck-1", "op": "append", "key": "k", "value": "x", "call": 0.12, "return": 0.34}
+    {"client": "ck-2", "op": "get", "key": "k", "result": "x", "call": 0.40, "return": 0.41}
+    {"client": "ck-1", "op": "cas", "key": "k", "value": ["x", "z"], "result": true, "call": 0.50, "return": 0.52}
+
+Times are numbers in any unit, all from the same clock. If the outcome of an operation is unknown, `return` is null or
+absent. A cas (compare-and-swap) has two values: it writes the second one if the key holds the first. The result of a
+cas is true if it has written, and false if not. Any other write with the result false had no effect.
+
+If the objects are events of Jepsen instead, `jepsen` reads them.
+"""
+
+import codecs
+from collections.abc import Mapping
+from typing import Any, Final
+
+import msgspec
+
+from labs.linearizability.files import extras, jepsen
+from labs.linearizability.files.recording import DEEPEST, TOO_DEEP, BadLine, Recording
+from labs.linearizability.keys.epochs import end
+from labs.linearizability.values import encoded
+from labs.traces.history import Operation, OperationKind
+
+KINDS: Final = ("get", "put", "append", "delete", "cas", "txn", "swap")
+SHORTEST: Final = 60
+"""An operation has at least about this many bytes."""
+TO_SHOW: Final = 60
+"""Longer values are cut after this many characters in an error message."""
+
+
+class _Line(Operation, kw_only=True, gc=False, forbid_unknown_fields=True, rename={"return_": "return"}):
+    """An operation in the usual form. `read_lines` handles all other lines."""
+
+    client: str | int  # type: ignore[assignment]  # `read_usual` makes a string of a number
+    call: int | float  # as a float, a large whole number would lose digits
+    return_: int | float | None = None
+
+
+def read_usual(data: bytes) -> Recording | None:
+    """Quickly read a history as the harness writes it. Return None if any line needs a closer look."""
+    _reserve(data, 400)
+    try:
+        operations: list[_Line] = msgspec.json.Decoder(_Line).decode_lines(data)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return None
+    if not data.count(b"\n") - data.endswith(b"\n") == data.count(b"}\n{") == len(operations) - 1:
+        return None  # some lines are blank, or do not contain exactly one operation
+    for each in operations:
+        if each.op == "get":
+            is_usual = (each.result is None) == (each.return_ is None)
+        else:
+            is_usual = each.op in ("put", "append") and each.value is not None and each.result is None
+        if not is_usual or each.expected is not None or each.reads or each.writes:
+            return None
+        if each.return_ is not None and each.return_ < each.call:
+            return None
+        if each.client.__class__ is int:
+            each.client = str(each.client)
+    return Recording(list(operations), list(range(1, len(operations) + 1)), text=data)
+
+
+def read_lines(data: bytes) -> Recording:
+    """Read one operation from each line. Raises `BadLine`."""
+    _reserve(data, 900)
+    records: list[tuple[int, Any]] = []
+    bad: list[tuple[int, str]] = []
+    for number, line in enumerate(data.split(b"\n"), 1):
+        try:
+            if line.strip():
+                records.append((number, _decoded(line)))
+        except (msgspec.DecodeError, UnicodeDecodeError) as error:
+            bad.append((number, f"line {number} {_not_json(line, error)}"))
+        except RecursionError:
+            bad.append((number, f"line {number} {TOO_DEEP}"))
+    return _recording(records, bad)
+
+
+def read_array(data: bytes) -> Recording:
+    """Read an array of operations. Raises `BadLine`."""
+    _reserve(data, 900)
+    records: list[tuple[int, Any]] = []
+    line, start = 1, 0
+    try:
+        items = msgspec.json.decode(data, type=list[msgspec.Raw])
+        counted = 0
+        for item in map(bytes, items):
+            place = data.index(item, start)
+            line += data.count(b"\n", counted, place)
+            counted, start = place, place + len(item)
+            records.append((line, _decoded(item)))
+    except UnicodeDecodeError:
+        raise BadLine(f"line {line} is not UTF-8") from None
+    except msgspec.DecodeError as error:
+        raise BadLine(f"the array cannot be read as JSON: {error}") from None
+    except RecursionError:
+        raise BadLine(f"the array {TOO_DEEP}") from None
+    return _recording(records, [])
+
+
+def _reserve(data: bytes, for_each_object: int) -> None:
+    """Raise `MemoryError` unless there is room for the decoded data. Without room, msgspec may crash the process."""
+    objects = min(data.count(b"{"), len(data) // SHORTEST)  # strings may have braces, too
+    bytes(len(data) + for_each_object * objects)  # this only asks for the memory, and does not touch it
+
+
+def _decoded(text: bytes) -> Any:
+    """Decode JSON. Raises `RecursionError` if it is nested too deeply."""
+    value = msgspec.json.decode(text)
+    level = [value] if text.count(b"[") + text.count(b"{") > DEEPEST else []
+    for _ in range(DEEPEST + 1):
+        if not (level := [each for each in level if isinstance(each, list | dict)]):
+            return value
+        level = [inner for each in level for inner in (each.values() if isinstance(each, dict) else each)]
+    raise RecursionError
+
+
+def _recording(records: list[tuple[int, Any]], bad: list[tuple[int, str]]) -> Recording:
+    """Convert decoded lines to operations. `bad` has the errors of the lines that could not be decoded."""
+    if records and jepsen.is_json_event(records[0][1]):
+        _refuse(bad)
+        return jepsen.read((number, jepsen.from_json(fields)) for number, fields in records)
+    found = Recording()
+    not_times = extras.beside_return(fields for _, fields in records)
+    for number, fields in records:
+        try:
+            operation = _operation(fields)
+            found.ignored.update(extras.ignored(fields, not_times))
+        except ValueError as error:
+            bad.append((number, f"line {number}: {error}"))
+        else:
+            found.add(operation, number, fields)
+    _refuse(bad)
+    _check_false_reads(found)
+    return found
+
+
+def _refuse(bad: list[tuple[int, str]]) -> None:
+    if bad:
+        raise BadLine(min(bad)[1] + f" ({len(bad):,} lines are bad)" * (len(bad) > 1))
+
+
+def _check_false_reads(found: Recording) -> None:
+    """Refuse a get with the result false, unless false is written somewhere. It probably means that the get failed."""
+    false = encoded(False)
+    line = next((line for line, each in zip(found.lines, found.operations, strict=True) if each.result == false), None)
+    if line and not any(false in (each.value, *(each.writes or {}).values()) for each in found.operations):
+        raise BadLine(f'line {line}: the get gave false, which nobody wrote. If it failed, write "return": null')
+
+
+def _not_json(line: bytes, error: Exception) -> str:
+    if line.startswith((codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return "begins with a byte order mark, which belongs only at the start of a file"
+    return f"cannot be read as JSON: {error}"
+
+
+def _operation(fields: object) -> Operation | None:
+    """Convert decoded JSON to an operation, or to None if it failed. Raises `ValueError`."""
+    if not isinstance(fields, dict):
+        raise ValueError(f"expected an object with client, op, key, value, result, call, return; got {_json(fields)}")
+    op = _field(fields, "op")
+    if op not in KINDS:
+        raise ValueError(f'expected "op" to be {", ".join(KINDS[:-1])} or {KINDS[-1]}, got {_json(op)}')
+    client = fields.get("client")
+    client = str(client) if type(client) is int else _field(fields, "client", "a string or a whole number")
+    kind: OperationKind = "put" if op == "delete" else op  # type: ignore[assignment]  # one of KINDS
+    operation = Operation(client, kind, "" if op == "txn" else _key(fields, "key"), call=_time(fields, "call"))
+    if fields.get("return") is not None:
+        operation.return_ = _time(fields, "return")
+    if end(operation) < operation.call:
+        raise ValueError(f'"return" {operation.return_} is before "call" {operation.call}')
+    _set_arguments(operation, fields)
+    result = fields.get("result")
+    if operation.return_ is None:
+        return operation
+    if op == "get":
+        operation.result = _result_of_get(fields)
+    elif op == "cas":
+        operation.result = "yes" if _result_of_cas(fields) else "no"
+    elif result is False:
+        return None
+    elif not extras.is_success(result):
+        raise ValueError(f'unknown "result" {_json(result)} of a write. {extras.HOW_TO_FAIL}')
+    return operation
+
+
+def _set_arguments(operation: Operation, fields: Mapping[str, Any]) -> None:
+    match fields["op"]:
+        case "put":
+            if "value" not in fields:
+                raise ValueError('the put has no "value"')
+            operation.value = encoded(fields["value"])
+        case "delete":
+            if fields.get("value") not in (None, ""):
+                raise ValueError('a delete has no "value". To delete only a certain value, use a cas that writes null')
+            operation.value = ""
+        case "append":
+            operation.value = _field(fields, "value")
+        case "cas":
+            operation.expected, operation.value = _pair(fields)
+        case "swap":
+            operation.value = _key(fields, "value")
+        case "txn":
+            reads, writes = _values(fields, "reads"), _values(fields, "writes")
+            if not (reads or writes) and (fields.get("key") != "" or fields.get("value") is not None):
+                raise ValueError('a txn needs "reads" or "writes", such as {"x": "1", "y": "2"}')
+            operation.key = next(iter(reads or writes), "")
+            operation.reads = {key: None if operation.return_ is None else reads[key] for key in reads} or None
+            operation.writes = writes or None
+
+
+def _key(fields: Mapping[str, Any], name: str) -> str:
+    key = fields.get(name)
+    return encoded(key if type(key) is int else _field(fields, name, "a string or a whole number"))
+
+
+def _values(fields: Mapping[str, Any], name: str) -> dict[str, str]:
+    found = fields.get(name) or {}
+    if not isinstance(found, dict):
+        raise ValueError(f'expected "{name}" to be an object with keys and their values, got {_json(found)}')
+    return {encoded(key): encoded(value) for key, value in found.items()}
+
+
+def _field(fields: Mapping[str, Any], name: str, what: str = "a string") -> str:
+    value = fields.get(name)
+    if not isinstance(value, str):
+        raise ValueError(f'expected "{name}" to be {what}, got {_json(value) if name in fields else "nothing"}')
+    return value
+
+
+def _time(fields: Mapping[str, Any], name: str) -> float:
+    value = fields.get(name)
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        raise ValueError(f'expected "{name}" to be a number, got {_json(value) if name in fields else "nothing"}')
+    return value
+
+
+def _pair(fields: Mapping[str, Any]) -> tuple[str, str]:
+    match fields.get("value"):
+        case [expected, new]:
+            return encoded(expected), encoded(new)
+        case value:
+            raise ValueError(
+                'expected the "value" of a cas to be two values, ["what it expects", "what it writes then"],'
+                f" got {_json(value)}"
+            )
+
+
+def _result_of_cas(fields: Mapping[str, Any]) -> bool:
+    result = fields.get("result")
+    if not isinstance(result, bool):
+        raise ValueError(
+            'expected the "result" of a cas to be true if it found what it expected, else false; got'
+            f' {_json(result)} (if its outcome is unknown, leave "return" out)'
+        )
+    return result
+
+
+def _result_of_get(fields: Mapping[str, Any]) -> str:
+    if "result" not in fields or (fields["result"] is None and fields.get("value") not in (None, "")):
+        raise ValueError(
+            'a get that returned needs its value in "result" (null for none). If it failed, write "return": null'
+        )
+    return encoded(fields["result"])
+
+
+def _json(value: object) -> str:
+    text = msgspec.json.encode(value).decode()
+    return text if len(text) <= TO_SHOW else text[:TO_SHOW] + "…"

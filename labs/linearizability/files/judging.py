@@ -1,0 +1,239 @@
+"""`lab linearizable FILE` and `lab recheck RUN`: check histories that were saved."""
+
+import contextlib
+import math
+import sys
+import threading
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+
+from labs.course import Course
+from labs.linearizability import Verdict, check, check_lazily, legal_prefix
+from labs.linearizability.files import initial
+from labs.linearizability.files.file_result import VERSION, FileResult, facts
+from labs.linearizability.files.reading import load
+from labs.linearizability.files.recording import LARGEST, BadLine, Recording
+from labs.linearizability.values import bare
+from labs.support.garbage import no_collection
+from labs.support.paths import short
+from labs.support.text import counted, visible
+from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
+from labs.traces import saved_calls
+from labs.traces.history import Operation
+
+LONG: Final = 10.0
+"""Seconds after which the user is told why a search takes long."""
+PATIENCE: Final = (
+    "still checking. If the same value was written more than once, or there is a cas, there may be very many orders to"
+    " try. Press Ctrl-C to stop, or use --steps N to give up after N steps"
+)
+EXPLAINING: Final = "still looking for an explanation. Press Ctrl-C to stop, or use --verdict-only"
+HISTORY: Final = "history.jsonl"
+"""The name of a saved history, in the folder of its test or seed."""
+
+
+@dataclass(frozen=True, slots=True)
+class Options:
+    """The options of `lab linearizable`."""
+
+    json: bool = False
+    html: Path | None = None
+    steps: int | None = None
+    initial: str | None = None
+    verdict_only: bool = False
+
+
+def judge_files(files: Sequence[Path], options: Options) -> int:
+    """Check histories and print the results. Return the exit status. Raises `BadUsage`."""
+    _check_options(files, options)
+    verdicts: list[Verdict] = []
+    models: set[str] = set()
+    reports: list[dict[str, Any]] = []
+    unreadable: dict[str, str] = {}
+    for file in files:
+        try:
+            result = _within_memory(file, options)
+        except BadUsage as error:
+            if len(files) == 1:
+                raise
+            unreadable[visible(str(file))] = visible(str(error))
+            say(visible(str(error)))
+        else:
+            verdicts.append(result.verdict)
+            models.add(result.model)
+            reports += [result.as_json()] if options.json else []
+            del result  # the next file may need its memory
+    if options.json:
+        several = {"version": VERSION, "histories": reports, "unreadable": unreadable}
+        _print_json(reports[0] if len(files) == 1 else several)
+    elif len(files) > 1:
+        print(_summary(verdicts, " or ".join(sorted(models)) or "linearizable"), flush=True)
+    if unreadable:
+        raise BadUsage(f"{len(unreadable):,} of {len(files):,} files could not be read")
+    return _status(verdicts)
+
+
+def _check_options(files: Sequence[Path], options: Options) -> None:
+    if options.html is None:
+        return
+    if options.verdict_only:
+        raise BadUsage("--html draws the explanation. Leave out --verdict-only")
+    if len(files) > 1:
+        raise BadUsage("--html draws one history. Name only one file")
+    if options.html.resolve() == files[0].resolve():
+        raise BadUsage(f"--html {options.html} would overwrite the history itself. Choose another file")
+
+
+def _within_memory(file: Path, options: Options) -> FileResult:
+    """Like `_judge_file`, but raise `BadUsage` if the memory is not enough."""
+    with contextlib.suppress(MemoryError), no_collection():
+        return _judge_file(file, options)
+    # Only now is the memory free again: the exception kept all variables of the check alive.
+    advice = "Split the history by key, limit the search with --steps N, or allow more memory"
+    raise BadUsage(f"{file}: out of memory. {advice}")
+
+
+def _judge_file(file: Path, options: Options) -> FileResult:
+    """Check one history. Print the result, unless it is wanted as JSON."""
+
+    def tell(lines: Iterable[str]) -> None:
+        for line in () if options.json else lines:
+            print(visible(bare(line)), flush=True)
+
+    began = time.perf_counter()
+    recording = _load(file)
+    start = initial.parse(options.initial, recording.is_edn) if options.initial else ""
+    try:
+        operations = initial.starting_with(start, recording.operations)
+    except BadLine as error:
+        raise BadUsage(f"{file}: {error}") from None
+    steps, is_thorough = options.steps or math.inf, bool(options.json or options.html)
+    with _patience_asked():
+        ok, explained = check_lazily(operations, steps, is_thorough)
+    result = FileResult(file, recording, Verdict(ok), time.perf_counter() - began)
+    tell([result.headline()])
+    if ok is None or (ok is False and not options.verdict_only):
+        with _patience_asked(EXPLAINING):
+            result.verdict = explained()
+            tell(result.details())
+            if ok is False and not result.undone():
+                result.guess = initial.guess(recording.operations, start, steps)
+    tell(result.notes())
+    if result.verdict.operations and is_thorough:
+        result.prefix = legal_prefix(operations, result.verdict)
+    if options.html is not None:
+        _draw(options.html, result, operations)
+    return result
+
+
+def judge_run(course: Course, run: str, json: bool, steps: int | None) -> int:
+    """Check all histories that a run has saved. Return the exit status. Raises `BadUsage`."""
+    from labs.support.runfolders import find_run
+
+    folder = find_run(run)
+    files = sorted(file for file in folder.resolve().rglob(HISTORY) if file.stat().st_size or _has_own_check(file))
+    if not files:
+        raise BadUsage(
+            f"there is no {HISTORY} in {short(folder)}: none of its tests used a clerk, or they wrote too much"
+        )
+    verdicts: dict[str, Verdict] = {}
+    unreadable: dict[str, str] = {}
+    operations = 0
+    for file in files:
+        name = str(file.parent.relative_to(folder.resolve()))
+        try:
+            history = _load(file).operations if file.stat().st_size else []
+            verdict = verdicts[name] = _judge_saved(course, file, history, math.inf if steps is None else steps)
+        except BadUsage as error:
+            unreadable[name] = str(error)
+            continue
+        operations += len(history)
+        if not json and not verdict.ok:
+            print(visible(name))
+            print(visible(f"  {'' if verdict.ok is False else 'inconclusive: '}{verdict.explanation}"), flush=True)
+    if json:
+        histories = [{"history": name, **facts(verdict)} for name, verdict in verdicts.items()]
+        found = {"version": VERSION, "run": str(folder), "operations": operations, "histories": histories}
+        _print_json({**found, "unreadable": unreadable})
+    else:
+        good = "correct by the check of their lab" if any(map(_has_own_check, files)) else "linearizable"
+        print(_summary(list(verdicts.values()), good) + f", {counted(operations, 'operation')}" * bool(operations))
+    if unreadable:
+        others = f" (and {counted(len(unreadable) - 1, 'history')} more)" if len(unreadable) > 1 else ""
+        raise BadUsage(f"{next(iter(unreadable.values()))}{others}")
+    return _status(list(verdicts.values()))
+
+
+def _has_own_check(history: Path) -> bool:
+    return history.with_name(saved_calls.FILE).is_file()
+
+
+def _judge_saved(course: Course, file: Path, operations: list[Operation], steps: float) -> Verdict:
+    """Check a history of a run as its test did. Raises `BadUsage`."""
+    if _has_own_check(file):
+        why = saved_calls.check_again(course, file)
+        return Verdict(not why, explanation=why)
+    with _patience_asked():
+        return check(operations, steps)
+
+
+@contextlib.contextmanager
+def _patience_asked(text: str = PATIENCE) -> Iterator[None]:
+    """If the search takes long, tell the user why and how to stop it."""
+    notice = threading.Timer(LONG, say, (text,))
+    notice.daemon = True
+    notice.start()
+    try:
+        yield
+    finally:
+        notice.cancel()
+
+
+def say(text: str) -> None:
+    """Print a notice to standard error, so that it does not mix with the results."""
+    print(text, file=sys.stderr, flush=True)
+
+
+def _status(verdicts: Sequence[Verdict]) -> int:
+    if any(verdict.ok is False for verdict in verdicts):
+        return FAILED
+    return PASSED if all(verdict.ok for verdict in verdicts) else INCONCLUSIVE
+
+
+def _load(file: Path) -> Recording:
+    try:
+        if file.stat().st_size > LARGEST:
+            raise BadUsage(f"{file} is too large: the limit is {LARGEST >> 30} GiB. Split the history by key")
+        recording = load(file.read_bytes())
+    except OSError as error:
+        raise BadUsage(f"cannot read {file}: {error.strerror}") from None
+    except BadLine as error:
+        raise BadUsage(f"{file}, {error}") from None
+    if not recording.operations and not recording.failed:
+        raise BadUsage(f"{file} has no operations. A history has one operation on each line")
+    return recording
+
+
+def _draw(file: Path, result: FileResult, operations: list[Operation]) -> None:
+    from labs.linearizability.files.picture import page
+
+    if not operations:
+        raise BadUsage(f"there is nothing to draw: all operations of {result.file} failed")
+    text = page(result.file.name, operations, result.verdict, result.prefix, [*result.notes()])
+    try:
+        file.write_text(bare(text), encoding="utf-8", errors="backslashreplace")
+    except OSError as error:
+        raise BadUsage(f"cannot write {file}: {error.strerror}") from None
+
+
+def _summary(verdicts: Sequence[Verdict], good: str) -> str:
+    return f"{sum(each.ok is True for each in verdicts):,} of {counted(len(verdicts), 'history')} {good}"
+
+
+def _print_json(found: dict[str, Any]) -> None:
+    sys.stdout.buffer.write(msgspec.json.format(msgspec.json.encode(found), indent=2) + b"\n")

@@ -1,0 +1,201 @@
+"""Draw the explanation of a mistake as a page, with a lane for each client and a bar for each operation.
+
+The page shows only the keys with the mistake. If the history is long, it shows only the operations in the explanation,
+and those near them. Each call and each return has a column of its own. So the picture shows exactly which operations
+overlap, but not how long they took. No information is shown by colour alone.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from itertools import count
+from typing import Final
+
+from labs.linearizability import Verdict, has_transactions
+from labs.linearizability.keys.epochs import end
+from labs.linearizability.phrases import answer_of, describe, time_text, told
+from labs.linearizability.transactions.serial_steps import appends_of
+from labs.linearizability.values import bare, contrast, shown
+from labs.support.html import render
+from labs.traces.history import Operation
+
+AROUND_ANSWER: Final = (140, 30)
+"""How many operations are drawn before the wrong answer, and how many after it, in the order of their calls."""
+AROUND_OTHERS: Final = (8, 8)
+"""The same two numbers for every other operation that the explanation names."""
+
+
+@dataclass(slots=True)
+class Bar:
+    """The bar for one operation, and its position in the picture."""
+
+    operation: Operation
+    begin: int
+    finish: int
+    """The operation was called in column `begin`, and returned in column `finish`."""
+    lane: tuple[str, int]
+    """The client, and the number of one of its lanes. A client with overlapping operations has several lanes."""
+    mark: int
+    """The operation's number in the explanation, or 0 if it has none."""
+    is_known: bool
+    """Whether the operation was called before the wrong answer returned."""
+    point: tuple[float, int] | None = None
+    """The column in which the operation takes effect, and the operation's position in `prefix` (see `page`)."""
+
+
+def page(
+    name: str,
+    operations: Iterable[Operation],
+    verdict: Verdict,
+    prefix: Sequence[Operation] | None,
+    notes: Sequence[str] = (),
+) -> str:
+    """Return the whole page. `prefix` contains the operations before the wrong answer, in an order that explains them.
+
+    It is None if no such order is known.
+    """
+    operations = sorted(operations, key=lambda each: each.call)
+    keys = Counter(key for each in operations for key in each.all_keys)
+    chosen = {key for each in verdict.operations for key in each.all_keys}
+    chosen = chosen or ({key for key, _ in keys.most_common(1)} if verdict.key is None else {verdict.key})
+    history = [each for each in operations if not chosen.isdisjoint(each.all_keys)]
+    transactions = has_transactions(operations)
+    good = "strictly serializable" if transactions else "linearizable"
+    title = {True: good, None: "inconclusive", False: f"not {good}: {verdict.anomaly}"}[verdict.ok]
+    drawn, skipped = _window(history, verdict.operations)
+    results = [each.result for each in verdict.operations if each.op == "get"]
+    bars, times = _bars(drawn, verdict.operations)
+    _place_points(bars, prefix or ())
+    return render(
+        "linearizability/files/picture.html",
+        title=f"{name}: {title}",
+        verdict=verdict,
+        notes=notes,
+        witness=[
+            _told(each, next((other for other in results if other != each.result), None)) for each in verdict.operations
+        ],
+        chosen=[shown(key) for key in sorted(chosen)],
+        transactions=transactions,
+        operations=len(history),
+        keys=len(keys),
+        total=len(operations),
+        prefix=prefix,
+        bars=bars,
+        lanes=_lanes(bars),
+        times=times,
+        gaps=[bars[number].begin for number in sorted(skipped)],
+        told=_told,
+        appends_of=appends_of,
+        label=_label_with_keys if transactions else _label,
+        time_text=time_text,
+    )
+
+
+def _told(operation: Operation, other: str | None = None) -> str:
+    """Describe an operation and its result. A long value is cut to the part where it begins to differ from `other`."""
+    if operation.op != "get" or operation.result is None:
+        return told(operation)
+    return f"{describe(operation)} gave {contrast(operation.result, other or '')[0]}"
+
+
+def _window(history: list[Operation], marked: Sequence[Operation]) -> tuple[list[Operation], set[int]]:
+    """Return the operations to draw, and the gaps where operations are left out.
+
+    For each gap, return the position of the operation after it.
+    """
+    places = {id(each): place for place, each in enumerate(history)}
+    chosen: set[int] = set()
+    for number, each in enumerate(marked):
+        before, after = AROUND_OTHERS if number else AROUND_ANSWER
+        place = places[id(each)]
+        chosen.update(range(max(0, place - before), min(len(history), place + after + 1)))
+    chosen = chosen or set(range(min(len(history), sum(AROUND_ANSWER))))
+    order = sorted(chosen)
+    skipped = {number for number, place in enumerate(order) if place - (order[number - 1] if number else -1) > 1}
+    return [history[place] for place in order], skipped
+
+
+def _bars(drawn: list[Operation], marked: Sequence[Operation]) -> tuple[list[Bar], list[float]]:
+    """Return a bar for each operation, and the time of each column.
+
+    If an operation never returned, its bar ends in a column without a time.
+    """
+    events = [(each.call, 0, number) for number, each in enumerate(drawn)]
+    events += [(end(each), 1, number) for number, each in enumerate(drawn)]
+    events.sort()  # at equal times, calls come before returns, so that these operations overlap
+    columns = {(kind, number): column for column, (_, kind, number) in enumerate(events)}
+    marks = {id(each): number for number, each in enumerate(marked, 1)}
+    last = end(marked[0]) if marked else math.inf
+    busy: dict[tuple[str, int], int] = {}  # the last column in use, for each lane of a client
+    bars: list[Bar] = []
+    for number, each in enumerate(drawn):
+        begin, finish = columns[0, number], columns[1, number]
+        lane = next(lane for lane in count() if busy.get((each.client, lane), -1) < begin)
+        busy[each.client, lane] = finish
+        bars.append(Bar(each, begin, finish, (each.client, lane), marks.get(id(each), 0), each.call <= last))
+    return bars, [time for time, _, _ in events if time < math.inf]
+
+
+def _lanes(bars: list[Bar]) -> list[tuple[str, int]]:
+    """Return all lanes from top to bottom: first those of the explanation, then the clients by their names."""
+    first = [bar.lane for bar in sorted(bars, key=lambda bar: bar.mark) if bar.mark]
+    return list(dict.fromkeys([*first, *sorted({bar.lane for bar in bars}, key=_natural)]))
+
+
+def _place_points(bars: list[Bar], prefix: Sequence[Operation]) -> None:
+    """Choose the point at which each operation of the prefix takes effect.
+
+    Each point lies in the bar of its operation, and the points go from left to right.
+    """
+    of = {id(bar.operation): bar for bar in bars}
+    groups: dict[int, list[tuple[Bar, int]]] = {}
+    column = 0
+    for place, each in enumerate(prefix, 1):
+        if id(each) in of:
+            column = max(column, of[id(each)].begin)
+            groups.setdefault(column, []).append((of[id(each)], place))
+    for column, group in groups.items():
+        for number, (bar, place) in enumerate(group):
+            bar.point = column + 0.5 + number / len(group), place
+
+
+def _label(operation: Operation, room: int) -> str:
+    """Return a label that fits into the bar. Of a long value, only the end is shown, because appends change the end."""
+    if operation.op == "get":
+        name, value = "get", "?" if operation.result is None else operation.result
+    elif operation.op == "cas":
+        name, value = (
+            "cas",
+            f"{operation.expected}→{operation.value} {answer_of(operation) if operation.result else '?'}",
+        )
+    else:
+        name, value = operation.op, operation.value or ""
+    value = bare(value)
+    left = room - len(name) - 1
+    if left < 2:
+        return name[:room] if room < len(name) else name
+    return f"{name} {value if len(value) <= left else '…' + value[len(value) - left + 1 :]}"
+
+
+def _label_with_keys(operation: Operation, room: int) -> str:
+    """Return a label for a picture of several keys."""
+    if operation.op == "txn":
+        text = "; ".join(
+            " ".join([verb, *(f"{key}={'?' if value is None else shown(value)}" for key, value in values.items())])
+            for verb, values in (("get", operation.reads), ("put", operation.writes), ("append", appends_of(operation)))
+            if values
+        )
+    elif operation.op == "swap":
+        text = f"swap {operation.key}↔{operation.value}"
+    else:
+        text = f"{operation.key}: {_label(operation, max(room - len(operation.key) - 2, 0))}"
+    text = bare(text)
+    return text if len(text) <= room else text[: max(room - 1, 0)] + "…"
+
+
+def _natural(name: tuple[str, int]) -> tuple[str, int, str, int]:
+    """Return a sort key that puts `ck-2` before `ck-10`."""
+    client, lane = name
+    stem = client.rstrip("0123456789")
+    return stem, len(client) - len(stem), client, lane

@@ -1,0 +1,45 @@
+"""Decide whether a history without transactions is linearizable, but do not explain the result yet."""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from labs.linearizability.keys.epochs import Ambiguous, find_flaw
+from labs.linearizability.keys.glance import is_plain
+from labs.linearizability.keys.search import Budget, LimitExceeded, Progress, Search
+from labs.traces.history import Operation
+
+
+class Refuted(NamedTuple):
+    """A key whose history is not linearizable."""
+
+    key: str
+    progress: Progress | None = None
+    """None if no search was needed."""
+
+
+class Undecided(NamedTuple):
+    """A key on which the search gave up, and the reason why it needed a search."""
+
+    key: str
+    reason: str
+
+
+def decide(keys: Mapping[str, list[Operation]], step_limit: float) -> Refuted | Undecided | None:
+    """Check the history of each key, the easy ones first. Return None if all are linearizable."""
+    hard: list[Undecided] = []
+    for key, history in keys.items():
+        try:
+            if not is_plain(history) and find_flaw(history):
+                return Refuted(key)
+        except Ambiguous as why:
+            hard.append(Undecided(key, str(why)))
+    budget = Budget(step_limit)
+    given_up = None
+    for each in sorted(hard, key=lambda each: len(keys[each.key])):
+        search = Search(keys[each.key])
+        try:
+            if search.run(budget) is None:
+                return Refuted(each.key, search.progress())
+        except LimitExceeded:
+            given_up = given_up or each
+    return given_up

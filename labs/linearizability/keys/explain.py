@@ -1,0 +1,408 @@
+"""Explain in one sentence why a history is not linearizable.
+
+The sentence names the first wrong answer: without this answer and all later ones, the history would be linearizable. It
+also names a few other operations that prove the mistake. If `epochs` found the mistake, it also returned these
+operations. Otherwise this module looks for as few operations as possible.
+
+To find them, this module *relaxes* other operations: it leaves out a get, or lets a write take effect at any time or
+never. A linearizable history always remains linearizable after this. So if the history is still not linearizable, the
+operations that were not relaxed prove the mistake.
+
+The work is limited to a number of steps (`STEPS`). If they are not enough, the explanation has fewer details, but it is
+still correct.
+"""
+
+import math
+from bisect import bisect_left
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import Final, NamedTuple, TypeVar
+
+from msgspec.structs import replace
+
+from labs.linearizability.keys.epochs import Ambiguous, Anomaly, Flaw, end, find_flaw, legal_order
+from labs.linearizability.keys.glance import is_plain
+from labs.linearizability.keys.ranks import original, ranked
+from labs.linearizability.keys.search import Budget, LimitExceeded, Progress, search
+from labs.linearizability.phrases import answer_of, describe
+from labs.linearizability.values import contrast, shown
+from labs.traces.history import Operation
+
+STEPS: Final = 100_000
+"""The maximum number of steps that all searches for one explanation may take together."""
+STEPS_AT_ONCE: Final = 10_000
+"""The maximum number of steps for each of these searches."""
+SPARE_STEPS: Final = 200
+"""Even after the shortest search, each part of the explanation gets this many steps."""
+LOOKS_A_STEP: Final = 4
+"""Reading this many operations counts as one step, because long histories take time to read."""
+NEAR: Final = 10
+"""To find a proof with only one other operation, try this many of the last gets, and as many of the last writes."""
+NAMED: Final = 4
+"""An explanation names the wrong answer and at most this many other operations."""
+MANY: Final = "and no order explains that with all that had been answered before"
+"""The explanation if a proof would need more than `NAMED` operations, or if no proof is found."""
+
+
+T = TypeVar("T")
+
+
+class Explanation(NamedTuple):
+    """The mistake in a history of one key."""
+
+    anomaly: Anomaly
+    text: str
+    operations: tuple[Operation, ...]
+    """The operation with the wrong answer, and then the others that prove the mistake. Their times are those of the
+    original history."""
+
+
+class Expected(NamedTuple):
+    """A value that the key may have had at the time of an answer."""
+
+    value: str
+    is_only: bool
+    """Whether this was the only possible value. False if that is not known."""
+
+
+def explain(history: Iterable[Operation], progress: Progress | None = None, is_quick: bool = False) -> Explanation:
+    """Explain why this history of one key is not linearizable.
+
+    The `progress` of the search that refuted it leads to the first wrong answer. With `is_quick`, the rest of the work
+    stays in proportion to that search, too.
+    """
+    operations: list[Operation] = [*ranked(history)]
+    judge = prover = Judge()
+    if progress is None:
+        answer = _first_unexplained(operations, judge)
+    else:
+        steps = progress.steps + len(operations) + SPARE_STEPS
+        answer = _first_unexplained(operations, Judge(STEPS + 2 * steps, STEPS_AT_ONCE + 2 * steps), progress.time)
+        if is_quick:
+            steps = progress.steps // 4 + len(operations) + SPARE_STEPS
+            judge, prover = Judge(2 * steps, steps), Judge(steps, steps // 2)
+    known = until(operations, end(answer))
+    flaw = _proof(known) or _smallest(answer, known, judge, prover)
+    sentence = f"{flaw.anomaly}: {_said(flaw.answer, expected_value(flaw.answer, known, judge))}"
+    return Explanation(flaw.anomaly, f"{sentence}, {flaw.because}", tuple(map(original, (flaw.answer, *flaw.others))))
+
+
+def order_before(answer: Operation, history: Iterable[Operation]) -> list[Operation] | None:
+    """Return an order that explains the history up to the moment before this answer, or None if none is found."""
+    operations = ranked(history)
+    last = next(each for each in operations if each.original is answer)
+    try:
+        order = _order_of(before(operations, last), Budget(STEPS))
+    except LimitExceeded:
+        return None
+    return None if order is None else [*map(original, order)]
+
+
+def _order_of(history: list[Operation], budget: Budget) -> list[Operation] | None:
+    """Return an order that explains this history of one key, or None. Raises `LimitExceeded`."""
+    try:
+        return legal_order(history) if find_flaw(history) is None else None
+    except Ambiguous:
+        return search(history, budget)
+
+
+class Judge:
+    """Decides whether histories are linearizable, until its steps are used up."""
+
+    def __init__(self, steps: int = STEPS, at_once: int = STEPS_AT_ONCE) -> None:
+        self._left = steps
+        self._at_once = at_once
+
+    @property
+    def has_steps(self) -> bool:
+        """Whether any steps are left."""
+        return self._left > 0
+
+    def refutes(self, history: list[Operation]) -> bool:
+        """Whether the history is certainly not linearizable. False if the decision takes too many steps."""
+        return self._spend(history, lambda budget: not is_plain(history) and _order_of(history, budget) is None, False)
+
+    def allows(self, history: list[Operation]) -> bool:
+        """Whether the history is certainly linearizable. False if the decision takes too many steps."""
+        return self.order(history) is not None
+
+    def order(self, history: list[Operation]) -> list[Operation] | None:
+        """Return an order that explains the history, or None if none was found."""
+        return self._spend(history, lambda budget: _order_of(history, budget), None)
+
+    def _spend(self, history: list[Operation], action: Callable[[Budget], T], otherwise: T) -> T:
+        if not self.has_steps:
+            return otherwise
+        self._left -= len(history) // LOOKS_A_STEP
+        budget = Budget(self._at_once)
+        try:
+            return action(budget)
+        except LimitExceeded:
+            return otherwise
+        finally:
+            self._left -= int(self._at_once - budget.left)
+
+
+# --- the answer in question ------------------------------------------------------------------------------------------
+
+
+def before(operations: Iterable[Operation], answer: Operation) -> list[Operation]:
+    """Return the history up to the moment before this answer."""
+    return [unanswered(each) if each is answer else each for each in until(operations, end(answer))]
+
+
+def until(operations: Iterable[Operation], time: float) -> list[Operation]:
+    """Return the history up to this time, without later operations and later answers."""
+    return [each if end(each) <= time else unanswered(each) for each in operations if each.call <= time]
+
+
+def unanswered(operation: Operation) -> Operation:
+    """Return a copy of the operation without its answer."""
+    return replace(operation, result=None, return_=None)
+
+
+def _first_unexplained(operations: list[Operation], judge: Judge, right_until: float | None = None) -> Operation:
+    """Return the first answer at which the history stops being linearizable.
+
+    This is a binary search. If `find_flaw` finds a wrong answer, this often ends the search at once. The number of
+    steps is limited. A part of the history that cannot be checked within this limit counts as linearizable. In that
+    case, the result may be a later wrong answer instead of the first one.
+
+    All answers before the real time `right_until` are known to be right. The wrong one usually follows soon after.
+    """
+    answers = sorted((each for each in operations if each.op in ("get", "cas") and each.return_ is not None), key=end)
+    returns = [end(each) for each in answers]
+
+    def proven(last: int) -> int | None:
+        """Look for a wrong answer among the answers 0 to `last`.
+
+        Return its number, or `last` if it is not clear which answer is wrong. Return None if all of them may be right.
+        """
+        known = until(operations, returns[last])
+        try:
+            flaw = find_flaw(known)
+        except Ambiguous:
+            return last if judge.refutes(known) else None
+        return None if flaw is None else bisect_left(returns, end(flaw.answer))
+
+    low, high = 0, len(answers) - 1  # the answer is in this range
+    if right_until is not None:
+        low = bisect_left(answers, right_until, hi=high, key=lambda each: end(original(each)))
+        for number in range(low, min(low + NEAR, high)):
+            if (earlier := proven(number)) is not None:
+                return answers[earlier]
+    while low < high:
+        for number in (high - 1, (low + high) // 2):
+            if low <= number < high:
+                earlier = proven(number)
+                low, high = (number + 1, high) if earlier is None else (low, earlier)
+    return answers[low]
+
+
+def _proof(operations: list[Operation]) -> Flaw | None:
+    try:
+        return find_flaw(operations)
+    except Ambiguous:
+        return None
+
+
+# --- what was expected instead ---------------------------------------------------------------------------------------
+
+
+def expected_value(answer: Operation, known: Sequence[Operation], judge: Judge) -> Expected | None:
+    """Return a value that would have been a correct answer, or None if no such value is found.
+
+    The value is derived from all other operations up to the time of this answer.
+    """
+    pending = unanswered(answer)  # a cas may have written a value that others saw, even if its answer is wrong
+    others = [each for each in until(known, end(answer)) if each is not answer]
+    order = judge.order([*others, pending])
+    if order is None:
+        return None
+    value = ""
+    for each in order:
+        if each is pending:
+            break
+        if each.op == "append":
+            value += each.value or ""
+        elif each.op == "put" or (each.op == "cas" and each.expected == value):
+            value = each.value or ""
+    if any(each.op != "get" and end(each) > answer.call for each in others):
+        return Expected(value, is_only=False)  # this write overlaps with the answer, so there may be other values
+    another = replace(answer, op="cas", expected=value, value="", result="no")  # fails if the key has another value
+    return Expected(value, is_only=judge.refutes([*others, another]))
+
+
+def _said(answer: Operation, expected: Expected | None) -> str:
+    """Describe the answer, and what it should have been."""
+    example = "" if expected is None or expected.is_only else "for example "
+    if answer.op == "cas":
+        said = f"{describe(answer)} gave {answer_of(answer)}, expected {'false' if answer.result == 'yes' else 'true'}"
+        if expected is None:
+            return said
+        return f"{said}, the value being {example}{shown(expected.value)}"
+    if expected is None:
+        return f"{describe(answer)} gave {shown(answer.result or '')}, which cannot be"
+    came, value = contrast(answer.result or "", expected.value)
+    return f"{describe(answer)} gave {came}, expected {example}{value}"
+
+
+# --- the smallest proof ----------------------------------------------------------------------------------------------
+
+
+def _smallest(answer: Operation, known: list[Operation], judge: Judge, prover: Judge) -> Flaw:
+    """Find a few operations that the answer contradicts. This is needed if `epochs` could not decide.
+
+    `prover` has the steps for finding these operations, and `judge` those for naming the mistake.
+    """
+    others = [each for each in known if each is not answer and (each.op != "get" or each.return_ is not None)]
+
+    def contradicts(kept: Collection[int]) -> bool:
+        named = {id(others[number]) for number in kept}
+        return prover.has_steps and prover.refutes([answer, *_without_surplus(relaxed(others, kept), named, answer)])
+
+    kept = _needed(answer, others, contradicts)
+    if kept is None:
+        return Flaw(_kind(answer, (), known, judge), answer, MANY)
+    if not kept:
+        return _made_of_too_much(answer, others, judge)
+    these = sorted((others[number] for number in kept), key=lambda each: each.call)
+    return Flaw(_kind(answer, these, known, judge), answer, _because(answer, these), tuple(these))
+
+
+def relaxed(operations: Sequence[Operation], kept: Collection[int]) -> list[Operation]:
+    """Keep the operations at the positions `kept`, and relax all others."""
+    return [
+        each if number in kept else _relaxed(each)
+        for number, each in enumerate(operations)
+        if number in kept or each.op != "get"
+    ]
+
+
+def _relaxed(write: Operation) -> Operation:
+    return replace(write, call=-math.inf, return_=None, result=None)
+
+
+def _without_surplus(history: list[Operation], kept: Collection[int], answer: Operation) -> list[Operation]:
+    """Remove surplus copies of relaxed writes, which no order needs. This makes the search faster.
+
+    Without appends, an order never needs two equal relaxed writes between two kept operations. With appends but without
+    a cas, it needs a write at most as often as the write's value occurs in the results of gets. With both appends and a
+    cas, keep all writes.
+    """
+    operations = [answer, *history]
+    fixed = [each for each in operations if each is answer or id(each) in kept]
+    has_append = any(each.op == "append" for each in operations)
+    if has_append and any(each.op == "cas" for each in operations):
+        return history
+    results = [each.result or "" for each in fixed if each.op == "get" and each.return_ is not None]
+    left: dict[tuple[str | None, ...], int] = {}
+    enough: list[Operation] = []
+    for each in history:
+        if id(each) not in kept:
+            same = (each.op, each.value, each.expected)
+            if same not in left:
+                value = each.value or ""
+                left[same] = sum(text.count(value) for text in results) if has_append else len(fixed)
+            left[same] -= 1
+            if left[same] < 0:
+                continue
+        enough.append(each)
+    return enough
+
+
+def _needed(
+    answer: Operation, others: list[Operation], contradicts: Callable[[Collection[int]], bool]
+) -> list[int] | None:
+    """Return the positions of a few operations that the answer contradicts, or None if no proof is found.
+
+    An empty list means that the answer is wrong in every order of the writes.
+    """
+    if contradicts(()):
+        return []
+    order = sorted(range(len(others)), key=lambda number: -end(others[number]))
+    done = [number for number in order if end(others[number]) < answer.call]
+    under_way = [number for number in order if end(others[number]) >= answer.call]
+    gets = [number for number in done if others[number].op == "get"]
+    writes = [number for number in done if others[number].op != "get"]
+    for number in (*writes[:NEAR], *gets[:NEAR]):
+        if contradicts((number,)):
+            return [number]
+    rest = writes + gets + under_way
+    if not contradicts(rest):
+        return None
+    kept: list[int] = []
+    while rest and len(kept) < NAMED:
+        low, high = 1, len(rest)  # find how many operations from the start of `rest` are needed
+        while low < high:
+            middle = (low + high) // 2
+            if contradicts([*kept, *rest[:middle]]):
+                high = middle
+            else:
+                low = middle + 1
+        kept.append(rest[high - 1])  # without it, there is no contradiction
+        rest = rest[: high - 1]
+        if contradicts(kept):
+            return kept
+    return None
+
+
+def _made_of_too_much(answer: Operation, others: list[Operation], judge: Judge) -> Flaw:
+    """Explain an answer whose value no order of the writes can produce. Each write may take effect only once."""
+    told = (answer.expected if answer.op == "cas" else answer.result) or ""
+    if answer.result == "no" and answer.op == "cas":
+        return Flaw("order broken", answer, "because nobody had written anything else")
+    writes = [each for each in others if each.op != "get"]
+    for write in writes:
+        if write.value and write.value in told and judge.allows([answer, *relaxed([*others, write], ())]):
+            same = tuple(each for each in writes if (each.op, each.value) == (write.op, write.value))
+            times = {1: "once", 2: "twice"}.get(len(same), f"{len(same)} times")
+            named = same[:NAMED] if len(same) <= NAMED else (write,)
+            what = describe(write) if len(same) == 1 else f"{write.op.capitalize()} of {shown(write.value)}"
+            return Flaw("applied twice", answer, f"because {what} was called only {times}", named)
+    return Flaw("value from nowhere", answer, "because no order of the writes gives that")
+
+
+def _kind(answer: Operation, these: Sequence[Operation], known: list[Operation], judge: Judge) -> Anomaly:
+    """Return the kind of mistake.
+
+    Change the history a little, and check whether it becomes linearizable. If this works without one of the writes,
+    that write was lost. If it works when the read may have happened earlier, the read was stale. If it works with a
+    second copy of a write, that write was applied twice.
+    """
+
+    def explains_loss(write: Operation) -> bool:
+        return judge.allows([each for each in known if each is not write])
+
+    if any(each.op == "append" and explains_loss(each) for each in these):
+        return "lost write"
+    if judge.allows([replace(each, call=-math.inf) if each is answer else each for each in known]):
+        return "stale read"
+    if any(each.op in ("put", "cas") and explains_loss(each) for each in these):
+        return "lost write"
+    for write in these:
+        if write.op != "get" and judge.allows([*known, replace(write, return_=None, result=None)]):
+            return "applied twice"
+    return "order broken"
+
+
+def _because(answer: Operation, these: Sequence[Operation]) -> str:
+    """Return a reason for the verdict: a description of the operations that the answer contradicts."""
+    facts: list[str] = []
+    written: list[str] = []
+    for each in these:
+        if each.op == "get":
+            facts.append(f"{describe(each)} had given {shown(each.result or '')}")
+        elif each.op == "cas" and each.return_ is not None:
+            facts.append(f"{describe(each)} had given {answer_of(each)}")
+        elif each.return_ is not None:
+            written.append(describe(each))
+        else:
+            facts.append(f"{describe(each)} had been called")
+    if written:
+        facts.insert(0, f"{_listed(written)} had been answered")
+    is_over = all(end(each) < answer.call for each in these)
+    return f"because {_listed(facts)}{' before' * is_over}"
+
+
+def _listed(texts: Sequence[str]) -> str:
+    return " and ".join(filter(None, (", ".join(texts[:-1]), texts[-1])))

@@ -1,0 +1,143 @@
+"""The first check: try the most likely order of the operations, and nothing else.
+
+If a history can be divided into epochs without a contradiction, there is an order that explains it (`epochs.py`
+explains why). So it is enough to find one such division, and this check makes a guess. If the guess works, the history
+is linearizable. If the guess fails, another division may still work. Then the next check has to decide.
+
+To guess, it cuts each result into written values: the first one was put, and the others were appended. At each
+position, it chooses the longest value that fits. If several operations wrote the same value, the guess uses the first
+one that returned late enough.
+
+Results are processed from the shortest to the longest. So the value of an epoch only becomes longer, and it is enough
+to store the longest one so far, with three points in time.
+"""
+
+import math
+from bisect import bisect_left
+from collections.abc import Iterable, Iterator
+from itertools import chain, islice
+from operator import le
+
+import msgspec
+
+from labs.linearizability.keys.epochs import end
+from labs.traces.history import Operation
+
+
+class Epoch(msgspec.Struct, eq=False, gc=False):
+    """A put, with those of its appends that the gets so far have seen. The first epoch begins with the empty string."""
+
+    value: str
+    first_return: float
+    last_call: float
+    begun: float
+    """The last call among the operations that come before a get of `value`.
+
+    So the get cannot return before this time.
+    """
+
+
+def is_plain(history: Iterable[Operation]) -> bool:
+    """Whether the most likely order explains this history of one key. If it does not, another order may explain it."""
+    epochs = {"": Epoch("", -math.inf, -math.inf, -math.inf)}
+    gets: list[Operation] = []
+    appends: list[Operation] = []
+    for each in history:
+        if each.op == "get":
+            if each.return_ is not None:
+                gets.append(each)
+        elif each.op == "append":
+            if each.value:
+                appends.append(each)
+        elif each.op == "cas" or not each.value or each.value in epochs:
+            return False
+        else:
+            epochs[each.value] = Epoch(each.value, end(each), each.call, each.call)
+    unseen = _Appends(appends)
+    beginnings = sorted(set(map(len, epochs)), reverse=True)
+    gets.sort(key=lambda get: len(get.result or ""))
+    for get in gets:
+        result = get.result or ""
+        returned: float = get.return_  # type: ignore[assignment]  # these were answered
+        for beginning in beginnings:
+            epoch = epochs.get(result[:beginning])
+            if epoch is not None and epoch.begun <= returned and result.startswith(epoch.value):
+                break
+        else:
+            return False
+        if result != epoch.value and not unseen.extend(epoch, result):
+            return False
+        if returned < epoch.begun:
+            return False
+        if returned < epoch.first_return:
+            epoch.first_return = returned
+        if get.call > epoch.last_call:
+            epoch.last_call = get.call
+    blocks = [(epoch.first_return, epoch.last_call) for epoch in epochs.values()]
+    return _have_an_order(blocks + [(end(each), each.call) for each in unseen])
+
+
+class _Appends:
+    """The appends that no get has shown so far."""
+
+    def __init__(self, appends: list[Operation]) -> None:
+        self.by_value = {each.value or "": each for each in appends}
+        self.lengths = sorted(set(map(len, self.by_value)), reverse=True)
+        self.rivals: dict[str, list[Operation]] = {}
+        """For each value, all appends that wrote it. Empty if no two appends wrote the same value."""
+        if len(self.by_value) < len(appends):
+            for each in appends:
+                self.rivals.setdefault(each.value or "", []).append(each)
+
+    def __iter__(self) -> Iterator[Operation]:
+        if not self.rivals:
+            return iter(self.by_value.values())
+        return chain.from_iterable(self.rivals.values())
+
+    def extend(self, epoch: Epoch, value: str) -> bool:
+        """Add appends to an epoch until its value is `value`. Return whether that was possible."""
+        first_return, last_call = epoch.first_return, epoch.last_call
+        position = len(epoch.value)
+        while position < len(value):
+            for length in self.lengths:
+                token = value[position : position + length]
+                if token in self.by_value:
+                    break
+            else:
+                return False
+            append = self._choose(token, last_call) if self.rivals else self.by_value.pop(token)
+            returned = math.inf if append.return_ is None else append.return_
+            if returned < last_call:
+                return False
+            if returned < first_return:
+                first_return = returned
+            if append.call > last_call:
+                last_call = append.call
+            position += len(token)
+        epoch.value, epoch.first_return, epoch.last_call, epoch.begun = value, first_return, last_call, last_call
+        return True
+
+    def _choose(self, value: str, earliest: float) -> Operation:
+        """Remove and return the first append of this value that returned at `earliest` or later.
+
+        If there is none, remove and return the first append of this value.
+        """
+        rivals = self.rivals[value]
+        if len(rivals) == 1:
+            del self.by_value[value]
+        return rivals.pop(next((number for number, each in enumerate(rivals) if end(each) >= earliest), 0))
+
+
+def _have_an_order(blocks: list[tuple[float, float]]) -> bool:
+    """Whether these blocks have a valid order. A block is given by its first return and its last call."""
+    forward = [block for block in blocks if block[0] < block[1]]
+    begins = sorted(first_return for first_return, _ in forward)
+    ends = sorted(last_call for _, last_call in forward)
+    if not all(map(le, ends, islice(begins, 1, None))):
+        return False  # two overlap
+    for first_return, last_call in blocks:
+        if last_call <= first_return:
+            place = bisect_left(begins, last_call) - 1
+            if place >= 0 and first_return < ends[place]:
+                return False  # this block lies inside another one
+    return True

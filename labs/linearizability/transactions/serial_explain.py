@@ -1,0 +1,210 @@
+"""Explain why a history is not strictly serializable: name the anomaly, and the operations that prove it."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import combinations
+from typing import Final, NamedTuple
+
+from labs.linearizability.keys.epochs import end
+from labs.linearizability.keys.search import Budget
+from labs.linearizability.micro_operations import Transaction
+from labs.linearizability.phrases import describe, told
+from labs.linearizability.transactions.serial_excerpts import Excerpt, Origin, Sources, has_found_something
+from labs.linearizability.transactions.serial_proof import SMALL, first_wrong_answer, small_proof
+from labs.linearizability.transactions.serial_steps import appends_of, reads_of, writes_of
+from labs.linearizability.values import END_OF_ITEM, is_list, shown
+from labs.support.text import counted
+from labs.traces.history import Operation
+
+FOR_PROOF: Final = 3
+FOR_ANSWER: Final = 24
+"""The search for a small proof, and for the first wrong answer, gets this many times the work of the verdict."""
+SPARE_WORK: Final = 20_000
+"""Each of them also gets this many steps, so that a quick verdict has an explanation, too."""
+NO_PROOF: Final = "No small proof was found"
+
+
+class Finding(NamedTuple):
+    """An anomaly. The first of the operations has the wrong answer."""
+
+    anomaly: str
+    key: str | None
+    operations: tuple[Operation, ...]
+    reason: str
+
+    @property
+    def text(self) -> str:
+        """The whole explanation."""
+        answer = f"{told(self.operations[0])}, but " if self.operations else ""
+        return f"{self.anomaly}: {answer}{self.reason}"
+
+
+def misread(history: Sequence[Operation]) -> Finding | None:
+    """Find a transaction that contradicts itself."""
+    for each in history:
+        if isinstance(each, Transaction) and each.misread is not None:
+            reason = f"its read of key {shown(each.misread)} contradicts its own earlier steps"
+            return Finding("inconsistent transaction", each.misread, (each,), reason)
+    return None
+
+
+def explain(history: Sequence[Operation], near: float, work: float) -> Finding:
+    """Explain a history that is not strictly serializable. `near` comes from `NoOrder`, and `work` from the verdict."""
+    sources, for_proof = Sources(history), SPARE_WORK + FOR_PROOF * work
+    if proof := small_proof(sources, history, near, Budget(for_proof)):
+        return _named(proof)
+    answer = first_wrong_answer(history, near, Budget(SPARE_WORK + FOR_ANSWER * work))
+    if answer is None:
+        reason = f"no order explains all answers. {NO_PROOF}, and no single wrong answer"
+        return Finding("order broken", None, (), reason)
+    is_elsewhere = not answer.call <= near <= end(answer)
+    if is_elsewhere and (proof := small_proof(sources, history, end(answer), Budget(for_proof))):
+        return _named(proof)
+    reason = f"no order explains that with the other answers so far. They agree without it. {NO_PROOF}"
+    return Finding("order broken", answer.key, (answer,), reason)
+
+
+class Read(NamedTuple):
+    """A read that is part of a proof."""
+
+    proof: Excerpt
+    reader: Operation
+    key: str
+    value: str
+    origin: Origin
+
+    @property
+    def may_be_moved(self) -> bool:
+        """Whether a swap may have brought the value."""
+        return self.key in self.proof.swapped
+
+    @property
+    def only_put(self) -> Operation | None:
+        """The write that the value must begin with, if there is exactly one."""
+        writers = [*self.origin.head.before(self.reader)]
+        return writers[0] if self.origin.head.text and len(writers) == 1 and not self.origin.is_ambiguous else None
+
+    def saw(self, write: Operation) -> bool:
+        """Return whether the value certainly comes from this write, at least in part."""
+        return self.only_put is write or any([*map(id, part.writers)] == [id(write)] for part in self.origin.tails)
+
+    def was_put_before(self, write: Operation) -> bool:
+        """Return whether all puts that the value may begin with had returned when this write was called."""
+        return all(end(each) < write.call for each in self.origin.head.before(self.reader))
+
+    def missed(self, write: Operation) -> bool:
+        """Return whether the write changes the key, and the value is certainly from before that."""
+        tail = appends_of(write).get(self.key)
+        would_show = tail not in self.value if tail else self.key in writes_of(write)
+        # If the write has read the same value, and nobody else writes it, then the value cannot have come back.
+        is_unique = self.only_put is not None and len(self.origin.head.writers) == 1
+        has_replaced = is_unique and reads_of(write).get(self.key) == self.value
+        return would_show and not self.may_be_moved and (has_replaced or self.was_put_before(write))
+
+
+def _reads(proof: Excerpt, reader: Operation) -> list[Read]:
+    return [
+        Read(proof, reader, key, value, proof.sources.origin(key, value))
+        for key, value in reads_of(reader).items()
+        if proof.own_part(reader, key, value) is not None
+    ]
+
+
+def _others(reads: list[Read]) -> list[Operation]:
+    """Return the operations of the proof, except the one with these reads."""
+    return [each for each in reads[0].proof.operations if each is not reads[0].reader]
+
+
+def _named(proof: Excerpt) -> Finding:
+    """Name the anomaly. The finding has all operations of the proof, whether its reason mentions them or not."""
+    readers = [*filter(has_found_something, proof.operations)]
+    readers.sort(key=lambda each: (id(each) in proof.readers, end(each)), reverse=True)
+    all_reads = [reads for reader in readers if (reads := _reads(proof, reader))]
+    for rule in (_impossible_values, _fractured_reads, _copied_values, _mixed_writes, _missed_updates, _stale_reads):
+        for reads in all_reads:
+            for finding in rule(reads):
+                operations = {id(each): each for each in (*finding.operations, *proof.operations)}
+                return finding._replace(operations=tuple(operations.values()))
+    others = [each for each in proof.operations if each is not readers[0]]
+    swaps = proof.swaps[::-1][: SMALL - len(proof.operations)]
+    named = sorted([*others, *swaps], key=lambda each: each.call)
+    texts = [*map(told, named)]
+    if more := len(proof.swaps) - len(swaps):
+        texts.append(f"This leaves out {counted(more, 'earlier swap')}. {NO_PROOF}")
+    reason = f"no order of these operations explains that: {'. '.join(texts)}" if texts else "no write explains that"
+    return Finding("order broken", readers[0].key, (readers[0], *named), reason)
+
+
+def _impossible_values(reads: list[Read]) -> Iterator[Finding]:
+    for proof, reader, key, _, origin in reads:
+        if is_list(origin.rest):
+            item = origin.rest[: origin.rest.index(END_OF_ITEM) + 1]
+            for tail, (write, *_) in proof.sources.appends[proof.sources.pools[key]].writers.items():
+                if item in tail and write is not reader:
+                    reason = f"{describe(write)} appended {shown(tail)} to key {shown(key)} in one piece"
+                    yield Finding("fractured read", key, (reader, write), reason)
+            yield Finding(
+                "value from nowhere", key, (reader,), f"nobody had committed {shown(item)} to key {shown(key)}"
+            )
+        times = Counter(part.text for part in origin.tails)
+        for part in (origin.head, *origin.tails):
+            writers = [each for each in part.before(reader) if each is not reader]
+            if part.text and not writers:
+                reason = f"nobody had committed {shown(part.text)} to key {shown(key)}"
+                yield Finding("value from nowhere", key, (reader,), reason)
+            if part is not origin.head and len(writers) == 1 < times[part.text]:
+                reason = f"only {describe(writers[0])} wrote {shown(part.text)}"
+                yield Finding("applied twice", key, (reader, writers[0]), reason)
+
+
+def _fractured_reads(reads: list[Read]) -> Iterator[Finding]:
+    for write in _others(reads):
+        new = next((read for read in reads if read.saw(write)), None)
+        old = next((read for read in reads if read is not new and read.missed(write)), None)
+        if new and old:
+            parts = f"{shown(new.key)} is new, and {shown(old.key)} is still old"
+            reason = f"that is only a part of {describe(write)}: {parts}"
+            yield Finding("fractured read", old.key, (new.reader, write), reason)
+
+
+def _copied_values(reads: list[Read]) -> Iterator[Finding]:
+    for write in _others(reads):
+        times = Counter(writes_of(write).values())
+        first: dict[str, Read] = {}
+        for read in (read for read in reads if read.only_put is write and times[read.value] == 1):
+            if (twin := first.setdefault(read.value, read)) is not read:
+                swaps = [each for each in read.proof.swaps if {*each.all_keys} == {read.key, twin.key}]
+                reason = f"{describe(write)} wrote {shown(read.value)} only once, and a swap never copies a value"
+                yield Finding("fractured read", read.key, (read.reader, write, *swaps[-1:]), reason)
+
+
+def _mixed_writes(reads: list[Read]) -> Iterator[Finding]:
+    def kept(write: Operation, rival: Operation) -> list[str]:
+        keys = writes_of(rival)
+        return [read.key for read in reads if read.only_put is write and read.key in keys and not read.may_be_moved]
+
+    for write, rival in combinations(_others(reads), 2):
+        if kept(write, rival) and (keys := kept(rival, write)):
+            reason = f"that mixes {describe(write)} with {describe(rival)}. The later one overwrites both keys"
+            yield Finding("fractured read", keys[0], (reads[0].reader, write, rival), reason)
+
+
+def _missed_updates(reads: list[Read]) -> Iterator[Finding]:
+    proof, reader = reads[0].proof, reads[0].reader
+    for other in _others(reads):
+        mine = [read.key for read in reads if read.missed(other)]
+        theirs = {read.key for read in _reads(proof, other) if read.missed(reader)}
+        if mine and theirs:
+            both = [key for key in mine if key in theirs]
+            reason = f"{told(other)}. One of them came second, and should have seen the write of the first"
+            yield Finding("lost update" if both else "write skew", (both or mine)[0], (reader, other), reason)
+
+
+def _stale_reads(reads: list[Read]) -> Iterator[Finding]:
+    for read in reads:
+        for write in read.proof.operations:
+            if end(write) < read.reader.call and read.missed(write):
+                reason = f"{describe(write)} had already changed key {shown(read.key)}"
+                if read.origin.head.text and read.was_put_before(write):
+                    reason += f", after the last write of {shown(read.origin.head.text)}"
+                yield Finding("stale read", read.key, (read.reader, write), reason)

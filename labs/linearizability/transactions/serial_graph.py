@@ -1,0 +1,97 @@
+"""Find out which steps must come before which others, so that the search has few choices left.
+
+1. A step that ends before another one is called comes first.
+2. The only writer of a value comes before its readers.
+3. Let A and B write the same key. If A comes before B, or before a reader of B's value, then A and the readers of A's
+   value all come before B. This rule does not hold for keys that are swapped.
+
+A cycle proves that there is no legal order. Rule 1 needs no edges: a step inherits the latest call of the steps before
+it, and the earliest end of those after it. So only steps that overlap in time are ever compared.
+"""
+
+import math
+from collections.abc import Iterable, Iterator, Sequence
+from graphlib import CycleError, TopologicalSorter
+from typing import Final, NamedTuple
+
+from labs.linearizability.transactions.serial_steps import NoOrder, Pool, Step
+
+ROUNDS: Final = 6
+"""How often rule 3 is applied at most. Each round finds fewer edges, and the search is right without them."""
+
+Ancestors = dict[Step, set[Step]]
+
+
+class Write(NamedTuple):
+    """A write of one key."""
+
+    writer: Step
+    steps: list[Step]
+    """The writer, and the steps that certainly read its value."""
+
+
+def constrain(steps: Sequence[Step], pools: Iterable[Pool]) -> None:
+    """Fill in `follows`, and narrow the times of the steps. Raises `NoOrder`."""
+    traced = [pool for pool in dict.fromkeys(pools) if pool.is_traced]
+    for pool in traced:
+        for version in pool.versions.values():
+            if not version.writers:
+                raise NoOrder(min(reader.call for reader in version.readers))
+            if len(version.writers) == 1:
+                for reader in version.readers:
+                    reader.follows.append(version.writers[0])
+    ancestors = _propagate(steps)
+    pairs: Iterable[tuple[Write, Write]] = (pair for pool in traced if len(pool.keys) == 1 for pair in _rivals(pool))
+    for _ in range(ROUNDS):
+        edges = sum(len(step.follows) for step in steps)
+        pairs = [(a, b) for a, b in pairs if not _order(a, b, ancestors) and not _order(b, a, ancestors)]
+        if edges == sum(len(step.follows) for step in steps):
+            return
+        ancestors = _propagate(steps)
+
+
+def _propagate(steps: Sequence[Step]) -> Ancestors:
+    """Narrow the times along the edges. Return, for each step, the earlier steps that still overlap it."""
+    try:
+        order = list(TopologicalSorter({step: step.follows for step in steps}).static_order())
+    except CycleError as error:
+        raise NoOrder(max(step.call for step in error.args[1])) from None
+    for step in reversed(order):
+        for earlier in step.follows:
+            earlier.end = min(earlier.end, step.end)
+    ancestors: Ancestors = {}
+    for step in order:
+        found = set(step.follows)
+        for earlier in step.follows:
+            step.call = max(step.call, earlier.call)
+            found |= ancestors[earlier]
+        if step.end < step.call:
+            raise NoOrder(step.end)
+        ancestors[step] = {each for each in found if each.end >= step.call}
+    return ancestors
+
+
+def _rivals(pool: Pool) -> Iterator[tuple[Write, Write]]:
+    """Yield the pairs of writes that overlap in time, counting their readers."""
+    active: list[tuple[float, Write]] = []
+    for step in sorted((step for step in pool.writers if step.end < math.inf), key=lambda step: step.call):
+        value = step.writes[pool.keys[0]]
+        write = Write(step, [step])
+        if value is not None and len(pool.versions[value].writers) == 1:
+            write.steps.extend(pool.versions[value].readers)
+        active = [each for each in active if each[0] >= step.call]
+        yield from ((other, write) for _, other in active if len(other.steps) + len(write.steps) > 2)
+        active.append((max(each.end for each in write.steps), write))
+
+
+def _order(first: Write, second: Write, ancestors: Ancestors) -> bool:
+    """Apply rule 3. Return whether `first` is known to come before `second`."""
+    early, late = first.writer, second.writer
+    if not any(early.end < step.call or early in ancestors[step] for step in second.steps):
+        return False
+    for step in first.steps:
+        if late.end < step.call:
+            raise NoOrder(step.call)
+        if step is not late and step.end >= late.call and step not in ancestors[late]:
+            late.follows.append(step)
+    return True
