@@ -169,7 +169,7 @@ def noticed(received: Callable[[], int], stop: Callable[[BaseException], None]) 
         sys.__unraisablehook__(thrown)
 
     _stop = stop
-    if not os.isatty(0) and os.environ.get("PYTHONBREAKPOINT") != "0":
+    if not os.isatty(0):
         sys.breakpointhook = lambda *_arguments, **_options: stop(mistake(NO_PROMPT, sys._getframe(1)))
     os.register_at_fork(after_in_child=_forget)
     warnings.filterwarnings("error", "coroutine .* was never awaited", RuntimeWarning)

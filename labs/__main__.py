@@ -4,9 +4,12 @@ import os
 import signal
 import sys
 
+from labs.support.environment import drop_settings
+
 
 def main() -> None:
     """Import the command and run it."""
+    drop_settings()
     usual = signal.getsignal(signal.SIGINT)
     # Before and after the command there is nothing to clean up, so the signal simply ends the process. A background
     # job keeps ignoring it.

@@ -37,7 +37,7 @@ SECTIONS = {
     "For students": ("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "pack", "update", "doctor"),
     "For a course": ("handout", "grade", "regrade", "new-lab", "mistakes"),
     "For any key/value store": ("linearizable", "recheck"),
-    "For this project": ("check", "bench"),
+    "For this project": ("check", "mutants", "bench"),
 }
 """The commands, grouped as in `lab --help`."""
 STAFF = {
@@ -47,6 +47,7 @@ STAFF = {
     "regrade": "grade",
     "mistakes": "mistakes",
     "check": "checking.py",
+    "mutants": "checking.py",
     "bench": "benchmark",
 }
 """Commands that students' repositories do not have, and the part of `labs` that each command needs."""
@@ -114,7 +115,7 @@ def lab(context: click.Context) -> None:
 
 
 @lab.command()
-@click.argument("targets", nargs=-1, metavar="[LAB, SUITE or FILE]...")
+@click.argument("targets", nargs=-1, metavar="[TESTS]...")
 @with_options()
 @click.option("--watch", is_flag=True, help="Run the tests again after each change of the code, failed ones first.")
 @click.option(
@@ -127,7 +128,8 @@ def lab(context: click.Context) -> None:
 def test(watch: bool, seconds: float | None, **options: Any) -> int:
     """Run the graded tests.
 
-    Name labs, suites, checkpoints or files. Without a name, all labs are tested.
+    Name labs, suites, checkpoints or files. Without a name, all labs are tested. After `::`, you can add a part, a rule
+    of the assignment, or a test, as in lab1::A, pbservice::B5 or viewservice::test_first_backup.
 
     \b
     lab test viewservice --submission mine --world sim --watch   simulate the tests again after each save
@@ -471,6 +473,15 @@ def check(workers: int, seeds: int, full: bool, quick: bool) -> int:
     from labs import checking
 
     return checking.run(workers, seeds, quick or not full)
+
+
+@lab.command(context_settings={"ignore_unknown_options": True}, add_help_option=False)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def mutants(words: tuple[str, ...]) -> int:
+    """Look for small changes of the reference that no graded test notices."""
+    from labs import checking
+
+    return checking.mutants(words)
 
 
 @lab.command()

@@ -69,8 +69,8 @@ def _make(root: Path, folder: Path) -> None:
                 entry.unlink()
         venv.create(folder, with_pip=True, symlinks=True)  # a copy of some Pythons cannot find their library
     pip = [str(python), "-I", "-m", "pip", "-qq", "--disable-pip-version-check", "install"]
-    # The tools for development are large, and most of their modules are never imported. Compiling them takes long.
-    for name, options in (("requirements.txt", []), ("requirements-dev.txt", ["--no-compile"])):
+    # The packages for staff are large, and most of their modules are never imported. Compiling them takes long.
+    for name, options in (("requirements.txt", []), ("requirements-staff.txt", ["--no-compile"])):
         if (root / name).exists():
             _say(f"installing the packages in {name}")
             subprocess.run([*pip, *options, "--requirement", str(root / name)], check=True)

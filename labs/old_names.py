@@ -9,40 +9,16 @@ from collections.abc import Callable
 from contextlib import suppress
 from importlib import import_module
 from importlib.machinery import ModuleSpec
-from pathlib import Path
 from types import ModuleType
 
-_ACTORS = "labs.cluster.actors lab1_live_helpers lab3_live_helpers"
-_SERVICES = "viewservice pbservice paxos paxosrsm kvpaxos shardmaster shardkv durability sharddurability"
-MODULES = {
-    "labs.asking": "labs.cluster.operations",
-    "labs.faults": "labs.cluster.faults",
-    "labs.grading": "labs.cluster.grading",
-    "labs.live.acting": _ACTORS,
-    "labs.live.actors": _ACTORS,
-    "labs.live_labs": "",
-    **{f"labs.live_labs.lab{number}": f"lab{number}_layout" for number in "123"},
-    "labs.live_labs.experiments": "lab1_experiments lab2_experiments lab3_experiments",
-    "labs.services": "",
-    "labs.services.actors": _ACTORS,
-    "labs.services.majorities": "majority_scenarios",
-    **{f"labs.services.{name}": f"{name}_helpers" for name in _SERVICES.split()},
-    "labs.storm": "labs.cluster.storm",
-    "labs.texts": "labs.support.text",
-}
-"""For each module that is gone, the modules that have its content now, separated by spaces. "" is an empty package."""
-RENAMED = {
-    "labs.grading": {"Grade": "GradingInfo"},
-    "labs.live.acting": {"Player": "PlayedServer"},
-    "labs.mistakes": {"Kind": "MistakeKind"},
-    "labs.storm": {"Blow": "Fault"},
-}
-"""The names that have changed inside these modules."""
+from labs.support.old_modules import MODULES, RENAMED
 
 
 def content(old: str, modules: str) -> dict[str, object]:
     """Return the names of an old module. A handout has only the helpers of its own labs, so others are skipped."""
-    import_module("labs.course.helpers").install()
+    from labs.course import helpers  # not before it is needed: every process imports this module
+
+    helpers.install()
     names: dict[str, object] = {}
     for module in modules.split():
         try:
@@ -62,15 +38,6 @@ def fallback(old: str, modules: str) -> Callable[[str], object]:
         raise AttributeError(f"module {old!r} has no attribute {name!r}")
 
     return get
-
-
-def skeleton(folder: Path, package: str) -> Path:
-    """Return the folder of a skeleton. Old manifests name one folder with the skeletons of all our labs."""
-    if folder == Path(__file__).resolve().parent / "starter/skeleton" and not (folder / package).is_dir():
-        from labs.support.paths import lab_folders
-
-        return next((each / "start" for each in lab_folders() if (each / "start" / package).is_dir()), folder)
-    return folder
 
 
 class OldModules:

@@ -11,8 +11,8 @@ from hypothesis import HealthCheck, settings
 
 from common.main import new_event_loop
 from labs.cluster.grading import grade_of
-from labs.simulation.one_run import run
 from tests.editing import edit as edit
+from tests.simulating import run
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -17,6 +17,7 @@ from labs.cluster import Clerk, Cluster
 from labs.course import read_course
 from labs.runner.discovery import graded_items
 from labs.simulation import guard
+from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome, run
 
 BASIC: Final = ("test_single_proposer", "test_many_proposers_same_value", "test_many_proposers_different_values")
@@ -50,14 +51,14 @@ def measure(options: Options) -> list[Figure]:
     calls, operations, virtual = [], [], []
     with guard.installed():
         tests = _graded_tests()
-        _passed(run(busy, "lab1_pbservice", 0))  # so that the import is not measured
+        _passed(run(busy, SimJob("lab1_pbservice"), 0))  # so that the import is not measured
         for number in range(options.rounds):
             for name in BASIC:
                 options.say(f"round {number + 1} of {options.rounds}: {name}")
                 rates[name].append(seeds / _seconds(lambda name=name: _run_all(tests[name], seeds)))  # type: ignore[misc]
             options.say(f"round {number + 1} of {options.rounds}: calls")
             outcome: list[Outcome] = []
-            seconds = _seconds(lambda: outcome.append(_passed(run(busy, "lab1_pbservice", 0))))  # noqa: B023
+            seconds = _seconds(lambda: outcome.append(_passed(run(busy, SimJob("lab1_pbservice"), 0))))  # noqa: B023
             calls.append(outcome[0].messages / 2 / seconds)
             operations.append(len(outcome[0].operations) / seconds)
             virtual.append(outcome[0].virtual_seconds / seconds)
@@ -78,7 +79,7 @@ def _graded_tests() -> dict[str, Any]:
 
 def _run_all(test: Any, seeds: int) -> None:
     for seed in range(seeds):
-        _passed(run(test, "lab2_kvpaxos", seed))
+        _passed(run(test, SimJob("lab2_kvpaxos"), seed))
 
 
 def _seconds(action: Callable[[], object]) -> float:

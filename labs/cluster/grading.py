@@ -71,6 +71,11 @@ class GradingInfo:
     """If the test is a sweep, how many of its episodes give the points, and how many a simulated seed plays."""
 
     @property
+    def is_original(self) -> bool:
+        """Whether `--original` selects the test."""
+        return not self.part.endswith("+")
+
+    @property
     def hint(self) -> str:
         """What a failure of the test shows: the mistakes that it catches, and the rules to read again."""
         if not self.rules:

@@ -5,6 +5,7 @@
 * `helpers`: Finds the modules that lie beside a lab's tests.
 * `mistakes`: A lab's tables of mistakes.
 * `submission`: The labs in a student's folder.
+* `go`: The kit for solutions in Go.
 * `tracebacks`: Tells the code of labs and students from that of the harness.
 * `version`: The version of the tests, for handouts and grades.
 
@@ -34,7 +35,7 @@ VARIABLE: Final = paths.COURSE_VARIABLE
 
 
 class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The content of `course.toml`. `labs.runner.selection` applies the settings about tests."""
+    """The content of `course.toml`. `labs.runner.course_tests` applies the settings about tests."""
 
     labs: Annotated[tuple[str, ...], msgspec.Meta(min_length=1)] = ()
     """Names of labs that come with the harness, and folders of others. By default, all that come with the harness."""
@@ -112,30 +113,33 @@ class Course:
     def find_suites(self, name: str) -> tuple[Suite, ...]:
         """Return the suites of a lab, a package or a checkpoint, or the one suite with this name. Raises `BadUsage`."""
         checkpoints = self.settings.checkpoints
-        meant = {each.partition("::")[0] for each in checkpoints[name]} if name in checkpoints else {name}
+        meant = {each.partition("::")[0] for each in checkpoints.get(name, [name])}
+        meant |= {lab.name for each in meant - self._names() if (lab := self.lab_of(each))}
         if found := tuple(suite for suite in self.suites if meant & {suite.name, suite.lab}):
             return found
-        if (lab := self.lab_of(name)) and lab in self.labs:
-            return lab.suites
         names = dict.fromkeys([*(lab.name for lab in self.labs), *(suite.name for suite in self.suites), *checkpoints])
         hint = course_hint(Path(name))
         raise BadUsage(f"there is no lab or suite named {name!r}. Choose one of {', '.join(names)}.{hint}")
+
+    def _names(self) -> set[str]:
+        return {name for lab in self.labs for name in lab.names}
 
     def suite_named(self, name: str) -> Suite | None:
         """Return the suite with this name, also if a lab has the same name."""
         labs = (*self.labs, *self.known.values())
         return next((suite for lab in labs for suite in lab.suites if suite.name == name), None)
 
-    def id_of_file(self, file: Path) -> str | None:
-        """Return the id of a file of tests of a course's own lab, or None for other files.
+    def id_of_file(self, file: Path) -> str:
+        """Return the id of a file of tests, given its absolute path.
 
-        The id is `course/LAB/FILE`, so stored grades stay valid if the lab's folder moves. The ids of the harness's
-        tests are paths from `paths.root()`, and those of hidden tests are absolute paths.
+        For a course's own lab it is `course/LAB/FILE`, so stored grades stay valid if the lab's folder moves. The ids
+        of the harness's tests are paths from `paths.root()`, and those of hidden tests are absolute paths.
         """
         for lab in self.labs:
             if lab not in built_in() and any(file.resolve() in suite.files for suite in lab.suites):
                 return f"course/{lab.name}/{file.name}"
-        return None
+        roots = (paths.root(), paths.root().resolve())
+        return str(next((file.relative_to(root) for root in roots if file.is_relative_to(root)), file))
 
     def locate(self, test: str) -> Path:
         """Return the absolute path for the id of a file or a test. A `::name` at its end stays."""
@@ -216,10 +220,10 @@ def _find(path: Path) -> Path:
 def _lab(name: str, file: Path) -> Lab:
     ours = {lab.name: lab for lab in built_in()}
     manifest = file.parent / name / MANIFEST
-    if name in ours and not (ours[name].extra and manifest.is_file()):  # staff may have had the name before us
-        return ours[name]
-    if manifest.is_file():
+    if manifest.is_file():  # staff may have had the name before us
         return read_lab(manifest)
+    if name in ours:
+        return ours[name]
     beside = [each.parent.name for each in file.parent.glob(f"*/{MANIFEST}")]
     raise BadUsage(f"{file}: {name!r} is no lab, and no folder with a {MANIFEST}. {suggestion(name, [*ours, *beside])}")
 

@@ -13,7 +13,7 @@ from importlib.machinery import ModuleSpec
 from importlib.util import spec_from_file_location
 from pathlib import Path
 
-from labs import old_names
+from labs.support import old_modules
 from labs.support.paths import lab_folders
 
 
@@ -57,7 +57,7 @@ def imported_by(file: Path, folders: Sequence[Path]) -> Iterator[Path]:
 def files_of(modules: Iterable[str], folders: Sequence[Path]) -> Iterator[Path]:
     """Yield the files of those modules that are helpers. A module may have the name of an earlier release."""
     for module in modules:
-        for name in old_names.MODULES.get(module, module).split():
+        for name in old_modules.MODULES.get(module, module).split():
             if name.isidentifier() and name not in sys.stdlib_module_names and (file := find(name, folders)):
                 yield file
 

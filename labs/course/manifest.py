@@ -11,10 +11,9 @@ from typing import Annotated, Any, Final, TypeVar
 
 import msgspec
 
-from labs import old_names
 from labs.course.helpers import suite_files
 from labs.course.loading import load_module
-from labs.support.paths import packages_folder
+from labs.support.paths import LABS, lab_folders, packages_folder
 from labs.support.usage import BadUsage
 
 MANIFEST: Final = "manifest.toml"
@@ -116,7 +115,10 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
 def read_lab(file: Path) -> Lab:
     """Read a manifest. Raises `BadUsage`."""
     lab = read_toml(file, Lab, folder=".", solution="solution", skeleton="start", tests=".", mistakes="mistakes")
-    lab = msgspec.structs.replace(lab, skeleton=old_names.skeleton(lab.skeleton, lab.package))
+    if lab.skeleton == LABS.resolve() / "starter/skeleton":  # earlier releases had the skeletons of all our labs there
+        moved = (each / "start" for each in lab_folders() if (each / "start" / lab.package).is_dir())
+        if not (lab.skeleton / lab.package).is_dir():
+            lab = msgspec.structs.replace(lab, skeleton=next(moved, lab.skeleton))
     if not lab.package.isidentifier() or lab.package in ("common", "labs"):
         raise BadUsage(f"{file}: Python cannot import a package {lab.package!r}. Choose a name such as lock_service.")
     if not lab.name.replace("-", "_").isidentifier():

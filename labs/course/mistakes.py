@@ -62,7 +62,7 @@ class Mistake:
     """The changes of the code. Most mistakes need one. If two parts of the reference prevent the mistake, both must be
     changed."""
     caught_by: tuple[str, ...]
-    """Graded tests of the same lab. Each of them must fail with at least one seed."""
+    """Graded tests of the same lab, as `TEST` or `SUITE::TEST`. Each of them must fail with at least one seed."""
 
     @property
     def suite(self) -> str:

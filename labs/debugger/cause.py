@@ -10,25 +10,16 @@ one without which the test passes, like `diverge` in `lab debug`.
 
 import time
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from labs.course import Course
 from labs.debugger.divergence import TurningPoint, simple, turning_point
-from labs.debugger.schedules import (
-    NOTHING,
-    STEPS,
-    Schedule,
-    count,
-    find_test,
-    kind_of,
-    outcome_of,
-    path_of,
-    run,
-    subject_of,
-)
+from labs.debugger.schedules import NOTHING, STEPS, Schedule, count, job_of, kind_of, outcome_of, run, subject_of
 from labs.debugger.shrinking import Shrinker
 from labs.runner.failures import failure_of, keep
+from labs.runner.selection import select_one
 from labs.scoring.results import Failure
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
@@ -67,18 +58,15 @@ def simplify(
 ) -> Failure | None:
     """Return the failure of the simplest run that was found, with its files in a new folder.
 
-    Return None if the failure cannot be repeated. `told` is called with the progress, in words.
+    `test` is the id of the test. Return None if the failure cannot be repeated. `told` gets the progress, in words.
     """
     try:
-        item = find_test(course, test).playing(failure.episode)
-        path = path_of(course, submission, item)
+        item = select_one(course, str(course.locate(test))).playing(failure.episode)
+        job = job_of(course, item, failure.seed, submission, patience)
     except BadUsage:
         return None
     with SimWorker() as worker:
-
-        def play(choices: Sequence[Choice] | None, folder: Path | None = None) -> Outcome:
-            return run(worker, item, failure.seed, path, patience, choices, folder)
-
+        play = partial(run, worker, job)
         found = search(play, told)
         if found is None:
             return None

@@ -16,7 +16,7 @@ from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import SimHandle, SimLoop
 from labs.simulation.one_run import Outcome, Stage, run
 from labs.simulation.sim_cluster import SimCluster
-from labs.simulation.worker import NotImported, checks, load, say, serve
+from labs.simulation.worker import NotImported, load, say, serve
 from labs.traces.events import Event, Header
 from labs.traces.recorder import Recorder
 
@@ -141,22 +141,9 @@ class DebugWorker:
             say(self._answers, Failed(f"{ANOTHER_RUN}\n{outcome.message}".rstrip()))
 
     def _run(self, order: RunOrder, stage: DebugStage) -> Outcome:
-        job = order.job
-        test, rules = load(job)
-        return run(
-            test,
-            job.package,
-            job.seeds[0],
-            job.limit,
-            None,
-            job.patience,
-            checks(),
-            note_choices=True,
-            note_origins=True,
-            rules=rules,
-            schedule=job.schedule,
-            stage=stage,
-        )
+        test, rules = load(order.job)
+        job = msgspec.structs.replace(order.job, note_choices=True, note_origins=True)
+        return run(test, job, job.seeds[0], rules, stage=stage)
 
 
 def _same_run(one: RunOrder, other: RunOrder) -> bool:

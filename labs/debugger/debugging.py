@@ -7,17 +7,20 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from msgspec.structs import replace as replace_fields
 from rich.console import Console
 from rich.text import Text
 
 from labs.course import Course
 from labs.debugger.player import WorkerPlayer
-from labs.debugger.schedules import Schedule, find_test, path_of, run
+from labs.debugger.schedules import Schedule, job_of, run
 from labs.debugger.session import CommandRefused, DebugSession
 from labs.debugger.shell import Shell
 from labs.prompt.loop import converse
 from labs.runner.failures import parse_traceback
 from labs.runner.graded_item import NOT_ARISEN, GradedItem
+from labs.runner.selection import select_one
+from labs.simulation.job import SimJob
 from labs.simulation.workers import SimWorker
 from labs.support.paths import command, short
 from labs.support.text import visible
@@ -43,10 +46,10 @@ class DebuggedRun:
         if file is None:
             if test is None:
                 raise BadUsage("name a graded test as SUITE::TEST, or use --schedule FILE")
-            return cls(find_test(course, test), 1 if seed is None else seed, patience, None)
+            return cls(select_one(course, test), 1 if seed is None else seed, patience, None)
         schedule = Schedule.read(file)
         item = schedule.item(course)
-        if test is not None and find_test(course, test).name != item.name:
+        if test is not None and select_one(course, test).id != item.id:
             raise BadUsage(f"{file} is a run of another test: {schedule.suite}::{schedule.test}")
         if seed not in (None, schedule.seed):
             raise BadUsage(f"{file} is a run with seed {schedule.seed}. Leave --seed out")
@@ -64,14 +67,14 @@ def debug(
 ) -> int:
     """Let the user step through a run. Return the exit status: 1 if a command has failed. Raises `BadUsage`."""
     subject = DebuggedRun.of(course, test, seed, schedule, patience)
-    path = path_of(course, submission, subject.item)
+    job = job_of(course, subject.item, subject.seed, submission, subject.patience)
     if subject.schedule is None:
-        subject = replace(subject, item=subject.item.playing(episode or _failing_episode(subject, path)))
+        subject = replace(subject, item=subject.item.playing(episode or _failing_episode(subject.item, job)))
     elif episode not in (None, subject.item.episode):
         raise BadUsage(f"{schedule} is a run of another episode. Leave --episode out")
     console = Console(highlight=False, markup=False, soft_wrap=not sys.stdout.isatty())
     choices = None if subject.schedule is None else subject.schedule.choices
-    with WorkerPlayer(subject.item, subject.seed, path, subject.patience, choices) as player:
+    with WorkerPlayer(replace_fields(job, episode=subject.item.episode, schedule=choices)) as player:
         try:
             with console.status(f"seed {subject.seed} of {subject.item.name}"):
                 session = DebugSession(player)
@@ -96,12 +99,12 @@ def debug(
             return loop.run_until_complete(converse(shell.do, shell.prompt, shell.complete, HISTORY))
 
 
-def _failing_episode(subject: DebuggedRun, path: list[Path]) -> str:
+def _failing_episode(item: GradedItem, job: SimJob) -> str:
     """Return the first episode of a sweep that fails with this seed. Return "" if there is none."""
-    if not subject.item.grade.episodes:
+    if not item.grade.episodes:
         return ""
     with SimWorker() as worker:
-        return run(worker, subject.item, subject.seed, path, subject.patience).episode
+        return run(worker, job, None).episode
 
 
 def _introduce(console: Console, subject: DebuggedRun, session: DebugSession) -> None:

@@ -11,8 +11,8 @@ import msgspec
 
 from common.snapshot import Place
 from labs.simulation.choices import Choice
+from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
-from labs.simulation.worker import SimJob
 from labs.traces.events import Event
 
 

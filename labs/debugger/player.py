@@ -3,7 +3,6 @@
 import selectors
 import time
 from collections.abc import Sequence
-from pathlib import Path
 from types import TracebackType
 from typing import TypeVar
 
@@ -12,9 +11,8 @@ from msgspec.structs import replace
 
 from labs.debugger.messages import Answer, Failed, Recording, RunOrder, StoppedRun
 from labs.debugger.session import CommandRefused
-from labs.runner.one_test import GradedItem
 from labs.simulation.choices import Choice
-from labs.simulation.worker import SimJob
+from labs.simulation.job import SimJob
 from labs.simulation.workers import REAL_LIMIT, Child
 
 A = TypeVar("A", Recording, StoppedRun)
@@ -23,25 +21,8 @@ A = TypeVar("A", Recording, StoppedRun)
 class WorkerPlayer:
     """Plays one test with one seed in a worker process. Use it as a context manager, or call `stop`."""
 
-    def __init__(
-        self,
-        item: GradedItem,
-        seed: int,
-        path: Sequence[Path] = (),
-        patience: float = 1.0,
-        schedule: Sequence[Choice] | None = None,
-    ) -> None:
-        self._job = SimJob(
-            str(item.file),
-            item.name,
-            item.suite.package,
-            [seed],
-            [str(folder) for folder in path],
-            patience,
-            item.grade.within * patience,
-            schedule=None if schedule is None else list(schedule),
-            episode=item.episode,
-        )
+    def __init__(self, job: SimJob) -> None:
+        self._job = job
         self._child = Child("labs.debugger.debug_worker")
         self._decoder = msgspec.json.Decoder(Answer)
 

@@ -6,9 +6,8 @@ from typing import Final
 from rich.console import Console
 
 from labs.course import Course
-from labs.debugger.schedules import Schedule, count, listing, path_of
+from labs.debugger.schedules import Schedule, count, listing
 from labs.runner.failures import failure_of, keep
-from labs.simulation.workers import SimWorker
 from labs.support.paths import short
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
 
@@ -22,11 +21,9 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
     """
     schedule = Schedule.read(file)
     item = schedule.item(course)
-    path = path_of(course, submission, item)
     if out is not None and out.exists() and (not out.is_dir() or any(out.iterdir())):
         raise BadUsage(f"--out {out} is not empty. Choose a new or empty folder")
-    with SimWorker() as worker:
-        outcome = schedule.play(course, worker, path, out)
+    outcome = schedule.play(course, submission, out)
     console = Console(highlight=False, markup=False, soft_wrap=True)
     console.print(f"{item.suite.name}: {item.grade.title}")
     console.print(f"seed {schedule.seed}, with these choices: {count(outcome.choices)}\n")

@@ -13,13 +13,16 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from labs.course import Course
-from labs.course.submission import check_offered, module_path
-from labs.runner.discovery import items_called
+from labs.course.submission import check_offered
 from labs.runner.failures import header_of
-from labs.runner.one_test import GradedItem
+from labs.runner.graded_item import GradedItem
+from labs.runner.options import TestOptions
+from labs.runner.selection import select_one
 from labs.simulation.choices import DELAY, DISK, FATE, NEVER, Choice
+from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
 from labs.support.usage import BadUsage
@@ -47,12 +50,14 @@ class Schedule(msgspec.Struct):
     choices: list[Choice]
     episode: str = ""
     """The name of the episode, if the test is a sweep."""
+    file: str = ""
+    """The file of the test, if it is one of the user's own."""
 
     @classmethod
     def of(cls, item: GradedItem, patience: float, failure: str, outcome: Outcome) -> "Schedule":
         """Return the schedule of a run whose choices were recorded."""
-        names = item.suite.name, item.name
-        return cls(VERSION, *names, outcome.seed, patience, failure, outcome.digest, outcome.choices, item.episode)
+        about = item.suite.name, item.name, outcome.seed, patience, failure, outcome.digest, outcome.choices
+        return cls(VERSION, *about, item.episode, str(item.file) if item.is_own() else "")
 
     def write(self, file: Path) -> None:
         """Save the schedule. Raises `BadUsage`."""
@@ -77,52 +82,34 @@ class Schedule(msgspec.Struct):
 
     def item(self, course: Course) -> GradedItem:
         """Return the graded test. Raises `BadUsage` if it no longer exists."""
-        return find_test(course, f"{self.suite}::{self.test}").playing(self.episode)
+        return select_one(course, f"{self.file or self.suite}::{self.test}").playing(self.episode)
 
-    def play(self, course: Course, worker: SimWorker, path: Sequence[Path] = (), folder: Path | None = None) -> Outcome:
-        """Run the test with this schedule. If there is a `folder`, save the trace in its subfolder for the seed."""
-        return run(worker, self.item(course), self.seed, path, self.patience, self.choices, folder)
+    def play(self, course: Course, submission: Path | None = None, folder: Path | None = None) -> Outcome:
+        """Run the test with this schedule. For `folder`, see `run`. Raises `BadUsage`."""
+        job = job_of(course, self.item(course), self.seed, submission, self.patience)
+        with SimWorker() as worker:
+            return run(worker, job, self.choices, folder)
 
 
 class _Versioned(msgspec.Struct):
     version: int
 
 
-def find_test(course: Course, name: str) -> GradedItem:
-    """Find the graded test with this name or title, such as `kvpaxos::test_basic`. Raises `BadUsage`."""
-    suite, _, test = name.rpartition("::")
-    suites = course.find_suites(Path(suite).stem.removeprefix("test_").partition("_")[0]) if suite else course.suites
-    found = [item for each in suites for item in items_called(course, test, each)]
-    if not found:
-        where = f"the suite {suite}" if suite else "any suite"
-        raise BadUsage(f"there is no {test!r} in {where}. Name a graded test as SUITE::TEST")
-    if len(found) > 1:
-        names = ", ".join(f"{each.suite.name}::{each.name}" for each in found)
-        raise BadUsage(f"several suites have this test. Choose one of {names}")
-    return found[0]
-
-
-def path_of(course: Course, submission: Path | None, item: GradedItem) -> list[Path]:
-    """Return the folders that servers search for code before the reference solution. Raises `BadUsage`."""
+def job_of(course: Course, item: GradedItem, seed: int, submission: Path | None, patience: float) -> SimJob:
+    """Return the job that runs a graded test once and records all its choices. Raises `BadUsage`."""
     if submission is not None:
         check_offered(course, submission, item.suite.package, "sim")
-    return module_path(course, submission, item.suite.package)
+    options = TestOptions(course=course, submission=submission, patience=patience)
+    return item.job(options, [seed], note_choices=True, header=header_of(item, "sim", seed))
 
 
-def run(
-    worker: SimWorker,
-    item: GradedItem,
-    seed: int,
-    path: Sequence[Path] = (),
-    patience: float = 1.0,
-    choices: Sequence[Choice] | None = None,
-    folder: Path | None = None,
-) -> Outcome:
-    """Run a graded test once with these choices. If `choices` is None, the seed makes them. Record all choices."""
-    limit = item.grade.within * patience
-    header = header_of(item, "sim", seed)
-    about = item.file, item.name, item.suite.package, [seed], path, patience, limit, folder, True, choices
-    (outcome,) = worker.run(*about, header=header, episode=item.episode)
+def run(worker: SimWorker, job: SimJob, choices: Sequence[Choice] | None, folder: Path | None = None) -> Outcome:
+    """Run a job with these choices. If `choices` is None, the seed makes them.
+
+    If there is a `folder`, save the trace in its subfolder for the seed.
+    """
+    schedule = None if choices is None else list(choices)
+    (outcome,) = worker.run(replace(job, schedule=schedule, folder=None if folder is None else str(folder)))
     return outcome
 
 

@@ -14,14 +14,16 @@ import re
 import shlex
 import time
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
 from rich.console import Console
 
 from labs.course import Course
-from labs.debugger.schedules import Schedule, count, find_test, kind_of, listing, path_of, run
+from labs.debugger.schedules import Schedule, count, job_of, kind_of, listing, run
 from labs.runner.failures import parse_traceback
+from labs.runner.selection import select_one
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
@@ -50,20 +52,17 @@ def shrink(
     After Ctrl-C, the smallest run so far is saved. Return the exit status: 0 if the search ended without an error.
     Raises `BadUsage`.
     """
-    item = find_test(course, test).playing(episode)
-    path = path_of(course, submission, item)
+    item = select_one(course, test).playing(episode)
+    job = job_of(course, item, seed, submission, patience)
     if not out.absolute().parent.is_dir():
         raise BadUsage(f"cannot write {out}: there is no folder {out.absolute().parent}")
     console = Console(highlight=False, markup=False, soft_wrap=True)
     with SimWorker() as worker, console.status("the failing run itself") as status:
-
-        def trial(choices: Sequence[Choice] | None) -> Outcome:
-            return run(worker, item, seed, path, patience, choices)
-
-        first = trial(None)
+        first = run(worker, job, None)
         if first.status != "failed":
             raise BadUsage(_NOT_FAILED.format(item.name, seed, first.status, f"\n{first.message}".rstrip()))
         item = item.playing(first.episode)
+        trial = partial(run, worker, job_of(course, item, seed, submission, patience))
         if trial(first.choices).digest != first.digest:
             console.print(
                 "Repeating the run gave a different run, so it cannot be shrunk. Something in it does not depend on the"

@@ -20,7 +20,7 @@ from labs.grade.output.publishing import publish
 from labs.grade.output.result_files import SUBMISSIONS
 from labs.grade.running.grader import Grader, GradingResources, terminal
 from labs.grade.running.submissions import files_of
-from labs.runner.suites_run import catalogue
+from labs.runner.selection import catalogue
 from labs.scoring.results import Attempt
 from labs.support.text import printable
 from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible

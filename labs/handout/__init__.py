@@ -18,8 +18,8 @@ from labs.course.manifest import MANIFEST, Lab
 from labs.course.version import version
 from labs.handout.course_files import add_course, place
 from labs.handout.guides import add_guides
+from labs.runner.course_tests import load_course
 from labs.runner.discovery import check_tests
-from labs.runner.selection import load_course
 from labs.starter import Language
 from labs.starter.update import LIST, Changes, apply, write_list
 from labs.support import paths

@@ -2,6 +2,7 @@
 
 import math
 import os
+import shlex
 import stat
 import sys
 import zipfile
@@ -14,6 +15,7 @@ import click
 
 from labs.course import Course
 from labs.handout import HERE, build, filled
+from labs.runner.selection import select
 from labs.starter import Language
 from labs.support.files import all_files
 from labs.support.usage import BadUsage
@@ -103,14 +105,14 @@ def _fit_gradescope(seconds: float) -> float:
 
 
 def _options(labs: Sequence[str], references: Sequence[str]) -> str:
-    return " ".join([*(f"--lab {lab}" for lab in labs), *(f"--reference {lab}" for lab in references)])
+    return " ".join([*(f"--lab {shlex.quote(lab)}" for lab in labs), *(f"--reference {lab}" for lab in references)])
 
 
 def _check(course: Course, labs: Sequence[str]) -> None:
     if not labs:
         raise BadUsage(f"choose at least one lab or suite to grade, for example with --lab {course.labs[0].name}")
     for lab in labs:
-        if {*course.find_suites(lab)} - {*course.for_students().suites}:
+        if {item.suite for item in select(course, [lab], strict=True)} - {*course.for_students().suites}:
             raise BadUsage(f"{lab} is only handed out if a course.toml names it in `labs`. Write one, and add --course")
 
 

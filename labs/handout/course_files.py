@@ -16,8 +16,8 @@ from labs import starter
 from labs.course import COURSE, Course, built_in, helpers
 from labs.course.manifest import MANIFEST, Lab
 from labs.handout.guides import for_handout
+from labs.runner.course_tests import course_tests
 from labs.runner.discovery import graded_items
-from labs.runner.selection import course_tests
 from labs.scoring.results import rounded
 from labs.starter import Language
 from labs.support.files import copy, copy_all, matching

@@ -1,7 +1,8 @@
 """`lab mistakes`: put known mistakes into copies of the reference solution, and check which graded tests notice them.
 
 * `planting`: The command `lab mistakes`. It measures all mistakes and shows the results.
-* `measuring`: Puts one mistake into a copy, and counts how often tests notice it.
+* `trial`: Puts one mistake into a copy, and runs tests on it. The project's own wrong solutions use it, too.
+* `measuring`: Counts how often tests notice a mistake, in a pool of processes.
 * `odds`: Computes how certain a measured rate is.
 * `matrix`: The results, as JSON. `matrix_table`, `heatmap` and `document` show them.
 

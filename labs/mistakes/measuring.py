@@ -5,29 +5,30 @@ test notices the mistake. If that is not certain enough, the test gets more seed
 """
 
 import logging
+import multiprocessing
+import os
 import signal
-import time
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Final, Literal
 
 from labs.course import Course, inherited_course
-from labs.course.mistakes import Mistake, plant
-from labs.course.submission import module_path
+from labs.course.mistakes import Mistake
 from labs.mistakes import odds
+from labs.mistakes.trial import TrialRun, trial
 from labs.processes import system
-from labs.runner.discovery import find_item, graded_items
-from labs.runner.failures import cause_of
-from labs.runner.one_test import GradedItem, Runner
+from labs.runner.course_tests import course_tests
+from labs.runner.discovery import graded_items
+from labs.runner.graded_item import GradedItem
+from labs.runner.names import named
 from labs.runner.options import TestOptions
-from labs.runner.selection import course_tests
-from labs.sandbox.confined_launcher import ConfinedLauncher
+from labs.runner.selection import select_one
 from labs.sandbox.plan import Sandbox
-from labs.scoring.results import Status
-from labs.simulation.one_run import Outcome
-from labs.simulation.workers import SimWorker
+from labs.simulation.workers import MANY_SEEDS
+from labs.support.usage import BadUsage
 
 World = Literal["sandbox", "sim", "process"]
 """Where the tests run: in real processes in the sandbox, as for a grade; in the simulation; or in plain processes."""
@@ -70,17 +71,14 @@ class NoticeCount:
         """The probability that the test notices the mistake in the runs that students are asked to do."""
         return odds.probability(self.caught, self.runs)
 
-    def note(self, seed: int, status: Status, seconds: float, said: str) -> None:
+    def note(self, run: TrialRun) -> None:
         """Add a run. If it gave no verdict because the machine was too busy, only its time counts."""
         if self.first is None:
-            self.seconds += seconds
-        if status == "inconclusive":
-            return
-        self.runs += 1
-        if status != "passed":
-            self.caught += 1
-            if self.first is None:
-                self.first, self.said = seed, gist(said)
+            self.seconds += run.seconds
+        self.runs += run.status != "inconclusive"
+        self.caught += run.noticed
+        if run.noticed and self.first is None:
+            self.first, self.said = run.seed, gist(run.message)
 
     def add(self, later: "NoticeCount") -> None:
         """Add later runs."""
@@ -99,6 +97,7 @@ class MeasuringJob:
     package: str
     mistake: Mistake | None
     tests: tuple[str, ...]
+    """Their keys, such as `kvpaxos::test_basic`."""
     world: World
     seeds: range
 
@@ -114,6 +113,7 @@ class MeasuredCase:
     world: World
     seeds: int
     tallies: dict[str, NoticeCount]
+    """By the key of the test."""
     error: str = ""
     """Why the mistake could not be put into the code, or "" if it could."""
     suite: str = ""
@@ -143,8 +143,8 @@ class MeasuredCase:
         if isinstance(came, str):
             self.error = came
             return []
-        for tally in came:
-            self.tallies[tally.test].add(tally)
+        for test, tally in zip(job.tests, came, strict=True):
+            self.tallies[test].add(tally)
         runs = job.seeds.stop - 1
         rest = [test for test in job.tests if runs < self.seeds and not self._is_settled(self.tallies[test])]
         jobs = [self._job(rest, runs, min(runs, PIECE))] if rest else []
@@ -162,7 +162,24 @@ class MeasuredCase:
 # --- in the worker processes -----------------------------------------------------------------------------------------
 
 
-def prepare(folder: Path, parent: int, sandbox: Sandbox | None = None) -> None:
+@contextmanager
+def worker_pool(workers: int, folder: Path, sandbox: Sandbox | None = None) -> Iterator[ProcessPoolExecutor]:
+    """Make a pool of processes that run trials inside `folder`. After an exception, their jobs are given up."""
+    pool = ProcessPoolExecutor(
+        workers, multiprocessing.get_context("spawn"), initializer=_prepare, initargs=(folder, os.getpid(), sandbox)
+    )
+    try:
+        yield pool
+    except BaseException:
+        pool.shutdown(wait=False, cancel_futures=True)
+        for process in multiprocessing.active_children():
+            process.terminate()
+        raise
+    finally:
+        pool.shutdown()
+
+
+def _prepare(folder: Path, parent: int, sandbox: Sandbox | None) -> None:
     """Prepare this process for running jobs in `folder`. With a sandbox, it gets its own network, as in `lab grade`.
 
     Ctrl-C is ignored here, because the parent stops its workers itself.
@@ -180,72 +197,22 @@ def prepare(folder: Path, parent: int, sandbox: Sandbox | None = None) -> None:
 _folder: Path | None = None
 """The folder for the copies of the reference. None means the system's folder for temporary files."""
 _sandbox: Sandbox | None = None
-_reference = SimWorker()
-"""The worker for the unchanged reference. It is kept for all jobs, because it has already imported the reference."""
 
 
 def do(job: MeasuringJob) -> list[NoticeCount] | str:
-    """Run a job, and return its results. If its mistake cannot be put into the code, return the reason instead."""
+    """Run a job, and return the result of each test. If it gives no verdict on the tests, return the reason instead."""
     course = inherited_course()
+    options = TestOptions(course=course, world="sim" if job.world == "sim" else "process")
+    tallies = []
     try:
-        with TemporaryDirectory(dir=_folder) as folder:
-            if job.mistake is not None:
-                plant(job.mistake, course.known[job.lab].solution / job.package, Path(folder))
-            if job.world != "sim":
-                return [_in_processes(course, job, test, Path(folder)) for test in job.tests]
-            if job.mistake is None:
-                return [
-                    _in_sim(course, job, test, _reference, module_path(course, None, job.package)) for test in job.tests
-                ]
-            with SimWorker() as worker:
-                return [_in_sim(course, job, test, worker, [Path(folder)]) for test in job.tests]
+        with trial(job.mistake, course.known[job.lab].solution / job.package, options, _folder, _sandbox) as planted:
+            for item in (select_one(course, test) for test in job.tests):
+                tallies.append(NoticeCount(item.name, item.suite.name, named=False))
+                for run in planted.run(item, job.seeds, first_twice=len(job.seeds) >= MANY_SEEDS):
+                    tallies[-1].note(run)
     except ValueError as error:
         return str(error)
-
-
-def _blank(job: MeasuringJob, item: GradedItem) -> NoticeCount:
-    return NoticeCount(item.name, item.suite.name, job.mistake is None or item.name in job.mistake.caught_by)
-
-
-def outcomes(worker: SimWorker, item: GradedItem, seeds: Sequence[int], path: list[Path]) -> Iterator[Outcome]:
-    """Run a graded test in the simulation. Raises `ValueError` if the lab in `path` cannot be imported."""
-    limit = item.grade.within
-    for outcome in worker.run(item.file, item.name, item.suite.package, seeds, path, limit=limit, failed_twice=False):
-        if cause_of(outcome) == "not loaded":
-            raise ValueError(outcome.message)
-        yield outcome
-
-
-def _in_sim(course: Course, job: MeasuringJob, test: str, worker: SimWorker, path: list[Path]) -> NoticeCount:
-    item = find_item(course, job.lab, test)
-    tally = _blank(job, item)
-    began = time.monotonic()
-    for outcome in outcomes(worker, item, job.seeds, path):
-        now = time.monotonic()
-        tally.note(outcome.seed, outcome.status, now - began, outcome.message)
-        began = now
-    return tally
-
-
-def _in_processes(course: Course, job: MeasuringJob, test: str, folder: Path) -> NoticeCount:
-    item = find_item(course, job.lab, test)
-    tally = _blank(job, item)
-    run = folder.parent.name
-    options = TestOptions(
-        course=course, submission=folder if job.mistake else None, record=False, sandbox=_sandbox is not None
-    )
-    runner = Runner(run, options, launcher=ConfinedLauncher(course, run, _sandbox) if _sandbox else None)
-    try:
-        for seed in job.seeds:
-            began = time.monotonic()
-            report = runner.run(item, "process", [seed], folder / "runs" / f"{test}.{seed}")
-            said = report.failure.message if report.failure else ""
-            if report.status == "error" or (report.failure and report.failure.cause == "not loaded"):
-                raise ValueError(said)  # this says nothing about what the test notices
-            tally.note(seed, report.status, time.monotonic() - began, said)
-    finally:
-        runner.close()
-    return tally
+    return tallies
 
 
 def gist(message: str) -> str:
@@ -287,11 +254,30 @@ def suite_of(course: Course, lab: str, mistake: Mistake) -> str:
     ].name
 
 
+def expected_tests(course: Course, lab: str, mistake: Mistake) -> list[GradedItem]:
+    """Return the tests that must notice a mistake. Raises `ValueError` if a name means no test.
+
+    A test without its suite is looked for in the suite of the mistake first, then in its lab, and then in the lab's
+    optional parts, because suites may have tests of the same name.
+    """
+    own = suite_of(course, lab, mistake)
+    suites = [suite for suite in course.suites if suite.package == course.known[lab].package]
+    suites.sort(key=lambda suite: (suite.name != own, suite.lab != lab))
+    items = [item for suite in suites for item in graded_items(course, suite).values()]
+    found = []
+    for test in mistake.caught_by:
+        try:
+            found += named(course, test) if "::" in test else [next(item for item in items if item.is_called(test))]
+        except (BadUsage, StopIteration):
+            raise ValueError(f"{lab} has no graded test {test}") from None
+    return found
+
+
 def _tallies(course: Course, lab: str, mistake: Mistake, all_tests: bool) -> dict[str, NoticeCount]:
-    named = [find_item(course, lab, test) for test in mistake.caught_by]
-    suites = dict.fromkeys(item.suite for item in named) if all_tests else []
-    others = [item for suite in suites for item in graded_items(course, suite).values() if item not in named]
+    expected = expected_tests(course, lab, mistake)
+    suites = dict.fromkeys(item.suite for item in expected) if all_tests else []
+    others = [item for suite in suites for item in graded_items(course, suite).values()]
     return {
-        item.name: NoticeCount(item.name, item.suite.name, item in named, course_tests(course).grade(item).points)
-        for item in [*named, *others]
+        item.key: NoticeCount(item.name, item.suite.name, item in expected, course_tests(course).grade(item).points)
+        for item in [*expected, *others]
     }

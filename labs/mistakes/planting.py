@@ -1,7 +1,5 @@
 """`lab mistakes`: measure each mistake, on all cores, and show which tests notice it."""
 
-import multiprocessing
-import os
 import shlex
 import sys
 import time
@@ -235,21 +233,8 @@ class Measurement:
             if self._world == "sandbox"
             else None
         )
-        pool = ProcessPoolExecutor(
-            self._workers,
-            multiprocessing.get_context("spawn"),
-            initializer=measuring.prepare,
-            initargs=(folder, os.getpid(), sandbox),
-        )
-        try:
+        with measuring.worker_pool(self._workers, folder, sandbox) as pool:
             self._work(pool)
-        except BaseException:
-            pool.shutdown(wait=False, cancel_futures=True)
-            for process in multiprocessing.active_children():
-                process.terminate()
-            raise
-        finally:
-            pool.shutdown()
 
     def _work(self, pool: ProcessPoolExecutor) -> None:
         pending: dict[Future[list[NoticeCount] | str], tuple[MeasuredCase, MeasuringJob]] = {}

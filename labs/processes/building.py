@@ -18,6 +18,7 @@ from typing import Final
 from labs.course import go
 from labs.course.submission import FILE, SubmissionCommand
 from labs.processes.files import remove_tree
+from labs.support.environment import for_servers
 from labs.support.paths import runs_folder
 from labs.support.text import printable, shortened
 from labs.support.usage import BadUsage
@@ -49,7 +50,7 @@ def execute_plainly(words: Sequence[str], folder: Path, environment: Mapping[str
         done = subprocess.run(
             words,
             cwd=folder,
-            env={**os.environ, **environment},
+            env={**for_servers(), **environment},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,

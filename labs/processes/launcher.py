@@ -7,6 +7,7 @@ from pathlib import Path
 from labs.course import Course
 from labs.course.submission import SubmissionCommand, lent_labs
 from labs.processes.building import execute_plainly
+from labs.processes.busyness import Watch
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import Keepers, ServerStarter
 
@@ -22,6 +23,8 @@ class Launcher:
     """Whether other submissions use the same ports. An earlier one could have occupied all of them."""
     shares_disk = True
     """Whether the folders of the servers are on a disk that other programs can fill."""
+    is_trusted = True
+    """Whether the servers are the user's own, and so do not try to disturb the harness."""
 
     def __init__(self, course: Course, run: str, lends: tuple[str, ...] | None = None) -> None:
         """`lends` are the labs whose reference solutions a submission may build on. None means all."""
@@ -37,6 +40,15 @@ class Launcher:
             return ServerStarter(package, run, folders, command=command, withheld=set(course.packages) - set(lent))
 
         self.keepers = Keepers(run, starter)
+
+    def watch(self, cluster: ProcessCluster) -> Watch:
+        """Return a watch that measures how busy the machine is during the test of this cluster."""
+        ignores_disk = not self.is_trusted and self.shares_disk
+        has_own_network = not self.is_trusted and not self.shares_ports
+        return Watch(cluster.processors.seconds, lambda: cluster.traffic, ignores_disk, has_own_network)
+
+    def recover(self) -> None:
+        """Before a test is repeated, wait for resources that another submission may still hold."""
 
     def execute_build(self, words: Sequence[str], folder: Path, environment: Mapping[str, str]) -> tuple[int, str]:
         """Run the build of a submission, as `building.Execute` describes."""

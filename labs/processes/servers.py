@@ -14,9 +14,11 @@ from signal import Signals
 from typing import Any, ClassVar, Final
 
 from common import links, platforms
+from labs.cluster.grading import Inconclusive
 from labs.course.submission import WITHHELD, SubmissionCommand
 from labs.processes import leftovers, system
 from labs.processes.busyness import NO_TRAFFIC, Traffic
+from labs.support.environment import for_servers
 from labs.support.paths import python_path
 from labs.traces.shapes import Shape, checked
 
@@ -32,7 +34,7 @@ class PackageNotImported(AssertionError):
     """The lab's package cannot be imported. The text contains the traceback."""
 
 
-class NotConfined(Exception):
+class NotConfined(Inconclusive):
     """The sandbox could not confine a server. This is not the fault of the submission."""
 
     def __init__(self, why: str) -> None:
@@ -210,7 +212,7 @@ class ServerStarter:
 
     def _program(self) -> tuple[list[str], dict[str, str]]:
         """Return the keeper's module with its first arguments, and its environment."""
-        environment = {**os.environ, links.ADDRESS: system.own_address(), WITHHELD: " ".join(self._withheld)}
+        environment = {**for_servers(), links.ADDRESS: system.own_address(), WITHHELD: " ".join(self._withheld)}
         return ["labs.processes.forkserver"], environment
 
     def _never_ready(self, reason: str) -> PackageNotImported | NotConfined:

@@ -1,17 +1,19 @@
 """The runner: `lab test` finds the graded tests, runs them in either world, and shows the results.
 
 * `options`: The options of `lab test`. Each is declared only there.
-* `suites_run`: Selects the tests, starts pytest, and writes the results.
+* `discovery`: Decides what a graded test is, and checks the files of tests before anything runs.
+* `names`: The names of tests. `course_tests` applies those in `course.toml`, and `selection` those of a command.
+* `suites_run`: Starts pytest on the selected tests, and writes the results.
+* `variants`: The runs of a test in each world. `order` lets the long ones begin first.
 * `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
 * `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.
 * `graded_item`: A test, the commands that repeat it, and its result.
-* `one_test`: Runs one test, with `in_processes` or `in_simulation`.
+* `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `more_seeds`.
 * `failures`: Describes a failed run, and saves its logs, trace and history.
 * `display`: The output in the terminal. It reads the `progress` of running tests, and ends with the `summary`.
 * `output`: What the servers wrote, for `lab test -s`.
 * `watching`: `lab test --watch` runs the tests again after each change.
 * `searching`: `lab test --for` simulates the tests with new seeds for a given time, to find rare failures.
-* `discovery`: Decides what a graded test is, and checks the files of tests before anything runs.
 
 How it works, and why:
 

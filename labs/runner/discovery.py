@@ -54,6 +54,7 @@ def read_tests(course: Course, file: Path) -> GradedFile:
 def tests_of(course: Course, module: ModuleType) -> GradedFile:
     """Like `read_tests`, for a file that is imported already."""
     found = GradedFile(Path(str(module.__file__)), _suite_of(course, module))
+    file = course.id_of_file(found.path)
     for name, value in vars(module).items():
         if (grade := grade_of(value)) is None:
             if _looks_like_a_test(name, value):
@@ -67,7 +68,7 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
         elif "parametrize" in marks:
             found.unusable[name] = "has parameters. Write one graded test for each case"
         else:
-            found.items[name] = GradedItem(name, found.path, value, grade, found.suite)
+            found.items[name] = GradedItem(name, found.path, value, grade, found.suite, f"{file}::{name}", marks)
     return found
 
 
@@ -80,15 +81,15 @@ def _looks_like_a_test(name: str, value: object) -> bool:
     return name.startswith("test") and isfunction(value)
 
 
-def _marks(*marked: object) -> set[str]:
+def _marks(*marked: object) -> frozenset[str]:
     """Return the names of pytest's marks on these modules and functions, except those whose condition is false."""
     given = (getattr(each, "pytestmark", []) for each in marked)
     marks = [mark for each in given for mark in (each if isinstance(each, list) else [each])]
-    return {
+    return frozenset(
         mark.name
         for mark in marks
         if mark.name not in ("skipif", "xfail") or any(mark.args or [mark.kwargs.get("condition", True)])
-    }
+    )
 
 
 def _suite_of(course: Course, module: ModuleType) -> Suite:
@@ -177,26 +178,3 @@ def current_id(course: Course, test: str, suite: str) -> str | None:
         if file.is_file() and file.parent.resolve() == old.parent.resolve() and name in read_tests(course, file).items:
             return f"{Path(path).with_name(file.name)}::{name}"
     return None
-
-
-def is_called(name: str, suite: str, test: str, title: str) -> bool:
-    """Whether `name` means this test. It can be the test's function or title, with or without the suite before it."""
-    return name.lower().removeprefix(f"{suite}::") in (test, title.lower())
-
-
-def items_called(course: Course, name: str, suite: Suite) -> list[GradedItem]:
-    """Return the graded tests of a suite with this name or title."""
-    return [
-        item
-        for item in graded_items(course, suite).values()
-        if is_called(name, suite.name, item.name, item.grade.title)
-    ]
-
-
-def find_item(course: Course, lab: str, test: str) -> GradedItem:
-    """Return the test of a lab's package with this name. Raises `ValueError` if there is none."""
-    package = course.find_suites(lab)[0].package
-    for suite in course.suites:
-        if suite.package == package and test in graded_items(course, suite):
-            return graded_items(course, suite)[test]
-    raise ValueError(f"{lab} has no graded test {test}")

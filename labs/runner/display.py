@@ -3,6 +3,7 @@
 `Reporter` is a pytest plugin. It replaces pytest's own terminal reporter in the main process.
 """
 
+import re
 import subprocess
 import sys
 import time
@@ -20,13 +21,12 @@ from rich.panel import Panel
 from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
-from xdist.dsession import Interrupted as StoppedAfterFailure
 
 from labs.processes.system import CRASHES
 from labs.runner import output, summary
 from labs.runner.in_simulation import SeedsLeft
 from labs.runner.pytest_plugin import RUN
-from labs.runner.summary import COLOURS, name_of
+from labs.runner.summary import COLOURS
 from labs.scoring.results import (
     ATTEMPTS,
     REMARK,
@@ -47,7 +47,7 @@ from labs.traces import events, story
 Simplify = Callable[[str, Failure, Callable[[str], object]], Failure | None]
 """Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
 
-The arguments are the name of the test, its failure, and a function that shows the progress.
+The arguments are the id of the test, its failure, and a function that shows the progress.
 """
 RUNNING_LINES: Final = 8
 """The greatest number of running tests that the terminal shows at once."""
@@ -135,6 +135,8 @@ class Reporter:
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         """Remember that the user stopped the run. With `-x`, it also stops after a failure."""
+        from xdist.dsession import Interrupted as StoppedAfterFailure  # a run without workers need not import it
+
         self.interrupted = not isinstance(excinfo.value, StoppedAfterFailure)
         self._left = str(excinfo.value) if isinstance(excinfo.value, SeedsLeft) else ""
 
@@ -296,7 +298,7 @@ class Reporter:
 
     def _failures(self, failed: list[Attempt]) -> Failure | None:
         """Show the failure that is best to read first, and return it. List the others by their causes."""
-        first = min(failed, key=partial(_difficulty, [attempt.suite for attempt in self._expected.values()]))
+        first = min(failed, key=partial(_difficulty, [*self._expected.values()]))
         others = list(summary.other_failures(failed, first))
         if others:
             why = "It is in the first part that fails, and its run is the shortest."
@@ -314,8 +316,9 @@ class Reporter:
         """Replace the failure by the one of the simplest run, and add the story of this run."""
         assert attempt.failure
         if attempt.world == "sim" and attempt.status == "failed" and self._simplify and not self.interrupted:
+            test = attempt.test.removesuffix("[sim]")
             with self.console.status("looking for the simplest run that fails") as status, suppress(KeyboardInterrupt):
-                attempt.failure = self._simplify(name_of(attempt), attempt.failure, status.update) or attempt.failure
+                attempt.failure = self._simplify(test, attempt.failure, status.update) or attempt.failure
         with suppress(OSError, events.Unreadable):
             attempt.failure.story = story.tell(*events.read(Path(attempt.failure.folder) / events.FILE))
         jsonlines.write(self.folder / ATTEMPTS, self.attempts())
@@ -334,7 +337,7 @@ def _failed(attempts: list[Attempt]) -> Attempt | None:
     return next((attempt for attempt in attempts if attempt.failure), None)
 
 
-def _difficulty(suites: list[str], attempt: Attempt) -> tuple[bool, int, bool, int]:
+def _difficulty(selected: list[Attempt], attempt: Attempt) -> tuple[object, ...]:
     """Order failures from the easiest to the hardest.
 
     Tests that could not run come first, then the earlier parts of the assignment, and then the shorter runs. A test
@@ -343,7 +346,9 @@ def _difficulty(suites: list[str], attempt: Attempt) -> tuple[bool, int, bool, i
     assert attempt.failure
     trace = Path(attempt.failure.folder) / events.FILE
     size = trace.stat().st_size if trace.is_file() else 0
-    return attempt.status != "error", suites.index(attempt.suite), attempt.failure.cause == "no start", size
+    suite = [each.suite for each in selected].index(attempt.suite)
+    part = [(len(word), word) for word in re.findall(r"\d+|[^\d+]", attempt.part)]  # 2 before 10, and A+ like A
+    return attempt.status != "error", suite, part, attempt.failure.cause == "no start", size
 
 
 def _was_killed(report: pytest.TestReport) -> bool:

@@ -10,6 +10,7 @@ from typing import Final
 from labs import linearizability
 from labs.cluster import stuck
 from labs.cluster.grading import NoStart, NoStartInTime
+from labs.cluster.verdicts import HARNESS_FAILED
 from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Cause, Failure, Status
 from labs.simulation.one_run import NOT_IMPORTED, Outcome
@@ -25,7 +26,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
     """Describe a failed run of the simulation."""
     message, frames = parse_traceback(outcome.message)
     cause = cause_of(outcome)
-    if cause == "not loaded":  # the message already names the line
+    if cause in ("not loaded", "crash"):  # the message already names the line
         message, frames = outcome.message.strip(), []
     stopped = "\nTraceback (most recent call last):" in message  # then the server's own traceback is enough
     return Failure(
@@ -49,6 +50,8 @@ def cause_of(outcome: Outcome) -> Cause:
     """
     if outcome.status == "error" and outcome.message.startswith(NOT_IMPORTED):
         return "not loaded"
+    if outcome.status == "error" and outcome.message.startswith(HARNESS_FAILED):
+        return "crash"
     last = _CHAIN.split(outcome.message)[-1]
     printed = _TRACEBACK.search(last)
     raised = last[printed.end() :].partition(":")[0] if printed else ""

@@ -1,16 +1,21 @@
 """A graded test, the commands that repeat it, and its result in one world."""
 
 import shlex
+from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Final, Literal
+from typing import Any, Final, Literal
+
+from msgspec.structs import replace as replace_fields
 
 from labs.cluster.episodes import Episode
 from labs.cluster.grading import GradedTest, GradingInfo
 from labs.course.manifest import Suite
+from labs.course.submission import module_path
 from labs.runner.options import TestOptions
 from labs.scoring.confidence import Decision
 from labs.scoring.results import Failure, Repeat, Status, worst
+from labs.simulation.job import SimJob
 from labs.support.paths import command, short
 from labs.support.usage import BadUsage
 
@@ -27,14 +32,33 @@ class GradedItem:
     function: GradedTest
     grade: GradingInfo
     suite: Suite
+    id: str
+    """The id of its file (`Course.id_of_file`) and its name. Results are stored under this id."""
+    marks: frozenset[str] = frozenset()
+    """The names of its marks for pytest."""
     episode: str = ""
     """If the test is a sweep, the name of the only episode to play."""
+
+    @property
+    def key(self) -> str:
+        """The name that means only this test, as in `kvpaxos::test_basic`."""
+        return f"{short(self.file) if self.is_own() else self.suite.name}::{self.name}"
+
+    def is_called(self, word: str) -> bool:
+        """Whether this is the test's function or title."""
+        return word.lower() in (self.name.lower(), self.grade.title.lower())
 
     def playing(self, episode: str | None) -> "GradedItem":
         """Return this sweep with only this episode, if one is given. Raises `BadUsage` if the test is no sweep."""
         if episode and not self.grade.episodes:
             raise BadUsage(f"{self.name} is no sweep, so it has no episodes. Name a sweep, or leave --episode out")
         return replace(self, episode=episode) if episode else self
+
+    def job(self, options: TestOptions, seeds: Iterable[int], **fields: Any) -> SimJob:
+        """Return the job that simulates this test with these seeds. `fields` are other fields of the job."""
+        path = module_path(options.course, options.submission, self.suite.package)
+        job = SimJob(self.suite.package, str(self.file), self.name, list(seeds), list(map(str, path)), options.patience)
+        return replace_fields(job, **{"limit": self.grade.within * options.patience, "episode": self.episode} | fields)
 
     def with_episode(self, message: str) -> str:
         """Add the description of the episode, if there is one, to the message of a failure."""
@@ -46,15 +70,13 @@ class GradedItem:
 
     def replay(self, options: TestOptions, world: World, seed: int) -> str:
         """Return the command that repeats a run."""
-        file = shlex.quote(short(self.file))
-        where = f"{file}::{self.name}" if self.is_own() else f"{self.suite.name} -k {self.name}"
+        where = shlex.quote(self.key) if self.is_own() else f"{self.suite.name} -k {self.name}"
         again = self._again(options, seed, "sandbox", "limits", "reference", "race")
         return f"{command()} test {where} --world {world} {again}"
 
     def debug(self, options: TestOptions, seed: int) -> str:
-        """Return the command that steps through a run. Empty for a user's own test, which `lab debug` cannot find."""
-        again = self._again(options, seed)
-        return "" if self.is_own() else f"{command()} debug {self.suite.name}::{self.name} {again}"
+        """Return the command that steps through a run."""
+        return f"{command()} debug {shlex.quote(self.key)} {self._again(options, seed)}"
 
     def _again(self, options: TestOptions, seed: int, *more: str) -> str:
         """Return the options with which a command repeats the run of this seed."""

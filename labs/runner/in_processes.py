@@ -1,46 +1,29 @@
 """Run a graded test in real processes. Repeat it if a busy machine may have made it fail."""
 
-import asyncio
 import os
 import shutil
 import time
-import traceback
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from common.host import CallFailed, CallRefused
 from common.main import STAMP_OUTPUT
-from common.snapshot import Snapshot
-from labs import linearizability
-from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, stuck
-from labs.cluster.grading import Inconclusive, NoStart, in_episode, play
 from labs.course.submission import SubmissionCommand, commands, module_path
 from labs.processes.building import BuildFailed, NotBuilt, built
-from labs.processes.busyness import Watch, wait_for_ports, wait_for_tcp_memory
+from labs.processes.busyness import wait_for_ports
 from labs.processes.interruption import run
 from labs.processes.launcher import Launcher
-from labs.processes.process_cluster import ProcessCluster, ServerSuspected
-from labs.processes.servers import NotConfined, PackageNotImported
 from labs.runner import output
-from labs.runner.failures import (
-    frames_of,
-    header_of,
-    line_of_test,
-    log_tails,
-    verdict_of,
-)
+from labs.runner.failures import header_of, verdict_of
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.options import TestOptions
+from labs.runner.process_run import ProcessRun
 from labs.runner.progress import noting
 from labs.scoring.confidence import MOST_RUNS, RunCounts, decide
 from labs.scoring.results import REMARK, Failure, Status
-from labs.simulation import task_errors
-from labs.support import space
 from labs.support.paths import short
 from labs.support.runfolders import RunLock
-from labs.support.text import shortened
 from labs.traces import events
 from labs.traces.recorder import Recorder
 
@@ -60,18 +43,6 @@ LARGE_TRACE: Final = 1024**2
 """If a test passes in real processes, a trace with more bytes than this is deleted, unless the user asked for it."""
 RECORDED_AGAIN: Final = 5
 """How many failed tests a process runs again to record all messages. If more fail, the first few traces are enough."""
-HARNESS_FAILED: Final = "The harness or the test itself failed, so this is no verdict on the solution."
-
-
-class NotLinearizable(AssertionError):
-    """The clients got wrong answers. A slow machine cannot be the cause."""
-
-
-def _always_counts(error: AssertionError) -> bool:
-    """Whether a correct submission never fails like this, even on a busy machine."""
-    if isinstance(error, ServerSuspected):
-        return False
-    return isinstance(error, NotLinearizable | ForbiddenReply | ServerStopped | PackageNotImported)
 
 
 class ProcessRunner:
@@ -183,8 +154,7 @@ class ProcessRunner:
         while needed and starved < TRIES:
             if needed == PROOF:
                 time.sleep(PAUSE)
-                if self.options.sandbox:  # the closed connections of an earlier submission can hold this memory
-                    wait_for_tcp_memory()
+                self._launcher.recover()
             with self._turn(alone=tried > 0):
                 place = folder / f"again-{tried}" if tried else folder
                 failure = Failure("", seed, item.replay(self.options, "process", seed), str(place))
@@ -250,8 +220,9 @@ class ProcessRunner:
         recorder.flush()  # this creates the file: during the test, another submission could keep its folder locked
         cluster = self._launcher.cluster(package, keeper, seed, folder, self.options.patience, recorder, tap_all)
         cluster.rules = self.options.course.rules(package)
+        limit = item.grade.within * self.options.patience
         try:
-            status = await self._play(item, cluster, folder, failure)
+            status = await ProcessRun(item, cluster, self._launcher, folder, failure).play(limit)
             self._learned, self._arose = cluster.episodes, cluster.episode_arose
             failure.tidy()
             failure.message, failure.episode = item.with_episode(failure.message), item.episode
@@ -283,133 +254,3 @@ class ProcessRunner:
         (folder / "deleted.txt").write_text(
             "The files of this test were deleted, because earlier tests have left too many. Run this test alone.\n"
         )
-
-    async def _play(self, item: GradedItem, cluster: ProcessCluster, folder: Path, failure: Failure) -> Status:
-        """Start the cluster, run the test, judge the result, and stop the cluster."""
-        ignores_disk = self.options.sandbox and self._launcher.shares_disk
-        has_own_network = self.options.sandbox and not self._launcher.shares_ports
-        watch = Watch(cluster.processors.seconds, lambda: cluster.traffic, ignores_disk, has_own_network)
-        complaint = ""
-        lacked_memory = asyncio.Event()
-        if self.options.sandbox:  # pytest would keep all these errors in a file, and a server could cause very many
-            _forget_tasks(lacked_memory)
-        try:
-            async with cluster:
-                watch.start()
-                try:
-                    await cluster.prepare()
-                    await self._bounded(item, cluster)
-                    await cluster.check_resources()
-                    cluster.stop_recording()
-                    await cluster.close()  # nobody could watch the servers while the history is checked
-                    if lacked_memory.is_set():  # a fault of the test may have been left out because of this
-                        raise MemoryError("the harness ran out of memory during this test")
-                    _judge(cluster)
-                except asyncio.CancelledError:
-                    _forget_tasks()
-                    raise
-                except Exception as error:
-                    watch.stop()  # the servers could delay what follows
-                    _forget_tasks()
-                    cluster.stop_recording()
-                    if space.is_full(folder):  # ask now, because closing the cluster frees the space of its logs
-                        raise Inconclusive("the disk with the run's folder is full. Free some space.") from error
-                    failure.where = line_of_test(item, list(frames_of(error)))
-                    if not isinstance(error, ServerStopped):  # this error already shows the log of its server
-                        failure.logs = log_tails({name: cluster.log(name) for name in cluster.names})
-                    if isinstance(error, NotInTime | CallFailed):
-                        failure.stuck = await _stuck(cluster, folder)
-                    elif type(error) in (AssertionError, NoStart) and not self.options.sandbox:
-                        with suppress(AssertionError):  # a later mistake must not hide this one
-                            failure.stuck = _task_errors(await _snapshots(cluster)).rstrip()
-                    raise
-                finally:
-                    watch.stop()
-                    cluster.stop_recording()
-        except (Inconclusive, NotConfined) as error:
-            failure.message = str(error)
-            return "inconclusive"
-        except AssertionError as error:
-            failure.message = str(error) or "an assertion of the test does not hold"
-            failure.cause = "no start" if isinstance(error, NoStart) else ""
-            complaint = "" if _always_counts(error) else watch.complaint()
-        except (CallFailed, CallRefused) as error:
-            failure.message = f"{type(error).__name__}: {error}"
-            complaint = watch.complaint()
-        except Exception as error:
-            failure.message = "".join([f"{HARNESS_FAILED}\n", *traceback.format_exception(error)])
-            lacks_space = isinstance(error, OSError) and error.errno in space.FULL
-            is_full = lacks_space and (self._launcher.shares_disk or space.is_full(folder))
-            is_excused = is_full or (watch.complaint() and not isinstance(error, MemoryError))
-            return "inconclusive" if is_excused else "error"
-        else:
-            return "passed"
-        # A lab's own check may depend on times, or expect a finished test. So it counts like any assertion of the test.
-        if complaint and not cluster.rules.check and (verdict := linearizability.check(cluster.history)).ok is False:
-            complaint = ""  # no delay explains a wrong answer
-            failure.message += f"\n{verdict.explanation}"
-        if cluster.not_loaded and not complaint:
-            failure.cause = "not loaded"
-        if blame := watch.blame():
-            failure.message += f"\n{blame}"
-        if complaint:
-            failure.message = f"the machine was too busy for a verdict: {complaint}.\nThis happened: {failure.message}"
-        return "inconclusive" if complaint else "failed"
-
-    async def _bounded(self, item: GradedItem, cluster: Cluster) -> None:
-        """Run the test with its time limit. Raises the errors of the test, and `NotInTime`."""
-        limit = item.grade.within * self.options.patience
-        try:
-            async with asyncio.timeout(limit) as timeout:
-                await play(in_episode(item.function, item.episode), cluster)
-        except TimeoutError as error:
-            if not timeout.expired():
-                raise
-            cluster.check()
-            raise NotInTime(f"the test was not over after {limit:g} s, its time limit") from error
-        except (AssertionError, CallFailed, CallRefused):
-            cluster.check()  # if a server stopped by itself, report that instead, because it is the cause
-            raise
-        cluster.check()
-
-
-def _forget_tasks(lacked_memory: asyncio.Event | None = None) -> None:
-    """Do not print the errors of tasks that nobody waits for. After the test, for example, they no longer matter.
-
-    If such an error is a `MemoryError`, set the event.
-    """
-
-    def note(_: object, context: dict[str, object]) -> None:
-        if lacked_memory is not None and isinstance(context.get("exception"), MemoryError):
-            lacked_memory.set()
-
-    asyncio.get_running_loop().set_exception_handler(note)
-
-
-async def _snapshots(cluster: Cluster) -> dict[str, Snapshot]:
-    names = list(cluster.names)
-    return dict(zip(names, await cluster.gather(*map(cluster.snapshot, names)), strict=True))
-
-
-def _task_errors(found: dict[str, Snapshot]) -> str:
-    return task_errors.describe((name, shortened(text)) for name in found for text in found[name].errors[:10])
-
-
-async def _stuck(cluster: Cluster, folder: Path) -> str:
-    """Write to a file what every server is doing. Return the most useful lines."""
-    now, found = cluster.now(), await _snapshots(cluster)
-    said = _task_errors(found) + stuck.report(cluster, found, await stuck.ask(cluster, found), now)
-    (folder / stuck.FILE).write_text(said)
-    return stuck.summary(said)
-
-
-def _judge(cluster: Cluster) -> None:
-    """Raise an error unless the history of the clients is linearizable, or passes the lab's own check."""
-    if own_check := cluster.rules.check:
-        own_check(cluster.history)
-        return
-    verdict = linearizability.check(cluster.history)
-    if verdict.ok is None:
-        raise Inconclusive(verdict.explanation)
-    if not verdict.ok:
-        raise NotLinearizable(verdict.explanation)

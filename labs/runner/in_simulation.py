@@ -24,8 +24,8 @@ from labs.runner.options import TestOptions
 from labs.runner.progress import noting
 from labs.scoring.results import Failure, Status
 from labs.simulation.guard import in_editor
+from labs.simulation.job import SimJob
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
-from labs.simulation.worker import SimJob
 from labs.simulation.workers import MANY_SEEDS, SimWorker
 from labs.support.paths import packages_folder
 
@@ -136,8 +136,7 @@ class SimRunner:
 
     def repeat(self, item: GradedItem, seed: int, folder: Path) -> Status:
         """Run a test with one more seed, only for its verdict. The usual workers may be busy with other tests."""
-        job = replace_fields(self._job(item, [seed], folder), folder=None, failed_twice=False, terminal=None)
-        (outcome,) = self._spare.run_seeds(job, [seed])
+        (outcome,) = self._spare.run(item.job(self.options, [seed], failed_twice=False, digests=False))
         return outcome.status
 
     def _passed(self, item: GradedItem, marks: dict[str, Situation], seeds: Sequence[int], folder: Path) -> WorldReport:
@@ -194,19 +193,14 @@ class SimRunner:
             job.first_twice = self.options.seeds_by_time and len(seeds) >= MANY_SEEDS  # it can afford this check now
             seeds = [] if first.is_wrong else seeds[1:]
         if seeds:
-            yield from self._workers.run_seeds(job, list(seeds))
+            yield from self._workers.run(replace_fields(job, seeds=list(seeds)))
 
     def _job(self, item: GradedItem, seeds: Sequence[int], folder: Path) -> SimJob:
         """Return the job for the first of these seeds."""
-        path = [str(place) for place in module_path(self.options.course, self.options.submission, item.suite.package)]
-        return SimJob(
-            str(item.file),
-            item.name,
-            item.suite.package,
-            [seeds[0]],
-            path=path,
-            patience=self.options.patience,
-            limit=item.grade.within * self.options.patience,
+        code = module_path(self.options.course, self.options.submission, item.suite.package) or [packages_folder()]
+        return item.job(
+            self.options,
+            seeds[:1],
             folder=str(folder),
             header=header_of(item, "sim", seeds[0], item.replay(self.options, "sim", seeds[0])),
             histories=[seeds[0]],
@@ -216,6 +210,5 @@ class SimRunner:
             until_failure=True,
             terminal=self._terminal,
             note_output=self.options.show_output,
-            episode=item.episode,
-            coverage=[str(self.coverage), *(path or [str(packages_folder())])] if self.coverage else [],
+            coverage=[*map(str, (self.coverage, *code))] if self.coverage else [],
         )

@@ -8,16 +8,14 @@ from pathlib import Path
 from common.mistakes import NO_PROMPT
 from labs.course.submission import check_offered
 from labs.processes.launcher import Launcher
+from labs.runner.course_tests import course_tests
 from labs.runner.graded_item import GradedItem, World, WorldReport
 from labs.runner.in_processes import ProcessRunner
 from labs.runner.in_simulation import SimRunner
 from labs.runner.options import TestOptions
-from labs.runner.selection import course_tests
 from labs.scoring.results import Failure
 from labs.support.runfolders import RunLock
 from labs.support.usage import BadUsage
-
-__all__ = ["GradedItem", "Runner", "World", "WorldReport"]
 
 
 class Runner:

@@ -7,6 +7,7 @@ command line: for the replay of a failure, for `--watch`, and for grading. So to
 
 import math
 import re
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field, fields
 from pathlib import Path
@@ -206,6 +207,13 @@ class TestOptions:
         return None if self.reference is None and not self.sandbox else lab_names(self.reference)
 
     @property
+    def sim_workers(self) -> int:
+        """The number of processes that share the runs of `--world sim`."""
+        from labs.processes import quota  # other commands need not import it
+
+        return max(1, int(quota.cores()) if self.workers is None else self.workers)
+
+    @property
     def seeds_by_time(self) -> bool:
         """Whether the time decides how many of `seeds_from` are simulated. See `more_seeds`."""
         return self.seeds is None and self.seed is None
@@ -228,6 +236,8 @@ class TestOptions:
 
     def check(self) -> None:
         """Raise `BadUsage` if an option would have no effect."""
+        if sys.flags.optimize:
+            raise BadUsage("with -O or PYTHONOPTIMIZE, Python skips the checks of the tests. Leave that out")
         if self.world == "process" and self.seeds is not None:
             raise BadUsage("--seeds is for the simulation (--world sim or both); in real processes use --repeat N")
         if self.world == "process" and self.coverage:

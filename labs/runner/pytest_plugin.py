@@ -21,7 +21,7 @@ from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from types import FrameType, ModuleType, TracebackType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, Final, TypeGuard, cast
 
 import click
 import msgspec
@@ -34,11 +34,14 @@ from labs.course.loading import load_tests
 from labs.course.submission import packages, submission_around
 from labs.processes import leftovers, quota, system
 from labs.runner import output
-from labs.runner.discovery import is_called, tests_of
-from labs.runner.one_test import GradedItem, Runner, World
+from labs.runner.course_tests import course_tests, load_course
+from labs.runner.discovery import tests_of
+from labs.runner.graded_item import GradedItem
+from labs.runner.one_test import Runner
 from labs.runner.options import OPTIONS, TestOptions
 from labs.runner.order import long_first
-from labs.runner.selection import course_tests, load_course
+from labs.runner.selection import called
+from labs.runner.variants import Variant, blank_attempt, variants
 from labs.scoring.results import Attempt, folder_name
 from labs.support.runfolders import Run, RunLock
 from labs.support.usage import BadUsage, discard
@@ -54,13 +57,6 @@ OWN_OPTIONS: Final = {
 }
 """The options of `lab test` that this plugin adds to pytest. The other options already exist in pytest, or are not
 needed there."""
-
-
-class Variant(NamedTuple):
-    """One way to run a test: its world, and the number of the repeat. For each combination, there is a pytest item."""
-
-    world: World
-    repeat: int = 0
 
 
 ASKED: Final = pytest.StashKey[TestOptions]()
@@ -232,9 +228,13 @@ def pytest_collect_directory(path: Path, parent: pytest.Collector) -> pytest.Dir
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Select the tests of the course, of `--original` and of `-k`."""
-    items[:] = [item for item in items if _is_wanted(config, item)]
-    _select_by_title(config, items)
+    """For plain pytest, select the tests of the course, of `--original` and of a name or title in `-k`."""
+    items[:] = [item for item in items if not _is_graded(item) or _is_wanted(config, _graded(item))]
+    graded: dict[pytest.Item, GradedItem] = {item: _graded(item) for item in items if _is_graded(item)}
+    if named := called(config.stash[ASKED].course, list(graded.values()), config.getoption("keyword")):
+        config.hook.pytest_deselected(items=[item for item in items if graded.get(item) not in named])
+        items[:] = [item for item in items if graded.get(item) in named]
+        config.option.keyword = ""
 
 
 @pytest.hookimpl(specname="pytest_collection_modifyitems", trylast=True)
@@ -255,35 +255,22 @@ def _is_marked(item: pytest.Item, *marks: str) -> bool:
     return grade is not None and any(getattr(grade, mark) for mark in marks)
 
 
-def _is_wanted(config: pytest.Config, item: pytest.Item) -> bool:
-    if not isinstance(item, pytest.Function) or not grade_of(item.function):
-        return True
-    test = _graded(item)
-    if (config.stash[ASKED].original and test.grade.part.endswith("+")) or (test.episode and not test.grade.episodes):
+def _is_graded(item: pytest.Item) -> TypeGuard[pytest.Function]:
+    return isinstance(item, pytest.Function) and grade_of(item.function) is not None
+
+
+def _is_wanted(config: pytest.Config, test: GradedItem) -> bool:
+    options = config.stash[ASKED]
+    if (options.original and not test.grade.is_original) or (test.episode and not test.grade.episodes):
         return False
-    # Late work runs the tests of its grading folder by name, also those that the course has left out since.
-    is_named = any(target.endswith(f"{test.file.name}::{test.name}") for target in config.args)
-    return is_named or not course_tests(config.stash[ASKED].course).is_left_out(test)
-
-
-def _select_by_title(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """If `-k` is the name or title of a graded test, select that test. Otherwise pytest looks for parts of names."""
-    keyword = config.getoption("keyword").strip()
-    tests = [
-        (item, grade) for item in items if isinstance(item, pytest.Function) and (grade := grade_of(item.function))
-    ]
-    named = [
-        item for item, grade in tests if is_called(keyword, _graded(item).suite.name, item.originalname, grade.title)
-    ] or [item for item, grade in tests if " " in keyword and keyword.lower() in grade.title.lower()]
-    if named:
-        config.hook.pytest_deselected(items=[item for item in items if item not in named])
-        items[:] = named
-        config.option.keyword = ""
+    return not course_tests(options.course).is_left_out(test) or any(
+        target.endswith(f"{test.file.name}::{test.name}") for target in config.args
+    )
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Share the time for further seeds. Spare the garbage collector all that is loaded: pytest runs it often."""
-    tests = {item.nodeid.partition("[")[0] for item in session.items if grade_of(getattr(item, "function", None))}
+    tests = {item.nodeid.partition("[")[0] for item in session.items if _is_graded(item)}
     workers = getattr(session.config, "workerinput", {}).get("workercount", 1)
     session.config.stash[RUNNER].simulation.more_seconds /= max(1, len(tests) / min(workers, quota.cores()))
     gc.freeze()
@@ -299,17 +286,9 @@ def cluster() -> None:
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Make an item for each world in which a graded test runs. For real processes, make one for each repeat."""
-    if grade_of(metafunc.function) is None:
-        return
-    options = metafunc.config.stash[ASKED]
-    variants: dict[str, Variant] = {}
-    for world in options.worlds:
-        repeats = (options.repeat or 1) if world == "process" else 1
-        for repeat in range(repeats):
-            name = [world] * (len(options.worlds) > 1) + [str(repeat + 1)] * (repeats > 1)
-            variants["-".join(name)] = Variant(world, repeat)
-    if len(variants) > 1:
-        metafunc.parametrize("cluster", list(variants.values()), ids=list(variants), indirect=True)
+    ways = variants(metafunc.config.stash[ASKED])
+    if grade_of(metafunc.function) and len(ways) > 1:
+        metafunc.parametrize("cluster", list(ways.values()), ids=list(ways), indirect=True)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -322,7 +301,7 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
     items = {
         run.folder / folder_name(item.nodeid): item
         for item in session.items
-        if isinstance(item, pytest.Function) and grade_of(item.function) and not _may_be_skipped(item)
+        if _is_graded(item) and not _may_be_skipped(item)
     }
     if not 1 < len(items) == len(session.items):
         return None
@@ -345,10 +324,14 @@ def _graded(item: pytest.Function) -> GradedItem:
     grade = grade_of(item.function)
     assert grade, "only graded tests are attempted"
     try:
-        suite = tests_of(item.config.stash[ASKED].course, item.module).suite
+        file = tests_of(item.config.stash[ASKED].course, item.module)
     except BadUsage as error:
         raise pytest.UsageError(str(error)) from None
-    return GradedItem(item.originalname, item.path, item.function, grade, suite, item.config.stash[ASKED].episode or "")
+    options, name = item.config.stash[ASKED], item.originalname
+    if name in file.items:
+        return replace(file.items[name], episode=options.episode or "")
+    # Plain pytest also runs tests that cannot give points, such as those in a class.
+    return GradedItem(name, item.path, item.function, grade, file.suite, item.nodeid, episode=options.episode or "")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -369,7 +352,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     report = config.stash[RUNNER].run(_graded(pyfuncitem), variant.world, seeds, folder)
     if written := output.read(folder):
         print(written)  # for plain pytest
-    attempt = blank_attempt(pyfuncitem)
+    attempt = blank_attempt(config.stash[ASKED], _graded(pyfuncitem), variant)
     attempt.status, attempt.runs, attempt.seconds = report.status, report.runs, time.monotonic() - started
     attempt.seconds += report.earlier_seconds
     attempt.failed_seeds, attempt.failure = report.failed_seeds, report.failure
@@ -379,27 +362,6 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     if attempt.failure is not None:
         pytest.fail(f"{grade.title}: {attempt.status}\n{attempt.failure.text()}", pytrace=False)
     return True
-
-
-def blank_attempt(item: pytest.Function) -> Attempt:
-    """Return the result that a graded test has until it finishes. A test that never finishes keeps this result."""
-    test, variant = _graded(item), _variant(item)
-    grade, suite = course_tests(item.config.stash[ASKED].course).grade(test), test.suite
-    options = item.config.stash[ASKED]
-    both = len(options.worlds) > 1
-    counts = not both or variant.world == "process"  # of two worlds, only real processes give points
-    outside = str(item.path) if item.nodeid.startswith("::") else ""  # pytest leaves out files outside of the project
-    return Attempt(
-        test=outside + item.nodeid.partition("[")[0] + (f"[{variant.world}]" if both else ""),
-        title=grade.title,
-        part=grade.part,
-        suite=suite.name,
-        lab=suite.lab,
-        world=variant.world,
-        points=grade.points if counts else 0,
-        essential=grade.essential and counts,
-        policy=options.policy if variant.world == "process" else "all",  # one failed seed proves a mistake
-    )
 
 
 def _variant(item: pytest.Function) -> Variant:

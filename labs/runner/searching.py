@@ -1,36 +1,29 @@
 """`lab test --for TIME`: simulate the tests with new seeds, until one fails or the time is over.
 
-Each core has a thread with its own simulation process. When a run is over, the thread begins the next one. After a
-failure, the same test runs with the same seed once more, as an ordinary `lab test`, which explains the failure.
+After a failure, the same test runs with the same seed once more, as an ordinary `lab test`, which explains the failure.
 """
 
-import os
+import re
 import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
-from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from dataclasses import replace
 from itertools import count, cycle
-from threading import Lock
 from typing import Final
 
 from rich.console import Console
 
-from labs.course.submission import module_path
-from labs.processes import quota, system
 from labs.runner import suites_run, summary
-from labs.runner.discovery import read_tests
 from labs.runner.display import Simplify
+from labs.runner.graded_item import GradedItem
 from labs.runner.in_simulation import Swept
-from labs.runner.one_test import GradedItem
 from labs.runner.options import TestOptions
+from labs.simulation.job import SimJob
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
 from labs.simulation.workers import MANY_SEEDS, SimWorker
 from labs.support.text import counted
 from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage, interruptible
 
-PROGRESS_EVERY: Final = 0.2
-"""Seconds between two updates of the progress."""
 EXTRA: Final = 3
 """How often storms, attacks and sweeps run again in each round. More of them would delay the other tests too much."""
 
@@ -49,10 +42,10 @@ def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
     console.print(found.summary())
     if found.failed is None:
         return PASSED
-    test, outcome = found.failed
+    item, outcome = found.failed
     # With only one seed, a run that cannot be repeated might pass.
     seeds = MANY_SEEDS if outcome.message.startswith(NOT_REPEATABLE) else None
-    again = replace(options, targets=(str(options.course.locate(test)),), keyword=None, seed=outcome.seed, seeds=seeds)
+    again = replace(options, targets=(f"{item.file}::{item.name}",), keyword=None, seed=outcome.seed, seeds=seeds)
     again = replace(again, episode=outcome.episode or None)
     return suites_run.run(again, simplify) or FAILED
 
@@ -70,16 +63,6 @@ def _check(options: TestOptions) -> None:
         raise BadUsage("--for plays all episodes. To try one with many delays, use --episode with --seeds N")
     if options.coverage:
         raise BadUsage("--coverage does not work with --for: use --seeds N")
-    options.check()
-
-
-def _selected(options: TestOptions) -> dict[str, GradedItem]:
-    """Return the selected tests by their ids. Raises `BadUsage`."""
-    found = {}
-    for test in suites_run.selected(options)[1]:
-        file, _, name = test.rpartition("::")
-        found[test] = read_tests(options.course, options.course.locate(file)).items[name]
-    return found
 
 
 def turns(tests: Sequence[str], first: int, sweeps: Collection[str] = ()) -> Iterator[tuple[str, int]]:
@@ -89,7 +72,7 @@ def turns(tests: Sequence[str], first: int, sweeps: Collection[str] = ()) -> Ite
     mistakes are only noticed by these, because the others do not combine several faults. Each test counts its own
     seeds, so that a sweep skips no episode.
     """
-    random = [test for test in tests if "storm" in test or "attack" in test or test in sweeps]
+    random = [test for test in tests if re.search(r"::.*(storm|attack)", test) or test in sweeps]
     seeds = {test: count(first) for test in tests}
     return ((test, next(seeds[test])) for test in cycle([*tests, *random * EXTRA]))
 
@@ -99,60 +82,33 @@ class _Search:
 
     def __init__(self, options: TestOptions) -> None:
         self._options = options
-        self._items = _selected(options)
+        self._items = {f"{item.file}::{item.name}": item for item in suites_run.selected(options)}
         self._first = self._newest = options.seeds_from()[0]
         """The first seed, and the newest one."""
-        sweeps = [test for test, item in self._items.items() if item.grade.episodes]
-        self._turns = turns(list(self._items), self._first, sweeps)
         self._swept: defaultdict[str, Swept] = defaultdict(Swept)
-        self._lock = Lock()
-        """Held while a thread takes the next turn."""
-        self._over = False
         self._passed: list[str] = []
         """The test of each run that passed."""
-        self.failed: tuple[str, Outcome] | None = None
+        self.failed: tuple[GradedItem, Outcome] | None = None
         """The test that failed, and its failed run."""
 
     def run(self, until: float, told: Callable[[str], object]) -> None:
         """Run tests on all cores until one fails, or until this time. `told` is called with the progress, in words."""
-        workers = max(1, int(quota.cores()) if self._options.workers is None else self._options.workers)
-        with ThreadPoolExecutor(workers) as pool:
-            try:
-                threads = [pool.submit(self._work) for _ in range(workers)]
-                while time.monotonic() < until or not self._passed:
-                    told(f"{len(self._passed):,} runs passed, {max(0.0, until - time.monotonic()):.0f} s left")
-                    if wait(threads, PROGRESS_EVERY, FIRST_COMPLETED).done:
-                        break
-            finally:
-                self._over = True
-                for process in system.children(os.getpid()):  # so that the threads need not wait for their last runs
-                    system.kill(process)
-        for thread in threads:
-            thread.result()  # raises the error if there was one in the harness
-
-    def _work(self) -> None:
-        """Run one test after the other, until one fails or the search is over."""
-        with SimWorker() as worker:
-            while not self._over:
-                with self._lock:
-                    test, seed = next(self._turns)
-                    self._newest = max(self._newest, seed)
-                outcome = self._simulate(worker, self._items[test], seed)
-                if self._over:
-                    return
+        with SimWorker(self._options.sim_workers) as workers:
+            for job, outcome in workers.run_jobs(self._jobs()):
+                test = f"{job.file}::{job.test}"
                 self._swept[test].add(outcome)
-                if outcome.status == "passed":
-                    self._passed.append(test)
-                else:
-                    self.failed = test, outcome
+                if outcome.status != "passed":
+                    self.failed = self._items[test], outcome
                     return
+                self._passed.append(test)
+                workers.deadline = until  # only now, so that at least one run ends
+                told(f"{len(self._passed):,} runs passed, {max(0.0, until - time.monotonic()):.0f} s left")
 
-    def _simulate(self, worker: SimWorker, item: GradedItem, seed: int) -> Outcome:
-        patience, package = self._options.patience, item.suite.package
-        path = module_path(self._options.course, self._options.submission, package)
-        limit = item.grade.within * patience
-        (outcome,) = worker.run(item.file, item.name, package, [seed], path, patience, limit)
-        return outcome
+    def _jobs(self) -> Iterator[SimJob]:
+        sweeps = [test for test, item in self._items.items() if item.grade.episodes]
+        for test, seed in turns(list(self._items), self._first, sweeps):
+            self._newest = max(self._newest, seed)
+            yield self._items[test].job(self._options, [seed])
 
     def summary(self) -> str:
         """Say how many runs passed, and with which seeds."""

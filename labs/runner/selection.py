@@ -1,106 +1,153 @@
-"""Apply `course.toml` to the graded tests: which are left out, their points, and checkpoints (docs/staff/course.md)."""
+"""Select the tests of a command. Every command asks this module, and pytest only runs the result.
 
-from dataclasses import replace
-from functools import cache
-from itertools import accumulate, pairwise
+A target is one of the `names`. On a command line it can also be a file or a folder of tests, `FILE::TEST`, or a test
+without its suite.
+"""
 
-from labs.cluster.grading import GradingInfo
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+
 from labs.course import Course
-from labs.course.manifest import MANIFEST, Lab, suggestion
-from labs.runner.discovery import graded_items
+from labs.course.manifest import MANIFEST, Suite
+from labs.course.submission import FILE as LAB_TOML
+from labs.course.submission import packages
+from labs.runner.course_tests import course_tests
+from labs.runner.discovery import check_tests, graded_items, read_tests, remark
 from labs.runner.graded_item import GradedItem
-from labs.scoring.results import rounded
+from labs.runner.names import among, existing
+from labs.scoring.results import Attempt
+from labs.support.files import matching
+from labs.support.paths import command, short
+from labs.support.text import counted
 from labs.support.usage import BadUsage
 
 
-class CourseTests:
-    """The settings of a course, with tests in place of their names. Raises `BadUsage` if a name means no test."""
+def select(
+    course: Course, targets: Sequence[str], keyword: str | None = None, original: bool = False, strict: bool = False
+) -> list[GradedItem]:
+    """Return the tests that the targets name, by default those of the main labs. There is at least one.
 
-    def __init__(self, chosen: Course) -> None:
-        self._course = chosen
-        settings = chosen.settings
-        self._left_out = {_key(item) for name in settings.leave_out for item in self._named(name)}
-        self.checkpoints = {
-            checkpoint: [item for name in names for item in self._kept(name)]
-            for checkpoint, names in settings.checkpoints.items()
-        }
-        self._points: dict[str, float] = {}
-        for name in sorted(settings.points, key=lambda name: len(self._kept(name))):
-            self._share(name, settings.points[name])
-
-    def is_left_out(self, item: GradedItem) -> bool:
-        """Whether the course does not use this test."""
-        return _key(item) in self._left_out
-
-    def grade(self, item: GradedItem) -> GradingInfo:
-        """Return a test's points and essential mark in this course."""
-        essential = item.grade.essential and self._course.settings.essential
-        return replace(item.grade, points=self._points.get(_key(item), item.grade.points), essential=essential)
-
-    def _share(self, name: str, total: float) -> None:
-        """Give these tests `total` points together. Points that a narrower name has set stay as they are."""
-        items = self._kept(name)
-        free = [item for item in items if _key(item) not in self._points]
-        fixed = rounded(sum(self._points.get(_key(item), 0) for item in items))
-        if fixed > total or (not free and fixed != total):
-            raise self._error(f"{name!r} cannot have {total:g} points, because other lines give its tests {fixed:g}.")
-        weights = [item.grade.points for item in free]
-        weights = weights if any(weights) else [1] * len(free)
-        # Rounding the running sum keeps the total exact.
-        sums = [rounded((total - fixed) * each / sum(weights)) for each in accumulate(weights)]
-        for item, (before, after) in zip(free, pairwise([0, *sums]), strict=True):
-            self._points[_key(item)] = rounded(after - before)
-
-    def _kept(self, name: str) -> list[GradedItem]:
-        kept = [item for item in self._named(name) if not self.is_left_out(item)]
-        if not kept:
-            raise self._error(f"{name!r} is left out, so it cannot have points or be in a checkpoint.")
-        return kept
-
-    def _named(self, name: str) -> list[GradedItem]:
-        every = self._course.suites
-        suites = [suite for suite in every if name.partition("::")[0] in (suite.lab, suite.name)]
-        items = [item for suite in suites or every for item in graded_items(self._course, suite).values()]
-        if found := [item for item in items if name in _names(item)]:
-            return found
-        raise self._error(
-            f"{name!r} names no test. {suggestion(name, (each for item in items for each in _names(item)))}"
-        )
-
-    def _error(self, text: str) -> BadUsage:
-        return BadUsage(f"{self._course.file}: {text}")
+    Raises `BadUsage`. With `strict`, which is for grades, a target cannot be a folder, because a misspelt lab could be
+    the name of a student's folder. And each test in the files must be fit for grading (see `check_tests`).
+    """
+    names = targets or [lab.name for lab in course.main_labs]
+    meant = [_meant(course, name, strict) for name in names]
+    check_tests(course, (file for files, _ in meant for file in files), strict)
+    items = list({item.id: item for _, items in meant for item in items}.values())
+    items = [item for item in items if not original or item.grade.is_original]
+    if keyword and keyword.strip():
+        items = called(course, items, keyword) or [item for item in items if _matches(item, keyword)]
+    if not items:
+        wanted = [f"matches -k {keyword!r}"] * bool(keyword) + ["is from 2015"] * original
+        wanted += ["is in this course"] * bool(course.settings.leave_out)
+        raise BadUsage(f"no test of {' '.join(targets) or 'any lab'} {' and '.join(wanted) or 'was found'}")
+    return items
 
 
-def _names(item: GradedItem) -> list[str]:
-    """Return all names in `course.toml` that include this test."""
-    lab, suite, grade = item.suite.lab, item.suite.name, item.grade
-    return [lab, suite, f"{lab}::{grade.part}", *(f"{suite}::{each}" for each in (grade.part, item.name, grade.title))]
+def select_one(course: Course, target: str) -> GradedItem:
+    """Return the only test that a target names. Raises `BadUsage`."""
+    first, *others = items = _meant(course, target, strict=False)[1] or select(course, [target])
+    if others:
+        choices = ", ".join(item.key for item in items[:5]) + ", …" * (len(items) > 5)
+        raise BadUsage(f"{target!r} names {counted(len(items), 'test')}. Choose one of {choices}")
+    return first
 
 
-def _key(item: GradedItem) -> str:
-    return f"{item.file.resolve()}::{item.name}"
+def catalogue(
+    course: Course, targets: Sequence[str], keyword: str | None = None, original: bool = False
+) -> list[Attempt]:
+    """Return an empty result for each test that is selected for grading. Raises `BadUsage`."""
+    return [course_tests(course).blank(item) for item in select(course, targets, keyword, original, strict=True)]
 
 
-@cache
-def course_tests(course: Course) -> CourseTests:
-    """Return the tests of a course. Raises `BadUsage`."""
-    return CourseTests(course)
+def _meant(course: Course, target: str, strict: bool) -> tuple[list[Path], list[GradedItem]]:
+    """Return the files that a target looks into, and its tests. Raises `BadUsage`."""
+    tests = course_tests(course)
+    if target in tests.checkpoints:
+        return [item.file for item in tests.checkpoints[target]], tests.checkpoints[target]
+    word = target.partition("::")[2]
+    try:
+        files = _files(course, target, strict)
+    except BadUsage:
+        everything = (item for suite in course.suites for item in graded_items(course, suite).values())
+        found = [item for item in everything if item.is_called(target)]
+        if len(found) > 1:
+            raise BadUsage(f"several suites have this test. Choose one of {', '.join(i.key for i in found)}") from None
+        if not found:
+            raise
+        return [found[0].file], found
+    items = [item for file in files for item in read_tests(course, file).items.values()]
+    if word and not among(target, items) and len(files) == 1:  # the test may have moved to another file of its suite
+        suite = read_tests(course, files[0]).suite
+        items = [*graded_items(course, suite).values()] if files[0].resolve() in suite.files else items
+    # Late work runs the tests of its grading folder by name, also those that the course has left out since.
+    items = [item for item in existing(target, items) if item.is_called(word) or not tests.is_left_out(item)]
+    return [item.file for item in items] if word else files, items
 
 
-def _history(lab: Lab) -> bytes | str:
-    """Return the code or the module of a lab's history check. In a handout, each lab has its own copy of a file."""
-    return file.read_bytes() if (file := lab.file(lab.history)) else lab.history
+def _files(course: Course, target: str, strict: bool) -> list[Path]:
+    """Return the files of tests that the part of a target before `::` means. Raises `BadUsage`."""
+    scope, _, word = target.partition("::")
+    path = Path(scope)
+    if scope.endswith(".py") and path.is_file():  # a student could hand in a file called lab1
+        return [path]
+    try:
+        suites: Iterable[Suite] = course.find_suites(scope)
+    except BadUsage:
+        if files := [] if strict or not path.is_dir() else _in_folder(course, path):
+            return files
+        # The file of a suite may be named without its folder.
+        suites = [suite for suite in course.suites if word and f"{path.stem}_".startswith(f"test_{suite.name}_")]
+        if not suites:
+            raise
+    return [file for suite in suites for file in suite.files]
 
 
-def load_course(course: Course) -> None:
-    """Import the code that the manifests name for tests, and check the names in `course.toml`. Raises `BadUsage`."""
-    course.load_modules()
-    for lab in course.labs:
-        course.rules(lab.package)
-        main = course.lab_of(lab.package)
-        if main and lab.history and _history(lab) != _history(main):
-            raise BadUsage(
-                f"{lab.folder / MANIFEST}: all tests of {lab.package} use the `history` of {main.name}. "
-                f"Move this check to {main.folder / MANIFEST}, or into the tests of {lab.name}."
-            )
-    course_tests(course)
+def _in_folder(course: Course, folder: Path) -> list[Path]:
+    """Return the files of graded tests in a folder. Raises `BadUsage` if it has a submission, or only other tests."""
+    if any((folder / name).exists() for name in (*course.packages, LAB_TOML)):
+        there = packages(course, folder)
+        labs = " ".join(dict.fromkeys(suite.lab for suite in course.main_suites if suite.package in there))
+        raise BadUsage(f"{folder} is a folder. To test your code in it: {command()} test {labs} --submission {folder}")
+    if (folder / MANIFEST).is_file() and all(folder.resolve() != lab.folder for lab in course.labs):
+        return []
+    files = [*matching(folder, ["**/test_*.py"]).values()]
+    graded = [file for file in files if b"SUITE" in file.read_bytes()]
+    if files and not graded:
+        raise BadUsage(f"{folder} has no graded tests, which need a line SUITE = …. Run unit tests with pytest")
+    for file in (file for file in files if file not in graded):
+        remark(f"Left out: {short(file)} has no SUITE. Run unit tests with pytest.")
+    return graded
+
+
+# --- -k --------------------------------------------------------------------------------------------------------------
+
+
+def called(course: Course, items: Sequence[GradedItem], keyword: str) -> list[GradedItem]:
+    """Return the tests that the value of `-k` names, or of whose title it is some words."""
+    keyword = keyword.strip()
+    scope, _, word = keyword.partition("::")
+    with suppress(BadUsage):
+        if word:
+            suites = course.find_suites(scope)
+            return among(keyword, [item for item in items if item.suite in suites])
+    return [item for item in items if item.is_called(keyword)] or [
+        item for item in items if " " in keyword and keyword.lower() in item.grade.title.lower()
+    ]
+
+
+def _matches(item: GradedItem, expression: str) -> bool:
+    """Evaluate an expression such as `basic and not unreliable`, as pytest does. Raises `BadUsage`."""
+    names = " ".join([item.suite.lab, item.file.parent.name, item.file.name, item.name, *item.marks]).lower()
+
+    def words() -> Iterator[str]:
+        for word in re.findall(r"[()]|[^\s()]+", expression):
+            yield word if word in ("and", "or", "not", "(", ")") else str(word.lower() in names)
+
+    code = " ".join(words())
+    with suppress(SyntaxError):
+        if not re.search(r"[e)] \(|\( \)", code):  # Python would take this for a call or a tuple
+            return bool(eval(code))  # it has only truth values, brackets and the three operators
+    raise BadUsage(f"-k {expression!r} is no title of a test, and no expression such as 'basic and not unreliable'")

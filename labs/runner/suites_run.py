@@ -2,10 +2,9 @@
 
 import os
 import sys
-from contextlib import redirect_stderr, suppress
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from io import StringIO
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -13,21 +12,22 @@ import msgspec
 import pytest
 
 from labs.course import Course
-from labs.course.manifest import MANIFEST, Suite
+from labs.course.manifest import Suite
 from labs.course.submission import FILE as LAB_TOML
 from labs.course.submission import check_offered, commands, module_path, packages
 from labs.processes import quota
 from labs.processes.building import BuildFailed, built
-from labs.runner.discovery import check_tests, items_called, read_tests, remark
+from labs.runner.course_tests import course_tests, load_course
+from labs.runner.discovery import graded_items, read_tests
 from labs.runner.display import Reporter, Simplify, Terminal
-from labs.runner.options import OWN_CODE, TestOptions
-from labs.runner.pytest_plugin import blank_attempt
-from labs.runner.selection import course_tests
+from labs.runner.graded_item import GradedItem
+from labs.runner.options import TestOptions
+from labs.runner.selection import select
+from labs.runner.variants import blank_attempts
 from labs.scoring import points
-from labs.scoring.results import RESULT, VERSION, Attempt, RunResult, TestResult
+from labs.scoring.results import RESULT, VERSION, RunResult, TestResult
 from labs.simulation.guard import in_editor
-from labs.support.files import matching
-from labs.support.paths import command, packages_folder, root, runs_folder, short
+from labs.support.paths import command, packages_folder, root, runs_folder
 from labs.support.usage import FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
 
 WIDTH: Final = 100
@@ -36,9 +36,10 @@ WIDTH: Final = 100
 
 def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     """Run the tests and show the results. Return the exit status. Raises `BadUsage`."""
-    suites, files = _find(options)
+    items = selected(options)
     _check_outputs(options)
-    expected = _list(options, files)
+    suites = list(dict.fromkeys(item.suite for item in items))
+    expected = blank_attempts(options, items)
     _build_ahead(options, suites)
     workers = _workers(options, len(expected))
     prompt = _prompt(options, len(expected))
@@ -54,15 +55,17 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     with os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8") as terminal:
         width = None if terminal.isatty() else WIDTH
         report = partial(_report, options, lab)
-        total = "total of these tests" if options.original or any("::" in file for file in files) else "total"
-        out_of_100 = _whole_labs(options.course, files) if options.original and not options.keyword else set()
+        is_whole = not options.original and _are_whole_files(options, items)
+        total = "total" if is_whole else "total of these tests"
+        out_of_100 = _whole_labs(options.course, items) if options.original and not options.keyword else set()
         table = options.table or options.until_confident or options.repeat is not None  # it has the pass rates
         console = Terminal(file=terminal, width=width)
         reporter = Reporter(
             console, heading, expected, report, total, simplify, table, out_of_100, options.seeds_by_time
         )
         reporter.animated &= not prompt
-        code = _pytest([*_arguments(options, files, workers), *prompt], reporter)
+        os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # an installed plugin could skip, repeat or stop tests
+        code = pytest.main([*_arguments(options, items, workers), *prompt], plugins=[reporter])
         if options.coverage:
             reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)
     results = reporter.results()
@@ -72,12 +75,6 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     if reporter.interrupted:
         return INTERRUPTED
     return FAILED if reporter.problems else _status(results, code)
-
-
-def _pytest(arguments: list[str], plugin: object) -> int:
-    """Run pytest without the user's usual options. With `-x`, for example, the first failure would end a grading."""
-    os.environ.pop("PYTEST_ADDOPTS", None)
-    return pytest.main(arguments, plugins=[plugin])
 
 
 def _build_ahead(options: TestOptions, suites: list[Suite]) -> None:
@@ -91,11 +88,19 @@ def _build_ahead(options: TestOptions, suites: list[Suite]) -> None:
             built(each, options.builds, options.race, announce=partial(print, file=sys.stderr))
 
 
-def _whole_labs(course: Course, files: list[str]) -> set[str]:
-    """Return the labs whose files of tests are all among these."""
-    suites = course.suites
-    parts = {suite.lab for suite in suites if not set(map(str, suite.files)) <= set(files)}
-    return {suite.lab for suite in suites} - parts
+def _are_whole_files(options: TestOptions, items: list[GradedItem]) -> bool:
+    """Whether no test of the course that stands beside these is missing."""
+    files = (read_tests(options.course, file) for file in {item.file for item in items})
+    there = (item for file in files for item in file.items.values())
+    return all(item in items or course_tests(options.course).is_left_out(item) for item in there)
+
+
+def _whole_labs(course: Course, items: list[GradedItem]) -> set[str]:
+    """Return the labs whose original tests are all among these."""
+    labs = {item.suite.lab for item in items}
+    there = (item for suite in course.suites if suite.lab in labs for item in graded_items(course, suite).values())
+    wanted = (item for item in there if item.grade.is_original and not course_tests(course).is_left_out(item))
+    return labs - {item.suite.lab for item in wanted if item not in items}
 
 
 def _prompt(options: TestOptions, tests: int) -> list[str]:
@@ -155,18 +160,6 @@ def _report(options: TestOptions, lab: str, reporter: Reporter) -> Path | None:
         return None
 
 
-def catalogue(
-    course: Course, targets: tuple[str, ...], keyword: str | None = None, original: bool = False
-) -> list[Attempt]:
-    """Return an empty result for each selected graded test. There is at least one.
-
-    Raises `BadUsage`, also if one of their files has a test that cannot be graded.
-    """
-    options = TestOptions(targets=targets, course=course, keyword=keyword, original=original)
-    _, files = _find(options, strict=True)
-    return list(_list(options, files).values())
-
-
 def _check_outputs(options: TestOptions) -> None:
     """Raise `BadUsage` if the results could not be written to the chosen places."""
     for file in filter(None, (options.json, options.junit)):
@@ -194,166 +187,29 @@ def _status(results: list[TestResult], code: int) -> int:
 # --- which tests, and how --------------------------------------------------------------------------------------------
 
 
-def selected(options: TestOptions) -> tuple[list[Suite], dict[str, Attempt]]:
-    """Return the selected suites, and an empty result of each test by its id (without the world). Raises `BadUsage`."""
-    suites, files = _find(options)
-    tests: dict[str, Attempt] = {}
-    for test in _list(options, files).values():
-        name = test.test.partition("[")[0]
-        if name not in tests or test.world == "process":
-            tests[name] = test
-    return suites, tests
-
-
-def _find(options: TestOptions, strict: bool = False) -> tuple[list[Suite], list[str]]:
-    """Return the selected suites, and the arguments that select them in pytest. See `check_tests` for `strict`."""
-    offered = _offered(options.course, options.submission)
-    if not strict:  # in `lab grade`, a misspelt lab could be the name of a student's folder
-        targets = (each for target in options.targets for each in _files_in(options.course, target) or [target])
-        options = replace(options, targets=tuple(targets))
-    suites, files = _meant(options, offered)
-    check_tests(options.course, (Path(file.partition("::")[0]) for file in files), strict)
-    for suite in suites:
-        if suite not in offered:
+def selected(options: TestOptions) -> list[GradedItem]:
+    """Return the tests to run. Raises `BadUsage`, also if the submission cannot run them."""
+    course, submission = options.course, options.submission
+    offered = course.packages if submission is None else packages(course, submission)
+    labs = course.main_labs if submission is None else [lab for lab in course.labs if not lab.optional]
+    targets = options.targets or [lab.name for lab in labs if lab.package in offered]
+    if not targets:
+        names = ", ".join(lab.name for lab in course.labs)
+        raise BadUsage(f"no lab of this course is tested by default here. Name one of {names}")
+    items = select(course, targets, options.keyword, options.original)
+    if options.episode and not (items := [item for item in items if item.grade.episodes]):
+        raise BadUsage("--episode needs a sweep, but none of these tests is one")
+    for suite in dict.fromkeys(item.suite for item in items) if submission else ():
+        if suite.package not in offered:
             raise BadUsage(
-                f"there is no {suite.package} in the submission {options.submission}. "
-                f"To begin with it: {command()} new {suite.lab} {options.submission}"
+                f"there is no {suite.package} in the submission {submission}. "
+                f"To begin with it: {command()} new {suite.lab} {submission}"
             )
-    _check_world(options, suites)
-    return suites, list(dict.fromkeys(files))
-
-
-def _meant(options: TestOptions, offered: list[Suite]) -> tuple[list[Suite], list[str]]:
-    """Return the suites that the targets name, and their files or tests. Raises `BadUsage`."""
-    checkpoints = course_tests(options.course).checkpoints
-    if not options.targets:
-        suites = (
-            [suite for suite in offered if not options.course.known[suite.lab].optional]
-            if options.submission
-            else list(options.course.main_suites)
-        )
-        if not suites:
-            names = ", ".join(lab.name for lab in options.course.labs)
-            raise BadUsage(f"no lab of this course is tested by default here. Name one of {names}")
-        return suites, [str(file) for suite in suites for file in suite.files]
-    suites = []
-    files: list[str] = []
-    for target in options.targets:
-        name, _, test = target.partition("::")
-        if name.endswith(".py") and Path(name).is_file():  # a student could hand in a file called lab1
-            meant = [read_tests(options.course, Path(name)).suite]
-            files.append(target)
-        elif target in checkpoints:
-            meant = list(options.course.find_suites(target))
-            files += [f"{item.file}::{item.name}" for item in checkpoints[target]]
-        else:
-            try:
-                meant = list(options.course.find_suites(name))
-            except BadUsage as error:
-                raise BadUsage(_instead(options.course, target, options.submission) or str(error)) from None
-            files += (
-                _tests(options.course, meant, test) if test else [str(file) for suite in meant for file in suite.files]
-            )
-        suites += meant
-    return suites, files
-
-
-def _files_in(course: Course, target: str) -> list[str]:
-    """Return the files of graded tests in a folder. Return [] if the target is no such folder, or a name of tests."""
-    folder = Path(target)
-    if not folder.is_dir() or any((folder / name).exists() for name in (*course.packages, LAB_TOML)):  # a submission
-        return []
-    with suppress(BadUsage):
-        course.find_suites(target)
-        return []
-    if (folder / MANIFEST).is_file() and all(folder.resolve() != lab.folder for lab in course.labs):
-        return []
-    files = [*matching(folder, ["**/test_*.py"]).values()]
-    graded = [file for file in files if b"SUITE" in file.read_bytes()]
-    if files and not graded:
-        raise BadUsage(f"{target} has no graded tests, which need a line SUITE = …. Run unit tests with pytest")
-    for file in (file for file in files if file not in graded):
-        remark(f"Left out: {short(file)} has no SUITE. Run unit tests with pytest.")
-    return [*map(str, graded)]
-
-
-def _tests(course: Course, suites: list[Suite], test: str) -> list[str]:
-    """Return the ids of the tests with this name or title. Raises `BadUsage`."""
-    found = [f"{item.file}::{item.name}" for suite in suites for item in items_called(course, test, suite)]
-    if not found:
-        raise BadUsage(f"{suites[0].name} has no test {test!r}")
-    return found
-
-
-def _instead(course: Course, target: str, submission: Path | None) -> str:
-    """If the target is a folder with a submission, say how to test it."""
-    if submission != OWN_CODE or not Path(target).is_dir():
-        return ""
-    labs = dict.fromkeys(suite.lab for suite in course.main_suites if suite.package in packages(course, Path(target)))
-    return f"{target} is a folder. To test your code in it: {command()} test {' '.join(labs)} --submission {target}"
-
-
-def _offered(course: Course, submission: Path | None) -> list[Suite]:
-    """Return the suites that can be run: all, or those whose package is in the submission. Raises `BadUsage`."""
-    if submission is None:
-        return list(course.suites)
-    there = packages(course, submission)
-    return [suite for suite in course.suites if suite.package in there]
-
-
-def _check_world(options: TestOptions, suites: list[Suite]) -> None:
-    """Raise `BadUsage` if the submission cannot run these suites in the chosen world."""
-    if options.submission is not None:
-        for suite in suites:
-            check_offered(options.course, options.submission, suite.package, options.world)
-
-
-class _Listing:
-    """A pytest plugin that lists the collected tests without printing anything."""
-
-    def __init__(self) -> None:
-        self.tests: dict[str, Attempt] = {}
-        self.errors: list[str] = []
-        """Why the list is not complete."""
-        self.interrupted = False
-
-    @pytest.hookimpl(trylast=True)
-    def pytest_configure(self, config: pytest.Config) -> None:
-        config.pluginmanager.unregister(name="terminalreporter")
-
-    def pytest_collection_finish(self, session: pytest.Session) -> None:
-        self.tests = {item.nodeid: blank_attempt(item) for item in session.items if isinstance(item, pytest.Function)}
-
-    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
-        if report.failed:
-            self.errors.append(report.longreprtext)
-
-    def pytest_internalerror(self, excrepr: object) -> None:
-        self.errors.append(str(excrepr))
-
-    def pytest_keyboard_interrupt(self) -> None:
-        self.interrupted = True
-
-
-def _list(options: TestOptions, files: list[str]) -> dict[str, Attempt]:
-    """Return the selected tests by id. Raises `BadUsage` if there are none, or if pytest cannot read them."""
-    listing = _Listing()
-    with redirect_stderr(StringIO()) as said:
-        code = _pytest([*_arguments(options, files, _Workers(0, 1)), "--collect-only"], listing)
-    if listing.errors:  # in this case, pytest also reports an interruption
-        raise BadUsage("these tests have an error:\n" + "\n".join(listing.errors))
-    if listing.interrupted:
-        raise KeyboardInterrupt
-    if code == pytest.ExitCode.USAGE_ERROR:
-        raise BadUsage(" ".join(said.getvalue().split()).removeprefix("ERROR: "))
-    if code not in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
-        raise BadUsage(f"pytest could not list the tests, and ended with status {int(code)}. {said.getvalue()}".strip())
-    if not listing.tests:
-        wanted = [f"matches -k {options.keyword!r}"] * bool(options.keyword) + ["is from 2015"] * options.original
-        wanted += ["is a sweep, as --episode needs"] * bool(options.episode)
-        wanted += ["is in this course"] * bool(options.course.settings.leave_out)
-        raise BadUsage(f"no test of {' '.join(options.targets) or 'any lab'} {' and '.join(wanted) or 'was found'}")
-    return listing.tests
+        assert submission
+        check_offered(course, submission, suite.package, options.world)
+    options.check()
+    load_course(course)
+    return items
 
 
 class _Workers(NamedTuple):
@@ -378,28 +234,30 @@ def _workers(options: TestOptions, tests: int) -> _Workers:
     """
     usable = max(1, int(quota.cores()))
     if options.world == "sim":
-        return _Workers(0, max(1, usable if options.workers is None else options.workers))
+        return _Workers(0, options.sim_workers)
     wanted = min(tests, quota.tests_at_once(quota.TESTS_PER_CORE)) if options.workers is None else options.workers
     workers = wanted if wanted > 1 or options.workers is not None else 0
     return _Workers(workers, max(1, usable // max(1, workers)) if options.world == "both" else 1)
 
 
-def _arguments(options: TestOptions, files: list[str], workers: _Workers) -> list[str]:
+def _arguments(options: TestOptions, items: list[GradedItem], workers: _Workers) -> list[str]:
     """Return the command line for pytest. Settings files are ignored, so that the tests run the same everywhere."""
     arguments = ["-c", os.devnull, "--noconftest", "--rootdir", str(root()), "--import-mode=importlib"]
-    arguments += ["-p", "no:lab", "-p", "labs.runner.pytest_plugin"]  # no need for `pytest_entry` and its search
-    arguments += ["-p", "no:cacheprovider", "-p", "no:anyio", "-p", "no:hypothesispytest"]  # hypothesis loads slowly
+    arguments += ["-p", "labs.runner.pytest_plugin", "-p", "no:cacheprovider"]
     arguments += ["-p", "no:tmpdir"]  # it would delete the files of earlier runs of pytest, which can take a minute
     arguments += ["-p", "no:logging"]  # it would keep each logged error in memory, with the messages that caused it
     arguments += ["--sim-workers", str(workers.seeds)]
-    if workers.tests and not options.first:
+    if workers.tests:
+        arguments += ["-p", "xdist.plugin"]
         # Each worker begins in another part of the list. So tests that mostly wait run beside tests that compute a lot.
-        arguments += ["--dist", "worksteal"]
-    if options.sandbox:  # servers can crash a worker, and that must not end the run
-        arguments += ["--max-worker-restart", "1000"]
+        arguments += [] if options.first else ["--dist", "worksteal"]
+        arguments += [
+            "--max-worker-restart",
+            "1000",
+        ] * options.sandbox  # servers can crash a worker
     if options.junit is not None:
         arguments += ["--junit-xml", str(options.junit)]
     if options.record is not None:
         arguments += ["--record", str(options.record)]
-    same = replace(options, targets=tuple(files), workers=workers.tests, json=None, junit=None, record=None)
-    return [*arguments, *replace(same, table=False).words()]
+    same = replace(options, targets=tuple(f"{item.file}::{item.name}" for item in items), keyword=None, table=False)
+    return [*arguments, *replace(same, workers=workers.tests or None, json=None, junit=None, record=None).words()]

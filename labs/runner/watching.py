@@ -26,6 +26,7 @@ from labs.course.submission import FILE, commands, module_path
 from labs.processes import system
 from labs.processes.interruption import held_back
 from labs.runner import suites_run
+from labs.runner.course_tests import course_tests
 from labs.runner.options import TestOptions
 from labs.scoring import points
 from labs.scoring.results import RESULT, Attempt, RunResult, assume
@@ -102,8 +103,9 @@ def watch(options: TestOptions) -> int:
     for option in ("json", "junit", "out"):
         if getattr(options, option) is not None:
             raise BadUsage(f"--{option} does not work with --watch, which runs the tests many times")
-    suites, blanks = suites_run.selected(options)
-    own = [suite.package for suite in suites]
+    items = suites_run.selected(options)
+    blanks = {item.id: course_tests(options.course).blank(item) for item in items}
+    own = dict.fromkeys(item.suite.package for item in items)
     borrowed = [package for each in own for package in options.course.borrows(each)]
     folders = watched(options.course, options.submission, dict.fromkeys([*own, *borrowed]))
     console = Console(highlight=False, soft_wrap=True)

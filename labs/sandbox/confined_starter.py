@@ -1,6 +1,5 @@
 """The harness's side of the connection to a keeper in the sandbox."""
 
-import os
 import subprocess
 import threading
 import time
@@ -43,7 +42,7 @@ class ConfinedStarter(ServerStarter):
 
     def _program(self) -> tuple[list[str], dict[str, str]]:
         settings = self.sandbox.plan(self._course, self.package, self._folders, self.command)
-        return ["labs.sandbox.confined_forkserver", msgspec.json.encode(settings).decode()], harmless(os.environ)
+        return ["labs.sandbox.confined_forkserver", msgspec.json.encode(settings).decode()], harmless()
 
     def _never_ready(self, reason: str) -> NotConfined:
         return NotConfined(f"{reason}\n{self._output}")  # this keeper runs no code of the submission

@@ -7,7 +7,7 @@ import shutil
 import sys
 import sysconfig
 import tempfile
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final, Self
 
@@ -20,6 +20,7 @@ from labs.sandbox import layers, namespaces, permissions
 from labs.sandbox.confine import OVERSHOOT, SandboxSettings
 from labs.sandbox.layers import Layer, Name
 from labs.sandbox.limits import NO_CORE, Limits
+from labs.support.environment import for_servers
 from labs.support.paths import is_checkout, packages_folder
 from labs.support.usage import BadUsage
 
@@ -46,7 +47,7 @@ JAVA_SETTINGS: Final = ("java*", "crypto-policies")
 """Folders in /etc that Java needs, for example to make a random id. Servers in Python start faster without them."""
 LIBRARIES: Final = ("lib", "lib64", "libexec", "conf")
 """A program in a folder `bin` may need files from these folders, which are next to `bin`."""
-HARMLESS: Final = ("PATH", "LANG", "LANGUAGE", "TZ", "TERM", "PYTHONHASHSEED", "PYTHONUTF8", "LAB_LOOP")
+HARMLESS: Final = ("PATH", "LANG", "LANGUAGE", "TZ", "TERM", "PYTHONIOENCODING", "PYTHONUTF8", "LAB_LOOP")
 
 
 _COPIED: Final = re.compile(r'/[^\s"]{0,300}-cell-[^/\s"]{1,40}/(?:code-\d+|borrowed)/')
@@ -293,6 +294,6 @@ def _program(name: str) -> list[Path]:
     return [program, *(program.parents[1] / name for name in LIBRARIES if program.parent.name == "bin")]
 
 
-def harmless(environment: Mapping[str, str]) -> dict[str, str]:
+def harmless() -> dict[str, str]:
     """Return the variables of the harness's environment that a submission may see. Others may contain secrets."""
-    return {name: value for name, value in environment.items() if name in HARMLESS or name.startswith("LC_")}
+    return {name: value for name, value in for_servers().items() if name in HARMLESS or name.startswith("LC_")}

@@ -12,11 +12,12 @@ from labs.support import jsonlines
 from labs.support.text import LONGEST, printable, shortened
 
 Status = Literal["passed", "failed", "error", "skipped", "inconclusive"]
-Cause = Literal["", "not loaded", "no start"]
+Cause = Literal["", "not loaded", "no start", "crash"]
 """Why a test failed, as far as a program has to know it. Nothing may decide by the text of a message.
 
 - not loaded: the submission's package could not be imported.
 - no start: a fixture could not reach the starting state, so the test's own scenario has not begun.
+- crash: the test itself or the harness raised an unexpected exception.
 """
 Repeat = Literal["", "passed", "failed", "inconclusive"]
 """The result of repeating an essential test after a failure. It is empty if there was no repeat, as in old results."""

@@ -3,7 +3,7 @@
 * `event_loop`: An asyncio event loop whose clock jumps to the next timer.
 * `network`: The simulated processes, and the messages between them.
 * `sim_cluster`: The cluster of a graded test, in the simulation.
-* `one_run`: Runs one test with one seed.
+* `job`: A test with its seeds and settings. `one_run` runs it with one seed.
 * `choices`: The random choices of a run, as a list that can be saved and replayed.
 * `workers`, `worker`: Run many seeds in child processes. `workers` is the harness's part, and `worker` the child's.
 * `breakpoints`, `line_coverage`: Pdb and coverage.py for simulated servers.
@@ -11,6 +11,7 @@
 * `guard`: Stops code that no seed can repeat, such as real time, threads and sockets.
 * `shared_state`: Finds variables of modules and classes that several servers would share.
 * `uniform`: Replaces the parts of asyncio that differ between Python versions.
+* `output`: Catches what simulated servers print.
 * `digest`: A checksum of a run, to see whether two runs were the same.
 * `errors`: The reasons why a simulated run had to stop.
 

@@ -1,6 +1,5 @@
 """`breakpoint()` in a simulated server. All servers share one thread, so at the prompt they all stand still."""
 
-import os
 import pdb  # noqa: T100
 import sys
 from collections.abc import Iterator
@@ -82,7 +81,7 @@ class Breakpoints:
 
     def _stop(self, *_arguments: Any, **_options: Any) -> None:
         loop = guard.current_loop()
-        if loop is None or os.environ.get("PYTHONBREAKPOINT") == "0":
+        if loop is None:
             return
         self.reached = True
         if not self._terminal:

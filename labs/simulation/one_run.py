@@ -9,12 +9,14 @@ from time import perf_counter
 from typing import Any, Final, Literal
 
 import msgspec
+from msgspec.structs import replace
 
 from common.host import CallFailed
 from common.mistakes import is_mistake
 from common.snapshot import failed_tasks
-from labs.cluster import Cluster, NotInTime, Situation, stuck
-from labs.cluster.grading import Inconclusive, play
+from labs.cluster import NotInTime, Situation, stuck
+from labs.cluster.grading import play
+from labs.cluster.verdicts import HARNESS_FAILED, judge, status_of
 from labs.course import Rules
 from labs.course.tracebacks import own_traceback
 from labs.simulation import guard, shared_state, task_errors
@@ -22,6 +24,7 @@ from labs.simulation.choices import Choice, Choices
 from labs.simulation.digest import Digest
 from labs.simulation.errors import Deadlock, ForgottenAwait, NotSimulated, Runaway, SimulationError, TimeLimit
 from labs.simulation.event_loop import SimLoop
+from labs.simulation.job import SimJob
 from labs.simulation.sim_cluster import SimCluster
 from labs.support.garbage import no_collection
 from labs.traces import saved_calls
@@ -29,8 +32,6 @@ from labs.traces.events import FILE, Header
 from labs.traces.history import Operation
 from labs.traces.recorder import Recorder
 
-LIMIT: Final = 1000.0
-"""The default limit for the virtual time of a run, in seconds."""
 LINES_OF_LOG: Final = 200
 """An outcome contains at most this many lines from the end of each server's log."""
 
@@ -54,7 +55,8 @@ class Outcome(msgspec.Struct, omit_defaults=True):
 
     seed: int
     status: Literal["passed", "failed", "error", "inconclusive"]
-    """`failed` means that the servers did something wrong, and `error` that they cannot be simulated."""
+    """`failed` means that the servers did something wrong, and `error` that they cannot be simulated, or that
+    the test has crashed."""
     message: str = ""
     """The failure, and the lines of the test and the servers that led to it."""
     virtual_seconds: float = 0.0
@@ -108,111 +110,112 @@ class Stage:
 
 def run(
     test: Test,
-    package: str,
+    job: SimJob,
     seed: int,
-    limit: float = LIMIT,
-    folder: Path | None = None,
-    patience: float = 1.0,
-    after: Sequence[Callable[[Cluster], None]] = (),
-    note_choices: bool = False,
-    schedule: Sequence[Choice] | None = None,
-    header: Header | None = None,
-    note_origins: bool = False,
-    stage: Stage | None = None,
-    note_output: bool = False,
     rules: Rules | None = None,
-    digest: bool = True,
+    folder: Path | None = None,
+    stage: Stage | None = None,
 ) -> Outcome:
-    """Run `test` with this seed.
+    """Run `test` with this seed and the settings of `job`, and judge its history.
 
-    If the test passes, each function in `after` checks the run, and raises an exception if it finds a mistake.
-
-    The trace is saved in `folder`, if there is one, with this `header`. It does not yet contain the verdict. With a
-    `schedule`, all choices that it does not contain have their simplest outcome. If a run ends because of a forgotten
-    `await`, it is repeated with `note_origins`, to find the line.
+    The trace is saved in `folder`, if there is one. It does not yet contain the verdict.
     """
     started = perf_counter()
-    checksum = Digest() if digest else None
-    recorder = None
-    if folder is not None:
-        recorder = Recorder(header or Header(world="sim", package=package, seed=seed), folder / FILE)
-    if stage is None:
-        stage = Stage(SimLoop(limit), recorder)
-    loop = stage.loop
-    outcome = Outcome(seed, "passed")
-    forgotten = False
-    output: list[str] = []
-    loop.on_error = _Errors(loop, output)
-    # A collection would run `finally` blocks of killed processes, at unpredictable times.
-    with no_collection(), guard.active(loop, output.append, note_origins):
-        cluster = SimCluster(package, seed, loop, checksum, folder, patience, stage.recorder)
-        cluster.rules = rules or cluster.rules
-        if note_choices or schedule is not None:
-            cluster.choices = cluster.network.choices = choices = Choices(schedule, loop.time, stage.instead)
+    header = job.header or Header(world="sim", package=job.package, seed=seed)
+    recorder = None if folder is None else Recorder(header, folder / FILE)
+    played = _Run(job, seed, stage or Stage(SimLoop(job.limit), recorder))
+    outcome = played.play(test, rules or Rules(), folder)
+    if recorder is not None:
+        recorder.close()
+    if played.forgot_await and not job.note_origins:
+        return run(test, replace(job, note_origins=True), seed, rules, folder)
+    outcome.real_seconds = perf_counter() - started
+    return outcome
+
+
+class _Run:
+    """One run, and its outcome so far."""
+
+    def __init__(self, job: SimJob, seed: int, stage: Stage) -> None:
+        self._job = job
+        self._stage = stage
+        self._outcome = Outcome(seed, "passed")
+        self.forgot_await = False
+
+    def play(self, test: Test, rules: Rules, folder: Path | None) -> Outcome:
+        """Run the test in a new cluster."""
+        job, outcome, loop = self._job, self._outcome, self._stage.loop
+        checksum = Digest() if job.digests else None
+        output: list[str] = []
+        loop.on_error = _Errors(loop, output)
+        # A collection would run `finally` blocks of killed processes, at unpredictable times.
+        with no_collection(), guard.active(loop, output.append, job.note_origins):
+            cluster = SimCluster(job.package, outcome.seed, loop, checksum, folder, job.patience, self._stage.recorder)
+            cluster.rules = rules
+            changes = self._test(test, cluster)
+            self._collect(cluster)
+            if checksum is not None:
+                checksum.add(loop.now, outcome.status)
+                outcome.digest = str(checksum)
+            logs = {name: _last_lines(cluster.log(name)) for name in cluster.names}
+            loop.close()
+        if outcome.status == "passed":
+            try:
+                judge(cluster)
+            except Exception as error:
+                self._ended_by(error)
+        if changes and outcome.status != "error":
+            outcome.status = "error"
+            outcome.message = f"{_SHARED.format(', '.join(changes))}\n{outcome.message}"
+        if outcome.status != "passed":
+            outcome.logs = logs | {"test": _last_lines("".join(output))}
+        return outcome
+
+    def _test(self, test: Test, cluster: SimCluster) -> list[str]:
+        """Run the test. Return the variables of modules and classes that it has changed."""
+        job, outcome, loop = self._job, self._outcome, self._stage.loop
+        if job.note_choices or job.schedule is not None:
+            cluster.choices = cluster.network.choices = choices = Choices(job.schedule, loop.time, self._stage.instead)
             outcome.choices = choices.made
-        stage.enter(cluster)
-        before = shared_state.snapshot(package)
+        self._stage.enter(cluster)
+        before = shared_state.snapshot(job.package)
         try:
             loop.run_until_complete(_checked(test, cluster, outcome))
         except (Exception, SimulationError) as error:
-            _judge(outcome, error)
-            forgotten = isinstance(error, ForgottenAwait)
+            self._ended_by(error)
+            self.forgot_await = isinstance(error, ForgottenAwait)
             outcome.runaway = isinstance(error, Runaway)
             if isinstance(error, Deadlock | TimeLimit | Runaway):
                 outcome.virtual_seconds = loop.now
                 outcome.choices = list(outcome.choices)  # a copy, because `_stuck` may add choices to the list
                 cluster.stop_recording()
                 outcome.stuck = _stuck(cluster, can_go_on=not outcome.runaway)
-        changes = shared_state.changes(before, shared_state.snapshot(package))
+        return shared_state.changes(before, shared_state.snapshot(job.package))
+
+    def _collect(self, cluster: SimCluster) -> None:
+        """Copy the results of the test into the outcome."""
+        outcome, loop = self._outcome, self._stage.loop
         outcome.virtual_seconds = outcome.virtual_seconds or loop.now
         outcome.messages = cluster.network.messages
         outcome.operations = cluster.history.operations
-        outcome.calls = saved_calls.as_text(package, cluster.history) if cluster.rules.check else ""
+        outcome.calls = saved_calls.as_text(self._job.package, cluster.history) if cluster.rules.check else ""
         outcome.marks = cluster.marks
         outcome.episodes = cluster.episodes
         outcome.episode = cluster.episode if cluster.episode_arose or outcome.status != "passed" else ""
-        if checksum is not None:
-            checksum.add(loop.now, outcome.status)
-            outcome.digest = str(checksum)
-        logs = {name: _last_lines(cluster.log(name)) for name in cluster.names}
         if outcome.status == "failed":
             outcome.stuck = _task_errors(loop) + outcome.stuck
-        if note_output:
+        if self._job.note_output:
             outcome.output = cluster.output()
-        loop.close()
-    if recorder is not None:
-        recorder.close()
-    if forgotten and not note_origins:
-        return run(
-            test,
-            package,
-            seed,
-            limit,
-            folder,
-            patience,
-            after,
-            note_choices,
-            schedule,
-            header,
-            True,
-            None,
-            note_output,
-            rules,
-            digest,
-        )
-    if outcome.status == "passed":
-        try:
-            for look in after:
-                look(cluster)
-        except Exception as error:
-            _judge(outcome, error)
-    if changes and outcome.status != "error":
-        outcome.status = "error"
-        outcome.message = f"{_SHARED.format(', '.join(changes))}\n{outcome.message}"
-    if outcome.status != "passed":
-        outcome.logs = logs | {"test": _last_lines("".join(output))}
-    outcome.real_seconds = perf_counter() - started
-    return outcome
+
+    def _ended_by(self, error: Exception | SimulationError) -> None:
+        """Set the status and the message for an exception that has ended the test."""
+        outcome = self._outcome
+        if isinstance(error, SimulationError):
+            outcome.status = "error" if isinstance(error, NotSimulated) else "failed"
+            outcome.message = f"{type(error).__name__}: {error}"
+        else:
+            outcome.status = status_of(error)
+            outcome.message = f"{HARNESS_FAILED}\n" * (outcome.status == "error") + own_traceback(error)
 
 
 _SHARED: Final = (
@@ -252,16 +255,6 @@ def _task_errors(loop: SimLoop) -> str:
     return task_errors.describe(
         (task.owner.name, text) for task, text in failed if task.get_loop() is loop and getattr(task, "owner", None)
     )
-
-
-def _judge(outcome: Outcome, error: BaseException) -> None:
-    """Set the status and the message for an exception that ended the test."""
-    if isinstance(error, SimulationError):
-        outcome.status = "error" if isinstance(error, NotSimulated) else "failed"
-        outcome.message = f"{type(error).__name__}: {error}"
-    else:
-        outcome.status = "inconclusive" if isinstance(error, Inconclusive) else "failed"
-        outcome.message = own_traceback(error)
 
 
 class _Errors:

@@ -6,80 +6,30 @@ worker writes its `Outcome` as one line of JSON. It ends when standard input end
 
 import ctypes
 import importlib
-import importlib.util
 import os
 import signal
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import nullcontext
 from pathlib import Path
 from time import perf_counter
-from typing import Any, BinaryIO, Final, NoReturn
+from typing import BinaryIO, Final, NoReturn
 
 import msgspec
 from msgspec.structs import replace
 
 from common import platforms
-from labs.cluster import Cluster, episodes
-from labs.cluster.grading import Inconclusive, grade_of, in_episode
+from labs.cluster import episodes
+from labs.cluster.grading import grade_of, in_episode
 from labs.course import Rules, built_in, helpers, inherited_course
 from labs.course.loading import load_tests
 from labs.course.tracebacks import own_traceback
 from labs.simulation import breakpoints, guard
-from labs.simulation.choices import Choice
-from labs.simulation.one_run import LIMIT, NOT_IMPORTED, NOT_REPEATABLE, Outcome, Test, run
+from labs.simulation.job import SimJob
+from labs.simulation.one_run import NOT_IMPORTED, NOT_REPEATABLE, Outcome, Test, run
 from labs.traces.events import Header
 
 PR_SET_PDEATHSIG: Final = 1
-
-
-class SimJob(msgspec.Struct):
-    """A test, the lab to run it on, and the seeds."""
-
-    file: str
-    """The file with the test."""
-    test: str
-    """The name of the test function."""
-    package: str
-    seeds: list[int]
-    path: list[str] = []
-    """Folders at the front of the module path.
-
-    All jobs of a worker must have the same folders, because imported modules stay in the process.
-    """
-    patience: float = 1.0
-    limit: float = LIMIT
-    folder: str | None = None
-    """The folder for the traces of failed seeds, as `<seed>/trace.jsonl`. If it is None, no traces are saved."""
-    header: Header | None = None
-    """The header of these traces."""
-    histories: list[int] = []
-    """The outcomes of these seeds include the history of the run, even if it passed."""
-    longest_history: int | None = None
-    """They do not if the history has more bytes than about this."""
-    digests: bool = True
-    """Whether every outcome needs a digest. A run without one is faster."""
-    first_twice: bool = False
-    """Whether to run the first seed twice, to check that both runs are the same."""
-    failed_twice: bool = True
-    """The same for each seed that fails. Only the second run saves a trace."""
-    note_choices: bool = False
-    """Whether the outcomes include the random choices."""
-    schedule: list[Choice] | None = None
-    """The random choices of the run to replay. A choice that is not listed gets its simplest outcome.
-
-    Without a schedule, the run makes new random choices.
-    """
-    until_failure: bool = False
-    """Whether to leave out the seeds after the first one that fails."""
-    terminal: str | None = None
-    """The device for the prompt of `breakpoint()`. If it is empty, a breakpoint is an error. If None, it is skipped."""
-    note_output: bool = False
-    """Whether the outcomes include all that the servers wrote."""
-    coverage: list[str] = []
-    """To measure coverage: the run's folder, and then the folders with the code."""
-    episode: str = ""
-    """If the test is a sweep, the only episode to play. By default, each seed plays its part of the order."""
 
 
 def main() -> None:
@@ -133,27 +83,26 @@ def _outcomes(job: SimJob) -> Iterator[Outcome]:
         for seed in job.seeds:
             yield Outcome(seed, "error", str(error))
     else:
-        after = checks()
         grade = grade_of(test)
         is_sweep = grade and grade.episodes and not job.episode and job.schedule is None
         for seed in job.seeds:
-            yield _sweep(job, test, rules, seed, after) if is_sweep else _run(job, test, rules, seed, after)
+            yield _sweep(job, test, rules, seed) if is_sweep else _run(job, test, rules, seed)
 
 
-def _sweep(job: SimJob, test: Test, rules: Rules, seed: int, after: Sequence[Callable[[Cluster], None]]) -> Outcome:
+def _sweep(job: SimJob, test: Test, rules: Rules, seed: int) -> Outcome:
     """Learn the steps of a sweep, and play the episodes of this seed. Return the first run that does not pass.
 
     The order must be the same for all seeds, so the steps are always learned with seed 1.
     """
     began, grade = perf_counter(), grade_of(test)
     assert grade
-    whole = learned = _run(job, test, rules, seed, after)
+    whole = learned = _run(job, test, rules, seed)
     if whole.status == "passed" and seed != 1:
-        learned = run(test, job.package, 1, job.limit, patience=job.patience, rules=rules, digest=False)
+        learned = run(test, replace(job, digests=False), 1, rules)
     order, tried = learned.episodes, []
     for name in episodes.of_seed(order, grade.episodes, seed) if whole.status == "passed" else ():
         tried.append(name)
-        outcome = _run(replace(job, first_twice=False), test, rules, seed, after, name)
+        outcome = _run(replace(job, first_twice=False), test, rules, seed, name)
         if outcome.status != "passed":
             whole = outcome
             break
@@ -190,17 +139,13 @@ def say(answers: BinaryIO, answer: msgspec.Struct) -> None:
         left = left[answers.write(left) :]
 
 
-def _run(
-    job: SimJob, test: Test, rules: Rules, seed: int, after: Sequence[Callable[[Cluster], None]], episode: str = ""
-) -> Outcome:
+def _run(job: SimJob, test: Test, rules: Rules, seed: int, episode: str = "") -> Outcome:
     test = in_episode(test, episode) if episode else test
     first = job.first_twice and seed == job.seeds[0]
-    digest = job.digests or first
+    job = replace(job, digests=job.digests or first, header=job.header and _with_seed(job.header, seed, episode))
 
     def once(folder: Path | None = None) -> Outcome:
-        header = job.header and _with_seed(job.header, seed, episode)
-        about = folder, job.patience, after, job.note_choices, job.schedule, header
-        return run(test, job.package, seed, job.limit, *about, note_output=job.note_output, rules=rules, digest=digest)
+        return run(test, job, seed, rules, folder)
 
     # No second run: callers compare the digest of a schedule, and an editor would stop at its breakpoints again.
     if job.schedule is not None or guard.in_editor():
@@ -235,25 +180,6 @@ def _with_seed(header: Header, seed: int, episode: str) -> Header:
     replay = header.replay.replace(f" --seed {header.seed}", f" --seed {seed}", 1)
     replay += f" --episode {episode}" if replay and episode else ""
     return replace(header, seed=seed, replay=replay)
-
-
-def checks() -> list[Callable[[Cluster], None]]:
-    """Return functions that check a run after its test has passed."""
-    try:
-        linearizability: Any = importlib.import_module("labs.linearizability")
-    except ModuleNotFoundError:
-        return []
-
-    def judge(cluster: Cluster) -> None:
-        if own_check := cluster.rules.check:
-            own_check(cluster.history)
-            return
-        verdict = linearizability.check(cluster.history)
-        if verdict.ok is None:
-            raise Inconclusive(verdict.explanation)
-        assert verdict.ok, verdict.explanation
-
-    return [judge]
 
 
 def _die_with_parent() -> None:

@@ -9,21 +9,19 @@ import sys
 import tempfile
 import time
 from collections import deque
-from collections.abc import Generator, Iterable, Iterator, Sequence
+from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing, suppress
 from itertools import groupby
-from pathlib import Path
 from typing import IO, Final, NamedTuple
 
 import msgspec
 
 from common.mistakes import BLOCKED
 from labs.course.tracebacks import own_lines
-from labs.simulation.choices import Choice
-from labs.simulation.one_run import LIMIT, Outcome
-from labs.simulation.worker import SimJob
+from labs.simulation.job import SimJob
+from labs.simulation.one_run import Outcome
+from labs.support.environment import for_servers
 from labs.support.paths import python_path
-from labs.traces.events import Header
 
 ENDS_IN_A_ROW: Final = 3
 """If this many seeds in a row end the worker process, the others are not tried: they would probably end it, too."""
@@ -53,6 +51,8 @@ class SimWorker:
         self.real_limit = real_limit
         self._processes = [_Seeds() for _ in range(processes)]
         self._path: list[str] = []
+        self.deadline = math.inf
+        """At this time of `time.monotonic`, all runs are stopped, and they give no outcome."""
 
     def __enter__(self) -> "SimWorker":
         return self
@@ -60,48 +60,14 @@ class SimWorker:
     def __exit__(self, *_: object) -> None:
         self.stop()
 
-    def run(
-        self,
-        file: str | Path,
-        test: str,
-        package: str,
-        seeds: Iterable[int],
-        path: Iterable[str | Path] = (),
-        patience: float = 1.0,
-        limit: float = LIMIT,
-        folder: str | Path | None = None,
-        note_choices: bool = False,
-        schedule: Sequence[Choice] | None = None,
-        histories: Iterable[int] = (),
-        header: Header | None = None,
-        failed_twice: bool = True,
-        episode: str = "",
-    ) -> Iterator[Outcome]:
-        """Run the test with each seed, and yield each outcome as soon as it is ready.
+    def run(self, job: SimJob) -> Iterator[Outcome]:
+        """Share the seeds of a job among the processes, and yield each outcome as soon as it is ready.
 
         If there is only one process, the outcomes are in the order of the seeds. If a process dies or takes too long,
         the outcome of that seed has the status `error`, and a new process runs the other seeds. If the iterator is
         closed early, the processes are stopped.
-
-        If `note_choices` is true, the outcomes include the random choices. With a `schedule`, all choices that it does
-        not contain have their simplest outcome. The outcomes of the seeds in `histories` include their history even if
-        they passed. Traces are saved in `folder`, with this `header`.
-
-        Unless `failed_twice` is false, a seed that fails runs again, to check that the failure can be replayed. Of a
-        sweep, only `episode` is played, if it is given.
         """
-        seeds = list(seeds)
-        job = SimJob(str(file), test, package, [], [str(folder) for folder in path], patience, limit)
-        job.folder = None if folder is None else str(folder)
-        job.header, job.episode = header, episode
-        job.note_choices = note_choices or schedule is not None
-        job.schedule = None if schedule is None else list(schedule)
-        job.histories = list(histories)
-        job.first_twice, job.failed_twice = len(seeds) >= MANY_SEEDS, failed_twice
-        yield from self.run_seeds(job, seeds)
-
-    def run_seeds(self, job: SimJob, seeds: list[int]) -> Iterator[Outcome]:
-        """Like `run`: share these seeds of one job among the processes."""
+        seeds = job.seeds
         count = len(self._processes)
         share = max(1, len(seeds) if count == 1 else min(SHARE, len(seeds) // (4 * count)))
         waiting = deque(
@@ -110,7 +76,7 @@ class SimWorker:
         )
         fatal = _Fatal(seeds)
         left = dict.fromkeys(seeds)
-        with closing(self._work(job.path, waiting)) as results:
+        with closing(self._work(job.path, waiting, iter(()))) as results:
             for _, outcome, died in results:
                 left.pop(outcome.seed, None)
                 yield outcome
@@ -124,22 +90,30 @@ class SimWorker:
             yield Outcome(seed, "error", f"not tried: {ENDS_IN_A_ROW} seeds in a row ended the simulation's process")
 
     def run_jobs(self, jobs: Iterable[SimJob]) -> Iterator[tuple[SimJob, Outcome]]:
-        """Give each job to the next free process. Yield each outcome with its job as soon as it is ready."""
-        for path, alike in groupby(jobs, lambda job: job.path):
-            for job, outcome, _ in self._work(path, deque(alike)):
-                yield job, outcome
+        """Give each job to the next free process. Yield each outcome with its job as soon as it is ready.
 
-    def _work(self, path: list[str], waiting: deque[SimJob]) -> Generator[_Result, None, None]:
+        With a `deadline`, there may be no end to the jobs.
+        """
+        for path, alike in groupby(jobs, lambda job: job.path):
+            for job, outcome, _ in self._work(path, deque(), alike):
+                yield job, outcome
+            if time.monotonic() >= self.deadline:
+                return
+
+    def _work(self, path: list[str], waiting: deque[SimJob], more: Iterator[SimJob]) -> Generator[_Result, None, None]:
         """Run jobs that have this module path. If the generator is closed early, stop the processes."""
         if path != self._path:
             self.stop()  # the processes may have imported modules with the same names from other folders
             self._path = path
         try:
-            while waiting or any(process.todo for process in self._processes):
+            while time.monotonic() < self.deadline:
                 for process in self._processes:
-                    if waiting and not process.todo:
-                        process.begin(waiting.popleft())
+                    if not process.todo and (job := waiting.popleft() if waiting else next(more, None)):
+                        process.begin(job)
+                if not any(process.todo for process in self._processes):
+                    return
                 yield from self._collect(waiting)
+            self.stop()
         except BaseException:
             self.stop()
             raise
@@ -147,7 +121,7 @@ class SimWorker:
     def _collect(self, waiting: deque[SimJob]) -> Iterator[_Result]:
         """Wait for the next outcomes. If a process dies, its other seeds go back to `waiting`."""
         busy = [process for process in self._processes if process.todo]
-        left = min(process.since for process in busy) + self.real_limit - time.monotonic()
+        left = min(self.deadline, *(process.since + self.real_limit for process in busy)) - time.monotonic()
         with selectors.DefaultSelector() as selector:
             for process in busy:
                 selector.register(process, selectors.EVENT_READ)
@@ -252,7 +226,7 @@ class Child:
         if self._process is not None and self._process.poll() is None:
             return
         self.stop()
-        environment = os.environ | {"PYTHONHASHSEED": "0", "PYTHONPATH": python_path()}
+        environment = for_servers() | {"PYTHONHASHSEED": "0", "PYTHONPATH": python_path()}
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115  # `stop` closes it
         self._process = subprocess.Popen(
             [sys.executable, "-P", "-m", self.module],

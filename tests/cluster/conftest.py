@@ -14,7 +14,7 @@ from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.layers import probe
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
-from labs.simulation.one_run import run
+from tests.simulating import run
 
 LABS = Path(__file__).parents[1] / "simulation"
 

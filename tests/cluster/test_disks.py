@@ -12,8 +12,8 @@ from labs.cluster.attack import Attack
 from labs.cluster.disks import DiskFaults
 from labs.cluster.stored_files import KEPT
 from labs.debugger.inspection import look_into
-from labs.simulation.one_run import run
 from labs.simulation.sim_cluster import SimCluster
+from tests.simulating import run
 
 Scenario = Callable[[Cluster], Awaitable[None]]
 LAB = "disk_lab"

@@ -4,7 +4,7 @@ import pytest
 from kvpaxos_helpers import Service
 
 from labs.cluster.grading import graded
-from labs.simulation.one_run import run
+from tests.simulating import run
 
 
 def outcome(*, unhurried, answered_at, within=None, seconds=100):

@@ -5,8 +5,8 @@ from random import Random
 import pytest
 from kvpaxos_helpers import Service
 
-from labs.simulation.one_run import run
 from labs.testing import Faults, Storm
+from tests.simulating import run
 
 
 @pytest.mark.parametrize("seed", range(5))

@@ -23,7 +23,7 @@ from labs.processes import cluster_logs
 from labs.processes import process_cluster as process_cluster
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
-from labs.runner.discovery import find_item
+from labs.runner.selection import select_one
 from labs.scoring.results import RunResult
 from labs.support.usage import BadUsage
 from tests.clocks import Hurried
@@ -329,7 +329,7 @@ def points(folder: Path, *words: object) -> tuple[float, str]:
 def test_lab_3_uses_the_paxos_of_the_submission_if_there_is_one(tmp_path: Path, world: str) -> None:
     seeds = ["--seeds", "1"] if world == "sim" else []
     words = ["shardmaster", "-k", "test_historical_queries", "--world", world, *seeds]
-    full = find_item(inherited_course(), "lab3", "test_historical_queries").grade.points
+    full = select_one(inherited_course(), "lab3::test_historical_queries").grade.points
     shutil.copytree(ROOT / "lab3_shardkv", tmp_path / "mine" / "lab3_shardkv")
     assert points(tmp_path, *words) == (full, ""), "it should use the Paxos of the reference solution"
 

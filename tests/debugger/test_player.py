@@ -7,35 +7,23 @@ from typing import Final
 
 import pytest
 
-from labs.cluster.grading import GradingInfo
-from labs.course.manifest import Suite
 from labs.debugger.messages import StoppedRun
 from labs.debugger.player import WorkerPlayer
 from labs.debugger.session import CommandRefused, DebugSession
-from labs.runner.one_test import GradedItem
 from labs.simulation.choices import NEVER, Choice
+from labs.simulation.job import SimJob
 from labs.simulation.workers import SimWorker
 
 HERE: Final = Path(__file__).parent
 ECHO: Final = HERE.parent / "simulation"
 
 
-async def nothing(_cluster: object) -> None:
-    """A placeholder for the test function. Only the worker process imports the real function."""
-
-
-def item(test: str) -> GradedItem:
-    return GradedItem(
-        test,
-        HERE / "two_letters.py",
-        nothing,
-        GradingInfo("Echo", "A", 1, 60.0),
-        Suite("echo", "echo", "echo_lab", "Echo", Path()),
-    )
+def job(test: str = "test_two_letters", seed: int = 1, **fields) -> SimJob:
+    return SimJob("echo_lab", str(HERE / "two_letters.py"), test, [seed], [str(ECHO)], limit=60.0, **fields)
 
 
 def player_of(test: str, seed: int = 1) -> WorkerPlayer:
-    return WorkerPlayer(item(test), seed, [ECHO])
+    return WorkerPlayer(job(test, seed))
 
 
 @pytest.fixture(scope="module")
@@ -52,9 +40,7 @@ def state(look: StoppedRun, name: str) -> dict[str, str]:
 def test_recording_a_run_does_not_change_it(player: WorkerPlayer) -> None:
     recording = player.record([])
     with SimWorker() as worker:
-        (outcome,) = worker.run(
-            HERE / "two_letters.py", "test_two_letters", "echo_lab", [1], path=[ECHO], limit=60.0, note_choices=True
-        )
+        (outcome,) = worker.run(job(note_choices=True))
     assert recording.outcome.digest == outcome.digest
     assert recording.outcome.status == "passed"
     kinds = {event.kind for event in recording.events}
@@ -108,9 +94,7 @@ def test_a_run_with_a_chosen_delay_can_be_replayed(player: WorkerPlayer) -> None
     assert late.status == "passed"
     assert late.digest != player.record([]).outcome.digest
     with SimWorker() as worker:
-        (again,) = worker.run(
-            HERE / "two_letters.py", "test_two_letters", "echo_lab", [1], [ECHO], 1.0, 60.0, schedule=late.choices
-        )
+        (again,) = worker.run(job(schedule=late.choices))
     assert again.digest == late.digest
 
 

@@ -15,8 +15,9 @@ import pytest
 from labs.course import inherited_course
 from labs.debugger import shrinking
 from labs.debugger.cause import Simplest, search
-from labs.debugger.schedules import VERSION, Schedule, count, describe, find_test, listing
+from labs.debugger.schedules import VERSION, Schedule, count, describe, listing
 from labs.debugger.shrinking import Shrinker, way_of
+from labs.runner.selection import select_one
 from labs.simulation.choices import NEVER, Choice
 from labs.simulation.one_run import Outcome
 from labs.support.usage import INTERRUPTED, BadUsage
@@ -291,7 +292,7 @@ def test_a_schedule_is_the_same_after_writing_and_reading(tmp_path: Path) -> Non
         ("[]", "is not a schedule from `lab shrink` or `lab debug`"),
         (json.dumps({"version": VERSION}), "missing required field `suite`"),
         (json.dumps({**GOOD, "version": 99}), f"has version 99, but this program reads version {VERSION}"),
-        (json.dumps({**GOOD, "test": "test_gone"}), "there is no 'test_gone' in the suite viewservice"),
+        (json.dumps({**GOOD, "test": "test_gone"}), "'viewservice::test_gone' names no test"),
         (json.dumps({**GOOD, "suite": "gone"}), "there is no lab or suite named 'gone'"),
     ],
 )
@@ -316,9 +317,9 @@ def test_bad_usage_is_one_line(tmp_path: Path) -> None:
 
 def test_a_test_is_found_by_each_of_its_names() -> None:
     for name in ("test_peers_in_a_storm", TEST, "tests/graded/lab2/test_paxos.py::test_peers_in_a_storm"):
-        assert find_test(inherited_course(), name).suite.name == "paxos"
+        assert select_one(inherited_course(), name).suite.name == "paxos"
     with pytest.raises(BadUsage, match="Choose one of kvpaxos::test_basic, "):
-        find_test(inherited_course(), "test_basic")
+        select_one(inherited_course(), "test_basic")
 
 
 def test_a_long_list_of_choices_is_cut_off() -> None:

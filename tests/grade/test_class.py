@@ -21,7 +21,7 @@ from labs.grade.ledger.journal import Journal
 from labs.grade.regrade import RegradeOptions, regrade
 from labs.grade.running import grader, local, progress
 from labs.grade.running.job import GradingResult
-from labs.runner.suites_run import catalogue
+from labs.runner.selection import catalogue
 from labs.scoring.results import Failure
 from labs.support import space
 from labs.support.usage import BadUsage

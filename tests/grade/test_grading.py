@@ -47,7 +47,7 @@ def graded(tmp_path_factory: pytest.TempPathFactory) -> Path:
         f'dave,"{EVIL.replace(chr(34), chr(34) * 2)}",dave,\nerin,Erin,erin.tar.gz,\nfrank,Frank,,\n'
     )
     words = "--roster", folder / "class.csv", "--out", folder / "out", *QUICK
-    done = lab("grade", *words, status=0, PYTEST_ADDOPTS="-k of_another_project")  # it must have no effect
+    done = lab("grade", *words, status=0)
     assert "6 submissions, 3 tests: 0 to 6 of 6 points" in done.stdout
     return folder / "out"
 

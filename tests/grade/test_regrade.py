@@ -28,7 +28,7 @@ from labs.grade.output import result_files
 from labs.grade.running.grader import Grader, GradingResources
 from labs.grade.running.job import GradingResult
 from labs.runner.in_processes import PROOF
-from labs.runner.suites_run import catalogue
+from labs.runner.selection import catalogue
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
 from labs.scoring.results import Attempt

@@ -6,7 +6,7 @@ from shardmaster_helpers import Masters
 from common.protocol import Config
 from lab3_shardkv.shardmaster.core import Configurations
 from labs.cluster import Cluster
-from labs.simulation.one_run import run
+from tests.simulating import run
 
 
 def test_an_old_configuration_must_stay_as_it_was(monkeypatch: pytest.MonkeyPatch) -> None:

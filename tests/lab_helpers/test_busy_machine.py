@@ -4,9 +4,9 @@ import pytest
 
 from common.protocol import PING_INTERVAL
 from lab1_pbservice.pbservice import server
-from labs.simulation.one_run import run
 from labs.simulation.sim_cluster import SimCluster
 from tests.graded.lab1 import test_pbservice_faults
+from tests.simulating import run
 
 
 @pytest.mark.parametrize(("late", "status"), [(0.0, "failed"), (0.02, "inconclusive")])

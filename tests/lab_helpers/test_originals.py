@@ -5,8 +5,8 @@ import pytest
 from labs.cluster.faults import NONE
 from labs.course import inherited_course
 from labs.runner.discovery import graded_items
-from labs.simulation.one_run import run
 from labs.traces import events
+from tests.simulating import run
 
 FAULTS = {"kill", "crash", "pause", "disk fault", "cut", "hold", "lose request", "lose reply"}
 WITHOUT_FAULTS = {

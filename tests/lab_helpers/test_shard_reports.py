@@ -9,7 +9,7 @@ from lab3_shardkv.shardkv import server
 from lab3_shardkv.shardkv.server import ShardKV
 from labs.course import inherited_course
 from labs.runner.discovery import graded_items
-from labs.simulation.one_run import run
+from tests.simulating import run
 
 TESTS = graded_items(inherited_course(), *inherited_course().find_suites("shardkv"))
 QUICK = ["test_any_key", "test_retry_where_the_shard_has_moved", "test_moved_shards_are_deleted"]

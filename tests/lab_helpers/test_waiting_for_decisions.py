@@ -7,7 +7,7 @@ from paxos_helpers import Peers
 
 from common.protocol import Decided
 from labs.cluster import NotInTime
-from labs.simulation.one_run import run
+from tests.simulating import run
 
 
 def test_each_peer_sends_its_value_once_during_a_long_wait():

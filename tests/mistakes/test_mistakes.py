@@ -6,7 +6,7 @@ import pytest
 
 from labs.course import inherited_course
 from labs.course.mistakes import load_all, load_kinds
-from labs.runner.discovery import find_item
+from labs.mistakes.measuring import expected_tests
 
 MISTAKES: Final = load_all(inherited_course())
 """All planted mistakes, by lab."""
@@ -39,4 +39,4 @@ def test_every_kind_is_known() -> None:
 )
 def test_breaking_a_central_rule_costs_five_points(lab, name):
     (mistake,) = (each for each in MISTAKES[lab] if each.name == name)
-    assert sum(find_item(inherited_course(), lab, test).grade.points for test in mistake.caught_by) >= 5
+    assert sum(item.grade.points for item in expected_tests(inherited_course(), lab, mistake)) >= 5

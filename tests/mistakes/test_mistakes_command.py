@@ -21,7 +21,7 @@ from labs.mistakes.document import document
 from labs.mistakes.matrix import matrix
 from labs.mistakes.matrix_table import tables as tables_of
 from labs.mistakes.measuring import MeasuredCase, NoticeCount
-from labs.runner.discovery import find_item
+from labs.runner.selection import select_one
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, ROOT, refused
 from tests.marked import is_alive
@@ -207,7 +207,7 @@ def test_the_sandbox_measures_the_points_that_a_grade_would_lose(tmp_path: Path)
     assert status == 1
     assert "Points lost" in said
     assert found["worlds"] == ["sandbox"]
-    points = find_item(inherited_course(), "lab1", "test_death_after_five_intervals").grade.points
+    points = select_one(inherited_course(), "lab1::test_death_after_five_intervals").grade.points
     assert [(each["sure"], each["worlds"]["sandbox"]["points"]) for each in found["mistakes"]] == [
         (True, points),
         (False, 0),

@@ -1,9 +1,9 @@
 """Make small changes to the reference solution, and check that a graded test notices each of them.
 
 \b
-python -m tests.mutants lab1                  all changes of a lab, by the rules in mutations.py
-python -m tests.mutants paxos --sample 50     some changes of a service
-python -m tests.mutants --planted TABLE.py    mistakes from a table like those of the labs
+lab mutants lab1                  all changes of a lab, by the rules in mutations.py
+lab mutants paxos --sample 50     some changes of a service
+lab mutants --planted TABLE.py    mistakes from a table like those of the labs
 
 The tests run in the simulation. All results are added to a file, and the same command continues an interrupted run.
 Changes that no test has to notice are listed in accepted.txt, each with its reason.
@@ -13,23 +13,25 @@ import random
 import re
 import sys
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import FIRST_COMPLETED, wait
+from itertools import islice, repeat
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 import click
 import msgspec
 
 from labs.course import inherited_course
-from labs.course.mistakes import Mistake, changed_files, load
-from labs.runner.discovery import graded_items
-from labs.runner.one_test import GradedItem
-from labs.simulation import guard
-from labs.simulation.one_run import NOT_IMPORTED
+from labs.course.mistakes import Edit, Mistake, changed_files, load
+from labs.mistakes.measuring import worker_pool
+from labs.runner import selection
+from labs.runner.graded_item import GradedItem
 from labs.support import jsonlines
 from labs.support.paths import root
 from tests.mutants.mutations import Mutant, mutants
-from tests.mutants.trials import Trial, Verdict, full_name, observe, try_all
+from tests.mutants.trials import Verdict, first_failure, observe
 
 ACCEPTED: Final = Path(__file__).with_name("accepted.txt")
 _ENTRY: Final = re.compile(r"^(\S+?)(?::\d+)?\n- (.+)\n\+ (.+)\n(.+)$", re.MULTILINE)
@@ -64,34 +66,38 @@ def select(targets: Sequence[str]) -> list[Mutant]:
 
 def lab_items(package: str) -> list[GradedItem]:
     """Return the graded tests of a lab and of the later labs, which may use its code."""
-    return [
-        item
-        for suite in inherited_course().suites
-        if suite.package.startswith("lab") and suite.package >= package
-        for item in graded_items(inherited_course(), suite).values()
-    ]
+    labs = [lab.name for lab in inherited_course().labs if lab.package.startswith("lab") and lab.package >= package]
+    return selection.select(inherited_course(), labs)
 
 
-def trials(
-    chosen: Sequence[Mutant], seeds: int, workers: int, noticed: Counter[tuple[str, str]]
-) -> Iterator[tuple[Mutant, Trial]]:
-    """Choose the tests for each change.
+def try_all(trials: Iterable[tuple], seeds: int, workers: int) -> Iterator[tuple]:
+    """Each trial is a label, a mistake, a package and tests. Yield each label with its verdict when it is known."""
+    waiting, running = iter(trials), {}
+    with TemporaryDirectory(prefix="lab-mutants-") as folder, worker_pool(workers, Path(folder)) as pool:
+        while True:
+            for label, *trial in islice(waiting, workers - len(running)):
+                running[pool.submit(first_failure, *trial, seeds, Path(folder))] = label
+            if not running:
+                return
+            for done in wait(running, return_when=FIRST_COMPLETED).done:
+                yield running.pop(done), done.result()
 
-    Begin with fast tests, and with tests that noticed other changes of the same file.
-    """
+
+def trials(chosen: Sequence[Mutant], seeds: int, workers: int, noticed: Counter[tuple[str, str]]) -> Iterator[tuple]:
+    """Choose the tests for each change. Begin with fast ones, and with those that noticed other changes of its file."""
     if not chosen:
         return
-    normal = observe(lab_items(min(Path(mutant.file).parts[0] for mutant in chosen)), seeds, workers)
+    keys = [item.key for item in lab_items(min(Path(mutant.file).parts[0] for mutant in chosen))]
+    print(f"running {len(keys)} tests on the unchanged solution", file=sys.stderr)
+    with worker_pool(workers, root()) as pool:
+        normal = dict(zip(keys, pool.map(observe, keys, repeat(seeds)), strict=True))
     for mutant in chosen:
-        file, place = root() / mutant.file, (str(root() / mutant.file), mutant.function)
-        package = Path(mutant.file).parts[0]
-        items = lab_items(package)
-        reaching = [item for item in items if place in normal[full_name(item)].functions] or items
-
-        def order(item: GradedItem, file: str = mutant.file) -> float:
-            return normal[full_name(item)].seconds / (1 + noticed[file, item.name])
-
-        yield mutant, Trial(package, {file: mutant.source}, sorted(reaching, key=order), seeds, normal)
+        package, _, name = mutant.file.partition("/")
+        place, keys = (str(root() / mutant.file), mutant.function), [item.key for item in lab_items(package)]
+        reaching = [key for key in keys if place in (normal[key].functions or [place])] if mutant.function else keys
+        reaching.sort(key=lambda key: normal[key].seconds / (1 + noticed[mutant.file, key]))
+        mistake = Mistake("", str(mutant), "", (Edit(name, (root() / mutant.file).read_text(), mutant.source),), ())
+        yield mutant, mistake, package, {key: normal[key].digests for key in reaching}
 
 
 def measure(chosen: Sequence[Mutant], seeds: int, workers: int, file: Path) -> bool:
@@ -104,8 +110,8 @@ def measure(chosen: Sequence[Mutant], seeds: int, workers: int, file: Path) -> b
     def count(mutant: Mutant, verdict: Verdict) -> None:
         counts["noticed" if verdict.test else "survived"] += 1
         noticed[mutant.file, verdict.test] += 1
-        if not verdict.test:
-            print(f"{mutant}\n", flush=True)
+        if not verdict.test or verdict.message.startswith("BROKEN (crash)"):
+            print(f"{mutant}\n{verdict.test} {verdict.message}".strip(), end="\n\n", flush=True)
 
     waiting = []
     for mutant in chosen:
@@ -116,14 +122,14 @@ def measure(chosen: Sequence[Mutant], seeds: int, workers: int, file: Path) -> b
             count(mutant, result.verdict)
         else:
             waiting.append(mutant)
-    for mutant, verdict in try_all(trials(waiting, seeds, workers, noticed), workers):
+    for mutant, verdict in try_all(trials(waiting, seeds, workers, noticed), seeds, workers):
         jsonlines.append(file, Result(*mutant[:4], seeds, verdict))
         count(mutant, verdict)
     print(", ".join(f"{number} {what}" for what, number in counts.items()))
     return counts["survived"] > 0
 
 
-def planted(mistakes: Sequence[Mistake], seeds: int) -> Iterator[tuple[Mistake, Trial]]:
+def planted(mistakes: Sequence[Mistake]) -> Iterator[tuple]:
     """Try mistakes with all tests of their lab. The tests that should notice them come first."""
     for mistake in mistakes:
         package = next(
@@ -134,7 +140,8 @@ def planted(mistakes: Sequence[Mistake], seeds: int) -> Iterator[tuple[Mistake, 
         items = [item for item in lab_items(package) if item.suite.package == package]
         items.sort(key=lambda item: (item.name not in mistake.caught_by, item.suite.name != mistake.suite))
         try:
-            yield mistake, Trial(package, changed_files(mistake, root() / package), items, seeds, {})
+            changed_files(mistake, root() / package)
+            yield mistake, mistake, package, {item.key: [] for item in items}
         except ValueError as error:
             print(f"NOT PLANTED  {mistake.name}: {error}", flush=True)
 
@@ -143,8 +150,8 @@ def measure_planted(tables: Sequence[str], seeds: int, workers: int) -> bool:
     """Try the mistakes of these tables, and print each result. Return whether any mistake was not noticed."""
     survived = 0
     mistakes = [mistake for table in tables for mistake in load(Path(table))]
-    for mistake, verdict in try_all(planted(mistakes, seeds), workers):
-        is_broken = verdict.message.startswith(NOT_IMPORTED.strip())
+    for mistake, verdict in try_all(planted(mistakes), seeds, workers):
+        is_broken = verdict.message.startswith("BROKEN")
         said = "BROKEN  " if is_broken else "noticed " if verdict.test else "SURVIVED"
         print(f"{said} {verdict.seconds:6.1f} s  {mistake.suite}: {mistake.name}", flush=True)
         if verdict.test:
@@ -172,14 +179,13 @@ def main(
     exit_zero: bool,
 ) -> None:
     """Run the command."""
-    with guard.installed():
-        if is_planted:
-            sys.exit(measure_planted(targets, seeds, workers) and not exit_zero)
-        chosen = select(targets)
-        if sample is not None:
-            chosen = sorted(random.Random(1).sample(chosen, min(sample, len(chosen))))
-        sys.exit(measure(chosen, seeds, workers, Path(results)) and not exit_zero)
+    if is_planted:
+        sys.exit(measure_planted(targets, seeds, workers) and not exit_zero)
+    chosen = select(targets)
+    if sample is not None:
+        chosen = sorted(random.Random(1).sample(chosen, min(sample, len(chosen))))
+    sys.exit(measure(chosen, seeds, workers, Path(results)) and not exit_zero)
 
 
 if __name__ == "__main__":
-    main()
+    main(prog_name="lab mutants")

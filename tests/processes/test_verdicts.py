@@ -19,8 +19,9 @@ from labs.course import inherited_course
 from labs.course.manifest import Suite
 from labs.processes import busyness, process_cluster, snapshots
 from labs.processes.busyness import Watch
-from labs.runner import in_processes, options
-from labs.runner.one_test import GradedItem, Runner, WorldReport
+from labs.runner import in_processes, options, process_run
+from labs.runner.graded_item import GradedItem, WorldReport
+from labs.runner.one_test import Runner
 from labs.support.runfolders import RunLock
 from labs.traces.events import FILE, Event, Header, read
 from labs.traces.history import History
@@ -41,7 +42,7 @@ class Bench:
 
     def run(self, test: Test, within: float = 60.0, record: bool | None = False, **more: Any) -> WorldReport:
         """Run a test. `more` are options of `lab test`."""
-        item = GradedItem("test_x", Path(__file__), test, GradingInfo("x", "A", 1, within), TOY)  # type: ignore[arg-type]
+        item = GradedItem("test_x", Path(__file__), test, GradingInfo("x", "A", 1, within), TOY, "test_x")  # type: ignore[arg-type]
         turns = RunLock(self.folder)
         asked_for = options.TestOptions(course=inherited_course(), submission=HERE, record=record, **more)
         runner = Runner("verdicts", asked_for, turns=turns)
@@ -148,7 +149,7 @@ def test_delays_after_a_failure_do_not_make_the_machine_busy(bench: Bench, monke
         return ""
 
     monkeypatch.setattr(Watch, "stop", stop_measuring)
-    monkeypatch.setattr(in_processes, "_stuck", describe)
+    monkeypatch.setattr(process_run, "_stuck", describe)
 
     async def gets_no_answer(cluster: Cluster) -> None:
         raise CallFailed("no answer")
@@ -393,7 +394,7 @@ def test_the_large_trace_of_a_test_that_passed_is_deleted(bench: Bench, monkeypa
 
 def test_files_are_deleted_when_earlier_tests_have_left_too_many(tmp_path: Path) -> None:
     runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=HERE, record=False))
-    item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
+    item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY, "test_x")
     runner.processes._room = 2000
     try:
         reports = [runner.run(item, "process", [1], tmp_path / str(number)) for number in range(10)]
@@ -423,7 +424,7 @@ def test_files_also_count_if_the_harness_fails_after_the_test(tmp_path: Path, mo
 
     monkeypatch.setattr(in_processes, "verdict_of", runs_out_of_memory)
     runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=HERE, record=False))
-    item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
+    item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY, "test_x")
     runner.processes._room = 0
     with contextlib.closing(runner), pytest.raises(MemoryError):
         runner.run(item, "process", [1], tmp_path)
@@ -440,7 +441,7 @@ def test_the_import_does_not_count_towards_the_time_of_the_first_test(tmp_path: 
         await cluster.prepare()
 
     suite = Suite("slow", "slow", "slow_lab", "Slow servers", Path())
-    item = GradedItem("test_x", Path(__file__), needs_the_lab, GradingInfo("x", "A", 1, within=3.0), suite)
+    item = GradedItem("test_x", Path(__file__), needs_the_lab, GradingInfo("x", "A", 1, within=3.0), suite, "test_x")
     runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=tmp_path, record=False))
     try:
         assert runner.run(item, "process", [1], tmp_path / "test_x").status == "passed"
@@ -456,7 +457,7 @@ def test_a_test_does_not_start_without_free_ports(
     monkeypatch.setattr(in_processes, "wait_for_ports", lambda: has_ports)
     runner = Runner("verdicts", options.TestOptions(course=inherited_course(), submission=HERE, record=False))
     runner.processes._launcher.shares_ports = True
-    item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY)
+    item = GradedItem("test_x", Path(__file__), fails, GradingInfo("x", "A", 1, 60.0), TOY, "test_x")
     try:
         assert runner.run(item, "process", [1], bench.folder / "test_x").status == status
     finally:

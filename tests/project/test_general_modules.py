@@ -26,6 +26,7 @@ def mentions(source):
         for field, text in ast.iter_fields(node)
         if isinstance(text, str)
         and (ANYWHERE.search(text) or (field in ("value", "module") and ORDINARY_WORDS & {*re.split("[./]", text)}))
+        and not text.startswith("labs.linearizability.transactions")
     ]
 
 

@@ -16,8 +16,8 @@ from common import platforms
 from labs import doctor
 from labs.archives import unpacking
 from labs.archives.apart import MachineFailed, apart
+from labs.cluster.verdicts import HARNESS_FAILED
 from labs.course import inherited_course
-from labs.runner.in_processes import HARNESS_FAILED
 from labs.sandbox import layers
 from labs.support.usage import BAD_USAGE, INCONCLUSIVE, PASSED
 from tests.commands import ROOT, lab

@@ -15,7 +15,7 @@ import pytest
 from labs import make_venv
 from tests.commands import ROOT
 
-REQUIREMENTS: Final = ("requirements.txt", "requirements-dev.txt")
+REQUIREMENTS: Final = ("requirements.txt", "requirements-staff.txt")
 
 
 # --- the script ------------------------------------------------------------------------------------------------------
@@ -230,7 +230,7 @@ class Setup:
 def setup(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Setup:
     """A checkout with only the files that the setup reads."""
     setup = Setup(tmp_path)
-    for name in REQUIREMENTS:
+    for name in (*REQUIREMENTS, "requirements-dev.txt"):  # only `lab check` installs the last one
         (tmp_path / name).touch()
     monkeypatch.setattr(venv, "create", setup.create)
     monkeypatch.setattr(subprocess, "run", setup.run)

@@ -12,7 +12,7 @@ import pytest
 
 from labs.course import inherited_course, mistakes
 from labs.report.gathering import gather
-from labs.runner.discovery import find_item
+from labs.runner.selection import select_one
 from labs.traces import events
 from labs.traces.events import Event, Unreadable
 from tests import commands
@@ -51,7 +51,7 @@ def test_a_failed_test_has_a_report_with_all_details(lab: Lab, tmp_path: Path) -
         "./lab test pbservice -k",
         "lab debug",
         "What happened",
-        f"0/{find_item(inherited_course(), 'lab1', 'test_old_primary_serves_no_gets').grade.points:g}",
+        f"0/{select_one(inherited_course(), 'lab1::test_old_primary_serves_no_gets').grade.points:g}",
         "late_get(ck_old",
     ):
         assert part.removeprefix("./") in whole, part

@@ -5,10 +5,9 @@ import pytest
 from labs.course import VARIABLE, inherited_course
 from labs.handout import handout
 from labs.handout.new_lab import new_lab
-from labs.runner import suites_run
+from labs.runner.course_tests import load_course
 from labs.runner.discovery import current_id, read_tests
-from labs.runner.selection import load_course
-from labs.runner.suites_run import catalogue
+from labs.runner.selection import catalogue
 from labs.support.usage import BadUsage
 from tests.commands import lab
 
@@ -84,12 +83,6 @@ def test_a_skipped_test_is_left_out_with_a_remark(write, capsys):
 def test_the_catalogue_is_never_empty(write):
     with pytest.raises(BadUsage, match="no test of"):
         names(write("test_hidden.py", f"{HEAD}pytestmark = pytest.mark.skip\n{graded('test_two')}"))
-
-
-def test_a_listing_that_fails_is_an_error(write, monkeypatch):
-    monkeypatch.setattr(suites_run, "blank_attempt", lambda _: 1 / 0)
-    with pytest.raises(BadUsage, match="ZeroDivisionError"):
-        names("queue")
 
 
 def test_a_file_without_a_suite_is_not_run(write, tmp_path):

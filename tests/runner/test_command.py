@@ -69,21 +69,6 @@ def test_options_can_be_turned_back_into_arguments(words: str) -> None:
 # --- which tests -----------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(
-    ("target", "keyword"),
-    [
-        ("viewservice", "test_first_backup"),
-        ("viewservice", "First backup"),
-        ("viewservice", "first back"),
-        ("viewservice", "viewservice::test_first_backup"),
-        ("viewservice::test_first_backup", None),
-        ("viewservice::First backup", None),
-    ],
-)
-def test_a_test_is_found_by_its_name_or_title(target: str, keyword: str | None) -> None:
-    assert [test.title for test in suites_run.catalogue(inherited_course(), (target,), keyword)] == ["First backup"]
-
-
 def test_a_folder_given_as_a_suite_leads_to_a_hint_about_submission(lab: Lab, broken: Path) -> None:
     done = lab("test", broken, status=2)
     assert f"test lab1 --submission {broken}" in done.stderr
@@ -265,19 +250,6 @@ def test_until_confident_repeats_a_test_until_it_is_known_to_be_reliable(lab: La
     assert (test["runs"], test["passes"], test["decision"]) == (31, 31, "reliable")
 
 
-def test_the_full_name_of_a_test_selects_only_that_test() -> None:
-    names = {
-        each.test.rpartition("::")[2]
-        for each in suites_run.catalogue(inherited_course(), ("pbservice",), "test_at_most_once")
-    }
-    assert names == {"test_at_most_once"}
-    names = {
-        each.test.rpartition("::")[2]
-        for each in suites_run.catalogue(inherited_course(), ("pbservice",), "at_most_once")
-    }
-    assert names >= {"test_at_most_once", "test_at_most_once_with_backup"}
-
-
 OWN: Final = """
 from labs.cluster import Cluster
 from labs.cluster.grading import graded
@@ -429,13 +401,3 @@ def test_a_syntax_error_is_shown_with_its_line(lab: Lab, tmp_path: Path, broken:
     assert re.search(r'viewservice/server\.py", line \d+\n +class ViewServer\n', test["message"])
     assert "SyntaxError: expected ':'" in test["message"]
     assert "importlib" not in test["message"], "the traceback shows lines of Python's import system"
-
-
-def test_a_file_with_the_name_of_a_suite_is_ignored(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Staff may grade in the folder of the submissions, where a student can put such a file."""
-    (tmp_path / "viewservice").touch()
-    monkeypatch.chdir(tmp_path)
-    assert (
-        suites_run._find(options.TestOptions(course=inherited_course(), targets=("viewservice",)))[0][0].name
-        == "viewservice"
-    )

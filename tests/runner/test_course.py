@@ -8,8 +8,8 @@ import pytest
 
 from labs.course import VARIABLE, inherited_course
 from labs.grade.ledger.journal import Journal
+from labs.runner.course_tests import course_tests
 from labs.runner.discovery import graded_items
-from labs.runner.selection import course_tests
 from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab, python
 

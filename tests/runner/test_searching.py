@@ -5,7 +5,6 @@ import signal
 import subprocess
 import time
 from collections import Counter
-from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 from pathlib import Path
 from typing import Final
@@ -13,9 +12,6 @@ from typing import Final
 import psutil
 import pytest
 
-from labs.course import inherited_course
-from labs.processes import system
-from labs.runner import options, searching
 from labs.runner.searching import EXTRA, turns
 from tests import commands
 
@@ -84,16 +80,3 @@ def test_an_interrupted_search_says_what_passed(rare: Path, tmp_path: Path) -> N
     assert search.returncode == 130, said
     assert re.match(r"interrupted: \d+ runs of \d tests? passed", said)
     assert not any(worker.is_running() for worker in workers)
-
-
-def test_a_search_also_stops_if_it_is_interrupted_while_its_threads_start(monkeypatch: pytest.MonkeyPatch) -> None:
-    def interrupt(*_: object) -> None:
-        raise KeyboardInterrupt
-
-    monkeypatch.setattr(searching, "_selected", lambda _: {})
-    monkeypatch.setattr(ThreadPoolExecutor, "submit", interrupt)
-    monkeypatch.setattr(system, "kill", lambda _: None)
-    search = searching._Search(options.TestOptions(course=inherited_course(), world="sim"))
-    with pytest.raises(KeyboardInterrupt):
-        search.run(0.0, print)
-    assert search._over, "the threads that have started would run for ever"

@@ -13,9 +13,9 @@ from typing import Final, NamedTuple
 import pytest
 
 from labs.course import inherited_course
-from labs.runner.discovery import find_item
 from labs.runner.one_test import Runner, World
 from labs.runner.options import TestOptions as Options
+from labs.runner.selection import select_one
 
 SERVER: Final = """
 import asyncio
@@ -262,7 +262,7 @@ def failure(submission: Path, world: World, code: str, folder: Path) -> str:
     )
     runner = Runner(f"test-{time.time_ns()}", Options(course=inherited_course(), submission=submission, record=False))
     try:
-        report = runner.run(find_item(inherited_course(), "lab1", "test_first_primary"), world, [1], folder)
+        report = runner.run(select_one(inherited_course(), "lab1::test_first_primary"), world, [1], folder)
     finally:
         runner.close()
     assert report.failure is not None, "the error was not noticed"

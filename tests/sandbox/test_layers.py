@@ -758,9 +758,9 @@ def test_without_landlock_servers_cannot_change_code_that_root_runs(
     assert {path.stat().st_mode & 0o777 for path in tmp_path.rglob("*")} == {0o775}
 
 
-def test_servers_do_not_inherit_secrets_from_the_environment() -> None:
-    given = {"PATH": "/bin", "LC_ALL": "C", "API_TOKEN": "hunter2", "LD_PRELOAD": "x"}
-    assert harmless(given) == {"PATH": "/bin", "LC_ALL": "C"}
+def test_servers_do_not_inherit_secrets_from_the_environment(monkeypatch) -> None:
+    monkeypatch.setattr(os, "environ", {"PATH": "/bin", "LC_ALL": "C", "API_TOKEN": "hunter2", "LD_PRELOAD": "x"})
+    assert harmless().keys() == {"PATH", "LC_ALL", "PYTHONIOENCODING"}
 
 
 def test_no_text_of_a_server_keeps_the_harness_busy() -> None:

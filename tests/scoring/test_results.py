@@ -9,7 +9,7 @@ import pytest
 from labs.cluster.grading import GradingInfo
 from labs.course import inherited_course
 from labs.runner.failures import line_of_test, parse_traceback
-from labs.runner.one_test import GradedItem
+from labs.runner.graded_item import GradedItem
 from labs.runner.suites_run import _status
 from labs.scoring.confidence import Policy, RunCounts
 from labs.scoring.results import Attempt, Failure, Status, folder_name, summarise, tally_of

@@ -3,8 +3,9 @@
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from labs.simulation.one_run import Outcome, run
+from labs.simulation.one_run import Outcome
 from labs.simulation.sim_cluster import SimCluster
+from tests.simulating import run
 
 Scenario = Callable[[SimCluster], Awaitable[None]]
 

@@ -15,7 +15,7 @@ SEEDS = (1, 2, 3)
 
 def digests() -> dict[str, str]:
     """Return the digest of the run for each scenario and seed."""
-    from labs.simulation.one_run import run
+    from tests.simulating import run
 
     found = {}
     for scenario in (talk, break_everything):

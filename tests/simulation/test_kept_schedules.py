@@ -7,7 +7,6 @@ import pytest
 
 from labs.course import inherited_course
 from labs.debugger.schedules import Schedule
-from labs.simulation.workers import SimWorker
 from tests.commands import ROOT, planted
 
 FOLDER: Final = ROOT / "tests" / "schedules"
@@ -27,8 +26,7 @@ def test_each_file_has_its_mistake() -> None:
 
 @pytest.mark.parametrize("file", MISTAKES)
 def test_the_reference_passes(file: str) -> None:
-    with SimWorker() as worker:
-        outcome = Schedule.read(FOLDER / file).play(inherited_course(), worker)
+    outcome = Schedule.read(FOLDER / file).play(inherited_course())
     assert outcome.status == "passed", outcome.message
 
 
@@ -36,8 +34,7 @@ def test_the_reference_passes(file: str) -> None:
 def test_the_mistake_fails(file: str, tmp_path: Path) -> None:
     schedule = Schedule.read(FOLDER / file)
     planted(schedule.item(inherited_course()).suite.package, MISTAKES[file], tmp_path)
-    with SimWorker() as worker:
-        outcome = schedule.play(inherited_course(), worker, [tmp_path])
+    outcome = schedule.play(inherited_course(), tmp_path)
     assert outcome.status == "failed", (
         f"the mistake passes {file} now. The README beside it explains how to create the file again"
     )

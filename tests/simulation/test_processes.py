@@ -9,6 +9,7 @@ from plays import play
 from common.host import CallFailed
 from labs.cluster import ServerStopped
 from labs.cluster.faults import Faults
+from labs.course import Rules
 from labs.simulation.sim_cluster import SimCluster
 
 pytestmark = pytest.mark.simulated("echo_lab")
@@ -310,8 +311,8 @@ def test_checks_after_the_run_happen_only_if_it_passed() -> None:
         seen.append(cluster)
         raise AssertionError("the history is not linearizable")
 
-    assert play(scenario, after=[unhappy]).status == "failed"
-    assert play(failing, after=[unhappy]).message.endswith("failed before\n")
+    assert play(scenario, rules=Rules(unhappy)).status == "failed"
+    assert play(failing, rules=Rules(unhappy)).message.endswith("failed before\n")
     assert len(seen) == 1
 
 

@@ -14,7 +14,8 @@ from labs.cluster.grading import GradingInfo
 from labs.course import inherited_course
 from labs.course.manifest import Suite
 from labs.runner import options
-from labs.runner.one_test import GradedItem, Runner
+from labs.runner.graded_item import GradedItem
+from labs.runner.one_test import Runner
 from labs.simulation.sim_cluster import SimCluster
 from labs.traces.history import History
 
@@ -33,7 +34,7 @@ def runner() -> Iterator[Runner]:
 
 def item(test: str) -> GradedItem:
     """Return one of the tests in `given.py` as a graded test."""
-    return GradedItem(test, HERE / "given.py", getattr(given, test), GradingInfo(test, "A", 1, 10.0), ECHO)
+    return GradedItem(test, HERE / "given.py", getattr(given, test), GradingInfo(test, "A", 1, 10.0), ECHO, test)
 
 
 def test_inconclusive_seeds_do_not_count_as_failures(runner: Runner, tmp_path: Path) -> None:

@@ -7,8 +7,8 @@ from echo_lab.roles import Echo, Lend, Relay
 from plays import play
 
 from labs.cluster.stuck import summary
-from labs.simulation.one_run import run
 from labs.simulation.sim_cluster import SimCluster
+from tests.simulating import run
 
 
 async def deadlock(cluster: SimCluster) -> None:

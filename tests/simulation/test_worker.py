@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
 
@@ -21,9 +22,13 @@ def worker() -> Iterator[SimWorker]:
         yield worker
 
 
+def job(test: str, seeds: Iterable[int], package: str = "echo_lab", **fields) -> SimJob:
+    return SimJob(package, str(HERE / "given.py"), test, list(seeds), [str(HERE)], **fields)
+
+
 def run(worker: SimWorker, test: str, seeds: Iterable[int], folder: Path | None = None) -> list[Outcome]:
     """Run one of the tests in `given.py`, and return its outcomes."""
-    return list(worker.run(HERE / "given.py", test, "echo_lab", seeds, path=[HERE], folder=folder))
+    return list(worker.run(job(test, seeds, folder=folder and str(folder), first_twice=len(seeds) > 9)))
 
 
 def test_each_seed_has_an_outcome(worker: SimWorker) -> None:
@@ -88,11 +93,11 @@ def test_a_seed_that_takes_too_long_is_stopped() -> None:
 
 
 def test_a_failed_import_is_an_error(worker: SimWorker) -> None:
-    (outcome,) = worker.run(HERE / "given.py", "test_passes", "no_such_lab", [1], path=[HERE])
+    (outcome,) = worker.run(job("test_passes", [1], "no_such_lab"))
     assert outcome.status == "error"
     assert "could not be imported" in outcome.message
     assert "No module named 'no_such_lab'" in outcome.message
-    (outcome,) = worker.run(HERE / "given.py", "test_nothing", "echo_lab", [1], path=[HERE])
+    (outcome,) = worker.run(job("test_nothing", [1]))
     assert "has no attribute 'test_nothing'" in outcome.message
     assert run(worker, "test_passes", [1])[0].status == "passed"
 
@@ -117,7 +122,7 @@ def test_other_processes_continue_when_one_ends() -> None:
 
 
 def test_closing_the_iterator_early_stops_the_worker(worker: SimWorker) -> None:
-    outcomes = worker.run(HERE / "given.py", "test_passes", "echo_lab", range(1000), path=[HERE])
+    outcomes = worker.run(job("test_passes", range(1000)))
     assert next(outcomes).seed == 0
     outcomes.close()  # type: ignore[attr-defined]
     assert [outcome.seed for outcome in run(worker, "test_passes", [7])] == [7]

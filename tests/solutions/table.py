@@ -3,13 +3,15 @@
 A design is a module in `designs` that replaces parts of the reference solution. A wrong one works as long as nothing
 fails, but leaves out the hard part: data dies with a server, decisions need no majority, or shards never move.
 
-Language models wrote the solutions in the folders `lab*` from the assignments alone, without the reference solutions.
+Language models wrote the solutions in the folders `lab*` from the assignments. In both solutions of lab 3, the
+balancing of shards has the steps of an older reference, so it does not count as another design.
 """
 
 from pathlib import Path
 
 from labs.course import inherited_course
 from labs.course.mistakes import Edit, load_all
+from labs.mistakes.measuring import expected_tests
 from tests.solutions.variant import Variant
 
 HERE = Path(__file__).parent
@@ -79,7 +81,7 @@ def planted():
     """Yield the mistakes of the tables that `lab mistakes` measures."""
     for lab, mistakes in load_all(inherited_course()).items():
         for mistake in mistakes:
-            expected = dict.fromkeys(mistake.caught_by, "noticed")
+            expected = {item.key: "noticed" for item in expected_tests(inherited_course(), lab, mistake)}
             yield Variant(f"{mistake.suite}-{mistake.name}", lab, mistake.edits, expected, seeds=range(1, 51))
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Literal, NamedTuple
 
 from labs.course.mistakes import Edit
-from labs.runner.one_test import World
+from labs.runner.graded_item import World
 
 
 class Variant(NamedTuple):
@@ -18,7 +18,7 @@ class Variant(NamedTuple):
     expected: Mapping[str, Literal["passed", "failed", "noticed"]] | None = None
     """The result of each test. None means that all tests of the suite pass.
 
-    "passed" must hold for every seed, and the others for at least one. "noticed" is any result but "passed".
+    "passed" must hold for every seed, and the others for at least one. "noticed" is "failed" or "error".
     """
     message: str = ""
     """A part of the message of each failure."""

@@ -6,9 +6,9 @@ from typing import Any, Final
 
 from common.host import CallFailed
 from labs.cluster.faults import Faults
-from labs.simulation.one_run import run
 from labs.simulation.sim_cluster import SimCluster
 from labs.traces.events import FILE, Event, Header, RunVerdict, append
+from tests.simulating import run
 
 PAGE: Final = Path(__file__).parents[2] / "docs/students/traces.md"
 HEADER: Final = Header(

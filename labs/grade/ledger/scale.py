@@ -13,7 +13,7 @@ from labs.grade.ledger.facts import JournalHeader, Selection, Settings
 from labs.grade.ledger.grades import is_hidden
 from labs.grade.ledger.journal import now
 from labs.grade.ledger.old_suites import RELEASED_SIZES
-from labs.runner.suites_run import catalogue
+from labs.runner.selection import catalogue
 from labs.scoring.results import Attempt, Points, rounded
 from labs.support.paths import command, root, short
 from labs.support.usage import BadUsage
@@ -110,10 +110,11 @@ def name(course: Course, header: JournalHeader) -> str:
         return " ".join(selection.labs)
     suites = {test.suite for test in tests}
     parts = {test.lab for test in tests if not suites.issuperset(suite.name for suite in course.find_suites(test.lab))}
-    for target in selection.labs:
-        if selection.keyword or "::" in target:
-            parts |= {test.lab for test in tests if target.partition("::")[0] in (test.lab, test.suite)}
-    return " ".join(dict.fromkeys(test.suite if test.lab in parts else test.lab for test in tests))
+    wholes = {*course.packages, *(name for lab in course.labs for name in lab.names)}
+    if selection.keyword or not wholes.issuperset(selection.labs):
+        parts |= {test.lab for test in tests if selection.keyword or test.lab not in selection.labs}
+    names = " ".join(dict.fromkeys(test.suite if test.lab in parts else test.lab for test in tests))
+    return " ".join(selection.labs) if names in parts else names  # a suite may have the name of its lab
 
 
 def _hidden(course: Course, folder: Path | None) -> list[str]:

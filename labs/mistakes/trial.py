@@ -1,0 +1,105 @@
+"""Run graded tests on a solution with a mistake. This is the only place that decides whether a test has noticed it."""
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, NamedTuple
+
+from labs.course.mistakes import Mistake, plant
+from labs.runner.failures import cause_of
+from labs.runner.graded_item import GradedItem
+from labs.runner.one_test import Runner
+from labs.runner.options import TestOptions
+from labs.sandbox.confined_launcher import ConfinedLauncher
+from labs.sandbox.plan import Sandbox
+from labs.scoring.results import Cause, Status
+from labs.simulation.workers import SimWorker
+
+
+class NoVerdict(ValueError):
+    """The solution cannot be imported, or the test has crashed. That says nothing about what the test notices."""
+
+    def __init__(self, message: str, cause: Cause) -> None:
+        super().__init__(message)
+        self.cause = cause
+
+
+class TrialRun(NamedTuple):
+    """One run of a test."""
+
+    seed: int
+    status: Status
+    message: str
+    seconds: float
+    """Real time."""
+    digest: str = ""
+    """In the simulation, a checksum of the run."""
+
+    @property
+    def noticed(self) -> bool:
+        """Whether the solution loses the test's points. An inconclusive run is neither a pass nor this."""
+        return self.status in ("failed", "error")
+
+
+class Trial:
+    """A solution on which tests run. Make it with `trial`."""
+
+    def __init__(self, options: TestOptions, folder: Path, run: str, sandbox: Sandbox | None) -> None:
+        self._options = options
+        self._folder = folder
+        self._runner = Runner(
+            run, options, launcher=ConfinedLauncher(options.course, run, sandbox) if sandbox else None
+        )
+        self.worker = SimWorker()
+
+    def run(self, item: GradedItem, seeds: Sequence[int], **job: Any) -> Iterator[TrialRun]:
+        """Run a test with each seed. `job` has fields of `SimJob`. Raises `NoVerdict`."""
+        began = time.monotonic()
+        runs = self._simulate(item, seeds, job) if self._options.world == "sim" else self._in_processes(item, seeds)
+        for run, cause in runs:
+            if cause == "not loaded" or (cause == "crash" and run.noticed):
+                raise NoVerdict(run.message, cause)
+            yield run._replace(seconds=time.monotonic() - began)
+            began = time.monotonic()
+
+    def _simulate(self, item: GradedItem, seeds: Sequence[int], job: Any) -> Iterator[tuple[TrialRun, Cause]]:
+        for outcome in self.worker.run(item.job(self._options, seeds, failed_twice=False, **job)):
+            yield TrialRun(outcome.seed, outcome.status, outcome.message, 0.0, outcome.digest), cause_of(outcome)
+
+    def _in_processes(self, item: GradedItem, seeds: Sequence[int]) -> Iterator[tuple[TrialRun, Cause]]:
+        for seed in seeds:
+            report = self._runner.run(item, "process", [seed], self._folder / "runs" / f"{item.key}.{seed}")
+            message, cause = (report.failure.message, report.failure.cause) if report.failure else ("", "")
+            yield TrialRun(seed, report.status, message, 0.0), cause
+
+    def close(self) -> None:
+        """Stop all processes."""
+        self.worker.stop()
+        self._runner.close()
+
+
+@contextmanager
+def trial(
+    mistake: Mistake | None,
+    package: Path,
+    options: TestOptions,
+    inside: Path | None = None,
+    sandbox: Sandbox | None = None,
+) -> Iterator[Trial]:
+    """Put a mistake into a temporary copy of this package. Without a mistake, the tests run on the reference.
+
+    `options` has the world and the patience. The copy is made `inside` a folder. Raises `ValueError` if an edit does
+    not fit.
+    """
+    with TemporaryDirectory(dir=inside) as folder:
+        if mistake is not None:
+            plant(mistake, package, Path(folder))
+        options = replace(options, submission=Path(folder) if mistake else None, record=False, sandbox=bool(sandbox))
+        made = Trial(options, Path(folder), (inside or Path(folder)).name, sandbox)
+        try:
+            yield made
+        finally:
+            made.close()

@@ -1,0 +1,110 @@
+"""Apply `course.toml` to the graded tests: which are left out, their points, and checkpoints (docs/staff/course.md)."""
+
+from dataclasses import replace
+from functools import cache
+from itertools import accumulate, pairwise
+
+from labs.cluster.grading import GradingInfo
+from labs.course import Course
+from labs.course.manifest import MANIFEST, Lab, suggestion
+from labs.runner.graded_item import GradedItem
+from labs.runner.names import named
+from labs.scoring.results import Attempt, rounded
+from labs.support.usage import BadUsage
+
+
+class CourseTests:
+    """The settings of a course, with tests in place of their names. Raises `BadUsage` if a name means no test."""
+
+    def __init__(self, chosen: Course) -> None:
+        self._course = chosen
+        settings = chosen.settings
+        self._left_out = {item.id for name in settings.leave_out for item in self._named(name)}
+        self.checkpoints = {
+            checkpoint: [item for name in names for item in self._kept(name)]
+            for checkpoint, names in settings.checkpoints.items()
+        }
+        self._points: dict[str, float] = {}
+        for name in sorted(settings.points, key=lambda name: len(self._kept(name))):
+            self._share(name, settings.points[name])
+
+    def is_left_out(self, item: GradedItem) -> bool:
+        """Whether the course does not use this test."""
+        return item.id in self._left_out
+
+    def grade(self, item: GradedItem) -> GradingInfo:
+        """Return a test's points and essential mark in this course."""
+        essential = item.grade.essential and self._course.settings.essential
+        return replace(item.grade, points=self._points.get(item.id, item.grade.points), essential=essential)
+
+    def blank(self, item: GradedItem) -> Attempt:
+        """Return the result that a test has in real processes until it finishes."""
+        grade, suite = self.grade(item), item.suite
+        return Attempt(
+            test=item.id,
+            title=grade.title,
+            part=grade.part,
+            suite=suite.name,
+            lab=suite.lab,
+            world="process",
+            points=grade.points,
+            essential=grade.essential,
+            policy="all",
+        )
+
+    def _share(self, name: str, total: float) -> None:
+        """Give these tests `total` points together. Points that a narrower name has set stay as they are."""
+        items = self._kept(name)
+        free = [item for item in items if item.id not in self._points]
+        fixed = rounded(sum(self._points.get(item.id, 0) for item in items))
+        if fixed > total or (not free and fixed != total):
+            raise self._error(f"{name!r} cannot have {total:g} points, because other lines give its tests {fixed:g}.")
+        weights = [item.grade.points for item in free]
+        weights = weights if any(weights) else [1] * len(free)
+        # Rounding the running sum keeps the total exact.
+        sums = [rounded((total - fixed) * each / sum(weights)) for each in accumulate(weights)]
+        for item, (before, after) in zip(free, pairwise([0, *sums]), strict=True):
+            self._points[item.id] = rounded(after - before)
+
+    def _kept(self, name: str) -> list[GradedItem]:
+        kept = [item for item in self._named(name) if not self.is_left_out(item)]
+        if not kept:
+            raise self._error(f"{name!r} is left out, so it cannot have points or be in a checkpoint.")
+        return kept
+
+    def _named(self, name: str) -> list[GradedItem]:
+        scope, there = name.partition("::")[0], [each for lab in self._course.labs for each in sorted(lab.names)]
+        if scope not in (*there, *(lab.package for lab in self._course.labs)):
+            raise self._error(f"{name!r} names no test. {suggestion(scope, there)}")
+        try:
+            return named(self._course, name)
+        except BadUsage as error:
+            raise self._error(str(error)) from None
+
+    def _error(self, text: str) -> BadUsage:
+        return BadUsage(f"{self._course.file}: {text}")
+
+
+@cache
+def course_tests(course: Course) -> CourseTests:
+    """Return the tests of a course. Raises `BadUsage`."""
+    return CourseTests(course)
+
+
+def _history(lab: Lab) -> bytes | str:
+    """Return the code or the module of a lab's history check. In a handout, each lab has its own copy of a file."""
+    return file.read_bytes() if (file := lab.file(lab.history)) else lab.history
+
+
+def load_course(course: Course) -> None:
+    """Import the code that the manifests name for tests, and check the names in `course.toml`. Raises `BadUsage`."""
+    course.load_modules()
+    for lab in course.labs:
+        course.rules(lab.package)
+        main = course.lab_of(lab.package)
+        if main and lab.history and _history(lab) != _history(main):
+            raise BadUsage(
+                f"{lab.folder / MANIFEST}: all tests of {lab.package} use the `history` of {main.name}. "
+                f"Move this check to {main.folder / MANIFEST}, or into the tests of {lab.name}."
+            )
+    course_tests(course)

@@ -1,0 +1,51 @@
+"""The names of tests. They mean the same in every command and in `course.toml`.
+
+    lab1, pbservice, lab1_pbservice    a lab, a suite or a package; also a checkpoint of the course
+    pbservice::B+                      a part of it
+    pbservice::B5                      its tests that need a rule of the assignment
+    pbservice::test_basic              one test, by its function or its title
+
+Upper and lower case are the same after `::`.
+"""
+
+from collections.abc import Iterator, Sequence
+
+from labs.course import Course
+from labs.course.manifest import suggestion
+from labs.runner.discovery import graded_items
+from labs.runner.graded_item import GradedItem
+from labs.support.usage import BadUsage
+
+
+def named(course: Course, name: str) -> list[GradedItem]:
+    """Return the tests that a name means, also those that the course leaves out. Raises `BadUsage`."""
+    suites = course.find_suites(name.partition("::")[0])
+    return existing(name, [item for suite in suites for item in graded_items(course, suite).values()])
+
+
+def existing(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
+    """Like `among`, but raise `BadUsage` with a suggestion if the name means none of the tests."""
+    found = among(name, items)
+    if not found and "::" in name:
+        scope = name.partition("::")[0]
+        choices = (f"{scope}::{each}" for each in _choices(items))
+        raise BadUsage(f"{name!r} names no test. {suggestion(name, choices)}")
+    return found
+
+
+def among(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
+    """Return the tests that a name means. `items` are all tests of the lab, suite or file before its `::`."""
+    scope, is_narrower, word = name.partition("::")
+    if not is_narrower:
+        return list(items)
+    word = word.lower()
+    return (
+        [item for item in items if item.is_called(word) and item.suite.name == scope]  # a lab may have this name, too
+        or [item for item in items if item.is_called(word) or item.grade.part.lower() == word]
+        or [item for item in items if word in map(str.lower, item.grade.rules)]
+    )
+
+
+def _choices(items: Sequence[GradedItem]) -> Iterator[str]:
+    yield from (item.grade.part for item in items)
+    yield from (each for item in items for each in (item.name, item.grade.title, *item.grade.rules))

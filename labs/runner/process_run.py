@@ -1,0 +1,171 @@
+"""One run of a graded test in real processes: start the cluster, play the test, judge it, and stop the cluster."""
+
+import asyncio
+import traceback
+from contextlib import suppress
+from pathlib import Path
+
+from common.host import CallFailed, CallRefused
+from common.snapshot import Snapshot
+from labs import linearizability
+from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, stuck
+from labs.cluster.grading import Inconclusive, NoStart, in_episode, play
+from labs.cluster.verdicts import HARNESS_FAILED, NotLinearizable, judge, status_of
+from labs.processes.launcher import Launcher
+from labs.processes.process_cluster import ProcessCluster, ServerSuspected
+from labs.processes.servers import PackageNotImported
+from labs.runner.failures import frames_of, line_of_test, log_tails
+from labs.runner.graded_item import GradedItem
+from labs.scoring.results import Failure, Status
+from labs.simulation import task_errors
+from labs.support import space
+from labs.support.text import shortened
+
+
+class ProcessRun:
+    """A test with its cluster. If the test does not pass, the reason is written into `failure`."""
+
+    def __init__(
+        self, item: GradedItem, cluster: ProcessCluster, launcher: Launcher, folder: Path, failure: Failure
+    ) -> None:
+        self._item = item
+        self._cluster = cluster
+        self._launcher = launcher
+        self._folder = folder
+        self._failure = failure
+        self._watch = launcher.watch(cluster)
+        self._lacked_memory = asyncio.Event()
+
+    async def play(self, limit: float) -> Status:
+        """Run the test with this time limit in seconds, and return its status."""
+        if not self._launcher.is_trusted:  # pytest would keep all these errors in a file, and there can be very many
+            _forget_tasks(self._lacked_memory)
+        try:
+            async with self._cluster:
+                self._watch.start()
+                try:
+                    await self._test(limit)
+                except asyncio.CancelledError:
+                    _forget_tasks()
+                    raise
+                except Exception as error:
+                    self._stop_watching()  # the servers could delay what follows
+                    _forget_tasks()
+                    await self._investigate(error)
+                    raise
+                finally:
+                    self._stop_watching()
+        except Exception as error:
+            status = status_of(error)
+            if status == "inconclusive":
+                self._failure.message = str(error)
+                return status
+            return self._failed(error) if status == "failed" else self._crashed(error)
+        return "passed"
+
+    def _stop_watching(self) -> None:
+        self._watch.stop()
+        self._cluster.stop_recording()
+
+    async def _test(self, limit: float) -> None:
+        cluster = self._cluster
+        await cluster.prepare()
+        try:
+            async with asyncio.timeout(limit) as timeout:
+                await play(in_episode(self._item.function, self._item.episode), cluster)
+        except TimeoutError as error:
+            if not timeout.expired():
+                raise
+            cluster.check()
+            raise NotInTime(f"the test was not over after {limit:g} s, its time limit") from error
+        except (AssertionError, CallFailed, CallRefused):
+            cluster.check()  # if a server stopped by itself, report that instead, because it is the cause
+            raise
+        cluster.check()
+        await cluster.check_resources()
+        cluster.stop_recording()
+        await cluster.close()  # nobody could watch the servers while the history is checked
+        if self._lacked_memory.is_set():  # a fault of the test may have been left out because of this
+            raise MemoryError("the harness ran out of memory during this test")
+        judge(cluster)
+
+    async def _investigate(self, error: Exception) -> None:
+        """Note what the servers have written and where they wait, while they still run."""
+        cluster, failure = self._cluster, self._failure
+        if space.is_full(self._folder):  # ask now, because closing the cluster frees the space of its logs
+            raise Inconclusive("the disk with the run's folder is full. Free some space.") from error
+        failure.where = line_of_test(self._item, list(frames_of(error)))
+        if not isinstance(error, ServerStopped):  # this error already shows the log of its server
+            failure.logs = log_tails({name: cluster.log(name) for name in cluster.names})
+        if isinstance(error, NotInTime | CallFailed):
+            failure.stuck = await _stuck(cluster, self._folder)
+        elif type(error) in (AssertionError, NoStart) and self._launcher.is_trusted:
+            with suppress(AssertionError):  # a later mistake must not hide this one
+                failure.stuck = _task_errors(await _snapshots(cluster)).rstrip()
+
+    def _failed(self, error: Exception) -> Status:
+        """Describe a failure. Return "inconclusive" if a busy machine may have caused it."""
+        cluster, failure = self._cluster, self._failure
+        if isinstance(error, AssertionError):
+            failure.message = str(error) or "an assertion of the test does not hold"
+        else:
+            failure.message = f"{type(error).__name__}: {error}"
+        failure.cause = "no start" if isinstance(error, NoStart) else ""
+        complaint = "" if _always_counts(error) else self._watch.complaint()
+        # A lab's own check may depend on times, or expect a finished test. So it counts like any assertion of the test.
+        if complaint and not cluster.rules.check and (verdict := linearizability.check(cluster.history)).ok is False:
+            complaint = ""  # no delay explains a wrong answer
+            failure.message += f"\n{verdict.explanation}"
+        if cluster.not_loaded and not complaint:
+            failure.cause = "not loaded"
+        if blame := self._watch.blame():
+            failure.message += f"\n{blame}"
+        if complaint:
+            failure.message = f"the machine was too busy for a verdict: {complaint}.\nThis happened: {failure.message}"
+        return "inconclusive" if complaint else "failed"
+
+    def _crashed(self, error: Exception) -> Status:
+        """Describe a crash of the test. Return "inconclusive" if a busy machine or a full disk may have caused it."""
+        self._failure.message = "".join([f"{HARNESS_FAILED}\n", *traceback.format_exception(error)])
+        self._failure.cause = "crash"
+        lacks_space = isinstance(error, OSError) and error.errno in space.FULL
+        is_full = lacks_space and (self._launcher.shares_disk or space.is_full(self._folder))
+        is_excused = is_full or (self._watch.complaint() and not isinstance(error, MemoryError))
+        return "inconclusive" if is_excused else "error"
+
+
+def _always_counts(error: Exception) -> bool:
+    """Whether a correct submission never fails like this, even on a busy machine."""
+    if isinstance(error, ServerSuspected):
+        return False
+    return isinstance(error, NotLinearizable | ForbiddenReply | ServerStopped | PackageNotImported)
+
+
+def _forget_tasks(lacked_memory: asyncio.Event | None = None) -> None:
+    """Do not print the errors of tasks that nobody waits for. After the test, for example, they no longer matter.
+
+    If such an error is a `MemoryError`, set the event.
+    """
+
+    def note(_: object, context: dict[str, object]) -> None:
+        if lacked_memory is not None and isinstance(context.get("exception"), MemoryError):
+            lacked_memory.set()
+
+    asyncio.get_running_loop().set_exception_handler(note)
+
+
+async def _snapshots(cluster: Cluster) -> dict[str, Snapshot]:
+    names = list(cluster.names)
+    return dict(zip(names, await cluster.gather(*map(cluster.snapshot, names)), strict=True))
+
+
+def _task_errors(found: dict[str, Snapshot]) -> str:
+    return task_errors.describe((name, shortened(text)) for name in found for text in found[name].errors[:10])
+
+
+async def _stuck(cluster: Cluster, folder: Path) -> str:
+    """Write to a file what every server is doing. Return the most useful lines."""
+    now, found = cluster.now(), await _snapshots(cluster)
+    said = _task_errors(found) + stuck.report(cluster, found, await stuck.ask(cluster, found), now)
+    (folder / stuck.FILE).write_text(said)
+    return stuck.summary(said)

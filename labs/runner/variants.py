@@ -1,0 +1,49 @@
+"""The runs of one test in `lab test`: one in each world, and one for each repeat. Each is an item for pytest."""
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from labs.runner.course_tests import course_tests
+from labs.runner.graded_item import GradedItem, World
+from labs.runner.options import TestOptions
+from labs.scoring.results import Attempt
+
+
+class Variant(NamedTuple):
+    """One way to run a test: its world, and the number of the repeat."""
+
+    world: World
+    repeat: int = 0
+
+
+def variants(options: TestOptions) -> dict[str, Variant]:
+    """Return the variants by name. If there is only one, its name is empty."""
+    found = {}
+    for world in options.worlds:
+        repeats = (options.repeat or 1) if world == "process" else 1
+        for repeat in range(repeats):
+            name = [world] * (len(options.worlds) > 1) + [str(repeat + 1)] * (repeats > 1)
+            found["-".join(name)] = Variant(world, repeat)
+    return found
+
+
+def blank_attempt(options: TestOptions, item: GradedItem, variant: Variant) -> Attempt:
+    """Return the result that a variant has until it finishes. If it never finishes, it keeps this result."""
+    attempt = course_tests(options.course).blank(item)
+    attempt.world = variant.world
+    if variant.world == "process":  # in the simulation, one failed seed proves a mistake
+        attempt.policy = options.policy
+    if len(options.worlds) > 1:
+        attempt.test += f"[{variant.world}]"
+        if variant.world == "sim":  # of two worlds, only real processes give points
+            attempt.points, attempt.essential = 0, False
+    return attempt
+
+
+def blank_attempts(options: TestOptions, items: Iterable[GradedItem]) -> dict[str, Attempt]:
+    """Return an empty result for each variant of these tests, by pytest's id."""
+    return {
+        f"{item.id}[{name}]" if name else item.id: blank_attempt(options, item, variant)
+        for item in items
+        for name, variant in variants(options).items()
+    }

@@ -1,0 +1,62 @@
+"""What a simulation has to run."""
+
+from typing import Final
+
+import msgspec
+
+from labs.simulation.choices import Choice
+from labs.traces.events import Header
+
+LIMIT: Final = 1000.0
+"""The default limit for the virtual time of a run, in seconds."""
+
+
+class SimJob(msgspec.Struct):
+    """A test, the lab to run it on, and the seeds. `GradedItem.job` makes the job of a graded test."""
+
+    package: str
+    file: str = ""
+    """The file with the test."""
+    test: str = ""
+    """The name of the test function."""
+    seeds: list[int] = []
+    path: list[str] = []
+    """Folders at the front of the module path.
+
+    All jobs of a worker must have the same folders, because imported modules stay in the process.
+    """
+    patience: float = 1.0
+    limit: float = LIMIT
+    folder: str | None = None
+    """The folder for the traces of failed seeds, as `<seed>/trace.jsonl`. If it is None, no traces are saved."""
+    header: Header | None = None
+    """The header of these traces."""
+    histories: list[int] = []
+    """The outcomes of these seeds include the history of the run, even if it passed."""
+    longest_history: int | None = None
+    """They do not if the history has more bytes than about this."""
+    digests: bool = True
+    """Whether every outcome needs a digest. A run without one is faster."""
+    first_twice: bool = False
+    """Whether to run the first seed twice, to check that both runs are the same."""
+    failed_twice: bool = True
+    """The same for each seed that fails. Only the second run saves a trace."""
+    note_choices: bool = False
+    """Whether the outcomes include the random choices. With a schedule, they always do."""
+    note_origins: bool = False
+    """Whether to remember where each coroutine was made. That is slow, but shows the line of a forgotten `await`."""
+    schedule: list[Choice] | None = None
+    """The random choices of the run to replay. A choice that is not listed gets its simplest outcome.
+
+    Without a schedule, the run makes new random choices.
+    """
+    until_failure: bool = False
+    """Whether to leave out the seeds after the first one that fails."""
+    terminal: str | None = None
+    """The device for the prompt of `breakpoint()`. If it is empty, a breakpoint is an error. If None, it is skipped."""
+    note_output: bool = False
+    """Whether the outcomes include all that the servers wrote."""
+    coverage: list[str] = []
+    """To measure coverage: the run's folder, and then the folders with the code."""
+    episode: str = ""
+    """If the test is a sweep, the only episode to play. By default, each seed plays its part of the order."""

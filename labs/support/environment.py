@@ -1,0 +1,34 @@
+"""The user's environment must change no verdict.
+
+Python, pytest, Go and Node read dozens of variables, and each version adds more. With PYTHONOPTIMIZE, for example, no
+`assert` of a test runs. So we drop all variables of these tools, except the few that only say where files are.
+"""
+
+import os
+import re
+import sys
+
+_OF_TOOLS = re.compile(r"(PYTHON|PYTEST_|MSGPACK_|MALLOC_|CGO_)\w+|GO[A-Z0-9]+|NODE_OPTIONS")
+_KEPT = re.compile(
+    r"PYTHON(PATH|HOME|EXECUTABLE|PLATLIBDIR|USERBASE|NOUSERSITE|SAFEPATH|PYCACHEPREFIX|DONTWRITEBYTECODE)"
+    r"|GO(ROOT|PATH|CACHE|MODCACHE|TMPDIR|PROXY|NOPROXY|PRIVATE|SUMDB|NOSUMDB)"
+    r"|PYTHON(UNBUFFERED|IOENCODING|UTF8)"  # these are for the user's terminal
+)
+
+
+def _without_settings() -> dict[str, str]:
+    return {name: text for name, text in os.environ.items() if _KEPT.fullmatch(name) or not _OF_TOOLS.fullmatch(name)}
+
+
+def for_servers() -> dict[str, str]:
+    """Return the environment of servers, simulations and builds. A server can print any text, whatever the locale."""
+    return _without_settings() | {"PYTHONIOENCODING": "utf-8:backslashreplace"}
+
+
+def drop_settings() -> None:
+    """Drop the variables from this process. If Python has read one of them at its start, start the program again."""
+    dropped = os.environ.keys() - _without_settings().keys()
+    for name in dropped:
+        del os.environ[name]
+    if any(name.startswith("PYTHON") for name in dropped) and "pydevd" not in sys.modules:  # an editor would lose it
+        os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])

@@ -1,0 +1,107 @@
+"""Every command takes every spelling of a test's name, and means the same tests by it."""
+
+import pytest
+
+from labs.course import inherited_course, read_course
+from labs.grade.ledger import scale
+from labs.grade.ledger.facts import JournalHeader, Selection
+from labs.runner.course_tests import course_tests
+from labs.runner.selection import catalogue, select, select_one
+from labs.support.usage import BadUsage
+from tests.commands import ROOT, lab
+
+COURSE = inherited_course()
+ALL = select(COURSE, [each.name for each in COURSE.labs])
+FILE = ROOT / "tests/graded/lab1/test_viewservice.py"
+
+
+def keys(items):
+    return sorted(item.key for item in items)
+
+
+@pytest.mark.parametrize(
+    ("name", "means"),
+    [
+        ("lab1_pbservice", lambda item: item.suite.lab == "lab1"),
+        ("raft::A", lambda item: item.suite.name == "raft" and item.grade.part == "A"),
+        ("lab1::b+", lambda item: item.suite.name == "pbservice" and item.grade.part == "B+"),
+        ("pbservice::B5", lambda item: item.suite.name == "pbservice" and "B5" in item.grade.rules),
+        ("lab3::test_basic", lambda item: item.key == "shardmaster::test_basic"),
+        ("lab1::first backup", lambda item: item.key == "viewservice::test_first_backup"),
+    ],
+)
+def test_a_name_means_the_same_in_a_command_in_a_keyword_and_in_a_course(name, means, tmp_path):
+    expected = keys(filter(means, ALL))
+    assert expected
+    assert keys(select(COURSE, [name])) == expected
+    assert "::" not in name or keys(select(COURSE, ["lab1", "lab3", "raft"], name)) == expected
+    (tmp_path / "course.toml").write_text(f'labs = ["lab1", "lab2", "lab3", "raft"]\ncheckpoints.week = ["{name}"]')
+    course = read_course(str(tmp_path))
+    assert keys(course_tests(course).checkpoints["week"]) == keys(select(course, ["week"])) == expected
+    assert {item.suite for item in select(course, ["week"])} <= set(course.find_suites("week"))
+
+
+def test_a_key_names_exactly_one_test():
+    assert [select_one(COURSE, item.key) for item in ALL] == ALL
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        *("test_first_backup", "First backup", "viewservice::First backup", f"{FILE}::test_first_backup"),
+        *(f"{FILE.name}::test_first_backup", f"{FILE.with_stem('test_viewservice_rules')}::test_first_backup"),
+    ],
+)
+def test_one_test_has_several_spellings(name):
+    assert select_one(COURSE, name).key == "viewservice::test_first_backup"
+
+
+@pytest.mark.parametrize(
+    ("keyword", "expected"),
+    [
+        *((each, ["first_backup"]) for each in ("test_first_backup", "First backup", "first back", "FIRST_B")),
+        ("(first_primary or first_backup) and not lab2", ["first_backup", "first_primary"]),
+    ],
+)
+def test_a_keyword_is_a_name_some_words_of_a_title_or_an_expression(keyword, expected):
+    assert keys(select(COURSE, [str(FILE)], keyword)) == [f"viewservice::test_{each}" for each in expected]
+
+
+def test_the_full_name_of_a_test_selects_only_that_test():
+    assert keys(select(COURSE, ["pbservice"], "test_at_most_once")) == ["pbservice::test_at_most_once"]
+    assert "pbservice::test_at_most_once_with_backup" in keys(select(COURSE, ["pbservice"], "at_most_once"))
+
+
+@pytest.mark.parametrize(
+    ("name", "keyword", "complaint"),
+    [
+        ("test_basic", None, "Choose one of kvpaxos::test_basic, shardmaster::test_basic"),
+        ("viewservice::test_frist_backup", None, "Did you mean 'viewservice::test_first_backup'"),
+        *(("lab1", each, "no title of a test, and no expression") for each in ("a and", "a (b)", "()", "(a", "a z")),
+    ],
+)
+def test_a_wrong_name_gets_a_hint(name, keyword, complaint):
+    with pytest.raises(BadUsage, match=complaint):
+        select(COURSE, [name], keyword)
+
+
+def test_a_file_with_the_name_of_a_suite_is_ignored(tmp_path, monkeypatch):
+    """Staff may grade in the folder of the submissions, where a student can put such a file."""
+    (tmp_path / "viewservice").touch()
+    monkeypatch.chdir(tmp_path)
+    assert {item.suite.name for item in select(COURSE, ["viewservice"])} == {"viewservice"}
+
+
+@pytest.mark.parametrize(("target", "name"), [("raft::A", "raft::A"), ("lab1::B5", "pbservice"), ("raft", "raft")])
+def test_a_part_of_a_lab_does_not_get_the_column_of_the_lab(target, name):
+    assert scale.name(COURSE, JournalHeader(None, catalogue(COURSE, [target]), 0, Selection((target,)))) == name
+
+
+def test_the_failure_to_begin_with_is_in_the_first_part_and_a_test_of_ones_own_can_be_debugged(tmp_path):
+    test = '@graded(part="{0}", points=1, within=9)\nasync def test_{1}(cluster):\n    "Step {0}."\n    {2}\n    assert 0\n'
+    tests = test.format("D", "later", "pass") + test.format("C+", "first", 'await cluster.start("viewserver", "vs")')
+    (tmp_path / "test_own.py").write_text(f'from labs.testing import graded\nSUITE = "viewservice"\n{tests}')
+    said = lab("test", "test_own.py", "--world", "sim", "--out", "run", folder=tmp_path, status=1).stdout
+    assert "Step C+" in said.partition("Begin with this one")[2].partition("The other failures")[0]
+    lab("shrink", "test_own.py::Step C+", "--seed", 1, "--out", "small.json", folder=tmp_path, status=0)
+    assert "Step C+" in lab("debug", "--schedule", tmp_path / "small.json", status=0).stdout
