@@ -280,8 +280,8 @@ def _remember_options(journal: Journal, request: GradeOptions, sources: list[Pat
     """Record what later calls need not repeat, and the places that servers must not read."""
     if request.column and request.column != journal.column:
         journal.add(ColumnChosen(request.column, now()))
-    if request.plan.chosen and request.plan.chosen != journal.limits:
-        journal.add(request.plan.chosen)
+    if (chosen := request.plan.or_as_before(journal).chosen) and chosen != journal.limits:
+        journal.add(chosen)
     journal.add_sources(sources)
     if request.roster is not None:
         journal.add_sources([request.roster.resolve()])  # it may contain other grades

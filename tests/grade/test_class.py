@@ -97,6 +97,19 @@ def test_only_a_full_regrade_changes_the_maximum(today, capsys):
     assert results(OUT)["ann"]["before"] == 100
 
 
+def test_limits_and_seconds_are_each_remembered(monkeypatch):
+    monkeypatch.setattr(grader.Grader, "_why_one_by_one", lambda _: "")  # it would prepare the sandbox
+    monkeypatch.setattr(grader, "Running", running := Mock(wraps=grader.Running))
+    calls = [("files=9", None), (None, 50), ("files=7", None), (None, None), ("files=7,seconds=60", None)]
+    for number, (limits, seconds) in enumerate(calls):
+        options = {"limits": limits, "seconds": seconds, "sandbox": True, "at_once": 1, "workers": 1, "cluster": None}
+        right(Path(f"class/student{number}"))
+        plan = grader.GradingResources.taken_from(options)
+        grade(GradeOptions(inherited_course(), (Path("class"),), OUT, plan, None, ("lab1",)))
+    jobs = [call.args[1] for call in running.call_args_list if call.args[1].id != "ann"]
+    assert [(job.limits.files, job.seconds) for job in jobs] == [(9, 3600), (9, 50), (7, 50), (7, 50), (7, 60)]
+
+
 def test_the_better_old_result_gets_the_new_points(today):
     lab_grade()
     today[0].points -= 1

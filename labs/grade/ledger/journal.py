@@ -34,7 +34,7 @@ class ColumnChosen(msgspec.Struct, tag="column", tag_field="event"):
 
 
 class LimitsChosen(msgspec.Struct, tag="limits", tag_field="event"):
-    """Staff have given `--limits` or `--seconds`. Later calls without these options use the same."""
+    """The newest `--limits` and the newest `--seconds` that staff have given. Later calls use them, too."""
 
     limits: str | None
     seconds: float | None

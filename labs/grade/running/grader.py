@@ -85,8 +85,12 @@ class GradingResources:
         return plan if limits is None and seconds is None else plan._with(LimitsChosen(limits, seconds))
 
     def or_as_before(self, journal: Journal) -> Self:
-        """Return this plan, with the limits of the folder's earlier calls if it has none of its own."""
-        return self if self.chosen or journal.limits == LimitsChosen(None, None) else self._with(journal.limits)
+        """Return this plan, with the folder's earlier `--limits` and `--seconds`, each unless it was given again."""
+        given, earlier = self.chosen or LimitsChosen(None, None), journal.limits
+        limits = earlier.limits if given.limits is None else given.limits
+        has_time = given.seconds or "seconds" in (given.limits or "")  # `--limits seconds=60` sets the time, too
+        seconds = given.seconds if has_time else earlier.seconds
+        return self if limits is None and seconds is None else self._with(LimitsChosen(limits, seconds))
 
     def _with(self, chosen: LimitsChosen) -> Self:
         given = Limits.parse(chosen.limits or "")
