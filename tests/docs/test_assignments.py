@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from docs.pictures import PICTURES, draw
+from docs.tools.pictures import PICTURES, draw
 from labs import starter
 from labs.course import inherited_course
 from labs.runner.discovery import graded_items
@@ -69,7 +69,7 @@ def test_an_assignment_is_handed_out_with_its_pictures(lab: str, tmp_path: Path)
 
 
 def test_the_pictures_are_up_to_date(tmp_path: Path) -> None:
-    """After a change of the script, run `python docs/pictures.py`."""
+    """After a change of the script, run `python -m docs.tools.pictures`."""
     draw(tmp_path)
     assert len(PICTURES) == len(list(ROOT.glob("lab?_*/pictures/*"))) + len(list(ROOT.glob("examples/*/pictures/*")))
     for file in PICTURES:

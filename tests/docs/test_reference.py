@@ -2,12 +2,12 @@
 
 import pytest
 
-from docs import reference
+from docs.tools import reference
 from labs import layout, testing
 
 
 def test_the_page_is_up_to_date() -> None:
-    assert reference.PAGE.read_text(encoding="utf-8") == reference.page(), "run `python -m docs.reference`"
+    assert reference.PAGE.read_text(encoding="utf-8") == reference.page(), "run `python -m docs.tools.reference`"
 
 
 def test_the_page_has_every_public_name_and_inherited_methods() -> None:
@@ -19,7 +19,7 @@ def test_the_page_has_every_public_name_and_inherited_methods() -> None:
 
 def test_a_public_name_needs_a_docstring() -> None:
     with pytest.raises(ValueError, match="Write a docstring for `source"):
-        list(reference.describe("docs.reference", "source", set()))
+        list(reference.describe("docs.tools.reference", "source", set()))
 
 
 def test_only_members_that_exist_are_left_out() -> None:

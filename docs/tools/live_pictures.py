@@ -1,6 +1,6 @@
 """Take the screenshots of docs/students/live.md: the panel in the middle of an experiment. Needs Chromium.
 
-.venv/bin/python docs/live_pictures.py [NAME...]
+python -m docs.tools.live_pictures [NAME...]
 """
 
 import re
@@ -17,7 +17,7 @@ from playwright.sync_api import Browser, ViewportSize, sync_playwright
 from labs.course import inherited_course
 from labs.live.layouts import shape
 
-FOLDER: Final = Path(__file__).parent / "pictures"
+FOLDER: Final = Path(__file__).parents[1] / "pictures"
 SIZE: Final[ViewportSize] = {"width": 1280, "height": 820}
 TIMEOUT: Final = 60_000
 """Milliseconds."""

@@ -1,4 +1,6 @@
-"""Draw the diagrams of the assignments as SVG files, next to the texts that show them: `python docs/pictures.py`.
+"""Draw the diagrams of the assignments as SVG files, next to the texts that show them.
+
+    python -m docs.tools.pictures
 
 They have their own background and their own light and dark colours, so they are readable on any page.
 """
@@ -10,7 +12,7 @@ from pathlib import Path
 from typing import Final
 from xml.sax.saxutils import escape
 
-ROOT: Final = Path(__file__).parents[1]
+ROOT: Final = Path(__file__).parents[2]
 
 LIGHT: Final = {
     "paper": "#ffffff",

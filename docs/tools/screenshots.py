@@ -1,4 +1,4 @@
-"""Take the screenshots of the report in `docs/pictures`: `python -m docs.screenshots`. Needs Chromium.
+"""Take the screenshots of the report in `docs/pictures`: `python -m docs.tools.screenshots`. Needs Chromium.
 
 They show a real failure: the script plants a mistake in a copy of lab 1, runs its tests, and opens the report.
 """
@@ -19,7 +19,7 @@ from labs.report.page import page
 from labs.traces import events
 from tests.traces.made_up import made_up
 
-ROOT: Final = Path(__file__).parents[1]
+ROOT: Final = Path(__file__).parents[2]
 FOLDER: Final = ROOT / "docs" / "pictures"
 MISTAKE: Final = "Gets do not ask the backup"
 TESTS: Final = "old_primary_serves_no_gets or get_after_put or basic_fail"
@@ -115,7 +115,6 @@ def main() -> None:
             picture(browser, "report-overview.png", simulated)
             picture(browser, "report-failure.png", real, size=TALL, prepare=the_failure)
             picture(browser, "report-message-dark.png", simulated, "dark", TALL, the_message)
-            picture(browser, "report-phone.png", simulated, "dark", (390, 1100), the_failure)
             picture(browser, "report-many.jpeg", many, prepare=whole_run)
 
 

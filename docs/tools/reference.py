@@ -1,4 +1,4 @@
-"""Write docs/authors/reference.md from the docstrings of the public names: `python -m docs.reference`."""
+"""Write docs/authors/reference.md from the docstrings of the public names: `python -m docs.tools.reference`."""
 
 import ast
 import inspect
@@ -11,10 +11,10 @@ from pathlib import Path
 from textwrap import indent
 from typing import Final, NamedTuple
 
-PAGE: Final = Path(__file__).parent / "authors/reference.md"
+PAGE: Final = Path(__file__).parents[1] / "authors/reference.md"
 HEAD: Final = """# Reference
 
-<!-- Generated from the docstrings. Change those, and run `python -m docs.reference`. -->
+<!-- Generated from the docstrings. Change those, and run `python -m docs.tools.reference`. -->
 
 Tests import from [`labs.testing`](#labstesting), and layouts for `lab up` from [`labs.layout`](#labslayout).
 Servers use [`Host` and `Disk`](#common). Times are in seconds. For a first example, see
