@@ -6,7 +6,8 @@ Each name in `MEASUREMENTS` is a module, for example `lab bench kvpaxos`. Each r
 There are two kinds of measurements. Both print a table and can write a page (`loadpage.py`):
 
 * `load`: Measures a key/value service under load, and compares it with others: `pbservice`, `kvpaxos` and `shardkv`.
-* `figures`: Makes measurements that return one number each. All other modules use this.
+* `figures`: Makes measurements that return one number each. All other modules use this: `start`, `sim`, `checker`,
+  `suites`, `overload`, `disk` and `grading`.
 
 The other systems, etcd and Redis, are in `peers.py`. They are optional: a system that is not installed is left out.
 

@@ -7,10 +7,13 @@
 * `servers`: The harness's connection to the keeper: starts and kills servers.
 * `taps`: A tap sits on one link. It counts, delays, loses, duplicates, reorders or holds the messages.
 * `pacing`: Keeps a flood of messages from blocking the harness.
+* `disk_server`: Serves the disk of one server from the harness's memory.
 * `harness_client`: The harness's own calls to servers.
 * `logs`, `cluster_logs`: Read the servers' logs, and cut those that grow too long.
 * `snapshots`, `measuring`: Find out what a server is doing, and how much memory and processor time it uses.
 * `busyness`: Decides whether the machine was so busy that a failed test does not count.
+* `quota`: The processors and the memory that the harness may use. In a container, the machine has more.
+* `tcp_table`: Reads the kernel's table of TCP sockets.
 * `interruption`: Lets a test clean up after Ctrl-C or SIGTERM.
 * `leftovers`: Counts and removes the processes and socket files that a run has left behind.
 * `system`: Process control on Linux: kills a process when its parent dies, and adopts orphans.
@@ -27,6 +30,5 @@ How it works, and why:
   close the connection, because other calls use it, too.
 * A submission can be written in any language. Then the keeper starts a command instead of importing a package; see
   `docs/students/process-contract.md`. The harness does not ask such a server for a snapshot, because programs may
-  use that
-  signal for something else. For example, Node.js starts its debugger.
+  use that signal for something else. For example, Node.js starts its debugger.
 """

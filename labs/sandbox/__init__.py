@@ -3,17 +3,25 @@
 `docs/staff/sandbox.md` says which attacks each layer prevents, and which attacks remain possible.
 
 * `confined_launcher`: The interface to the runner. Each `confined_` module extends a class of `labs.processes`.
+* `confined_cluster`: Enforces cut links and limits, and stops a server that breaks a rule.
+* `confined_forkserver`, `confined_starter`: The keeper, which confines each server, and the harness's connection to it.
 * `confined_build`: Builds a submission in a compiled language.
 * `go_toolchain`: Finds Go, and compiles its library once for all builds.
-* `layers`: The layers, and which of them this machine supports.
+* `layers`, `probing`: The layers, and the trial that finds which of them this machine supports.
 * `plan`: The sandbox of one run: the active layers, and the files that servers may read.
 * `cell`: What all servers of a submission share: a group of users, and a compiled copy of the code.
+* `compiled`: Compiles a submission's modules once for all its servers.
 * `confine`: Confines a new process before it runs any code of the submission.
+* `system_calls`: The system calls that servers may make.
+* `permissions`: Closes our files to other users, if no other layer protects them.
 * `gate`: Makes a server's connections for it: to its taps, its disk and itself.
+* `foreign`: Uses a server's socket without blocking the other threads of the harness.
 * `consumption`: Measures the servers' memory, disk space and processor time, and finds those that use too much.
 * `limits`: The limits for memory, disk space and other resources.
+* `landlock`, `seccomp`, `namespaces`, `users`: Each wraps one feature of Linux.
+* `kernel`: The system calls that Python has no function for.
 
-landlock, seccomp, namespaces, users and kernel each wrap one feature of Linux.
+How it works, and why:
 
 * The keeper never imports a submission's code. That code could change the functions that confine the next server, or
   share memory with it. So each server is confined first and then imports its own code. This takes longer.

@@ -2,7 +2,7 @@
 
 A submission has its packages in `src/`, as in the original course, or beside a `go.mod`, as in our skeleton. It is
 never built in place. A copy gets the official `kit/`, and its imports of `net`, `net/rpc` and `encoding/gob` lead to
-the kit's stand-ins.
+the kit's stand-ins (`imports.py`).
 
 A lab can be written in Go if there is a folder `go/` beside its manifest, with:
 
