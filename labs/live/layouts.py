@@ -1,4 +1,4 @@
-"""A lab's layout: the cluster that `lab up` starts, and the lab's own commands. See `docs/authors/own-lab.md`."""
+"""A lab's layout: the cluster that `lab up` starts, and the lab's own commands. See `docs/authors/layouts.md`."""
 
 import inspect
 from collections.abc import Callable, Sequence
@@ -97,7 +97,7 @@ def shape(
     except BadCommand as error:
         raise BadUsage(str(error)) from None
     if not isinstance(layout, Layout):
-        raise BadUsage(f"the function for {suite.name} in LAYOUTS must return a Layout. See docs/authors/own-lab.md")
+        raise BadUsage(f"the function for {suite.name} in LAYOUTS must return a Layout. See docs/authors/layouts.md")
     layout.lab, layout.suite = course.known[suite.lab], suite
     layout.options = tuple(f"--{option} {number}" for option, number in asked.items())
     if disks:
@@ -119,14 +119,14 @@ def _find(course: Course, name: str) -> tuple[Suite, Callable[..., object]]:
         others = ", ".join(each.name for each in course.labs if each.layout)
         raise BadUsage(
             f"`lab up` cannot start {name!r}. Choose one of {others}, or name a layout in"
-            f" {short(lab.folder / MANIFEST)} (see docs/authors/own-lab.md)"
+            f" {short(lab.folder / MANIFEST)} (see docs/authors/layouts.md)"
         )
     course.load_modules()
     layouts = getattr(lab.load(lab.layout), "LAYOUTS", {})
     for suite in reversed(suites):
         if callable(layouts.get(suite.name)):
             return suite, layouts[suite.name]
-    raise BadUsage(f'{lab.layout} needs LAYOUTS = {{"{suites[-1].name}": FUNCTION}}. See docs/authors/own-lab.md')
+    raise BadUsage(f'{lab.layout} needs LAYOUTS = {{"{suites[-1].name}": FUNCTION}}. See docs/authors/layouts.md')
 
 
 def messages_of(lab: Lab) -> dict[str, type[Record]]:

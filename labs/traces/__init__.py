@@ -1,7 +1,7 @@
 """Traces: what happened in a run, event by event.
 
 Real processes and the simulation write the same file format, so every tool that reads a trace works for both.
-`docs/students/traces.md` describes the format.
+`docs/students/trace-format.md` describes the format.
 
 * `events`: The file format: a header, then one event per line.
 * `recorder`: Collects the events of a run, passes them on to subscribers, and writes the file.

@@ -1,4 +1,4 @@
-"""Read the examples of docs/students/process-contract.md.
+"""Read the examples of the process contract.
 
 A block of frames has two parts for each frame: a line that describes it, such as `request 1: GetView()`, and then its
 bytes in hex.
@@ -12,7 +12,8 @@ from typing import Any, Final, NamedTuple
 
 from common import protocol, storage, wire
 
-PAGE: Final = Path(__file__).parents[2] / "docs/students/process-contract.md"
+GUIDES: Final = Path(__file__).parents[2] / "docs/students"
+TEXT: Final = "".join((GUIDES / name).read_text() for name in ("process-contract.md", "frames.md", "message-bytes.md"))
 
 _BLOCK: Final = re.compile(r"^```(\w+) ?(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _FRAME: Final = re.compile(
@@ -73,7 +74,7 @@ class Block(NamedTuple):
 
 def blocks(*languages: str) -> list[Block]:
     """Return the page's code blocks in these languages."""
-    return [Block(*found) for found in _BLOCK.findall(PAGE.read_text()) if found[0] in languages]
+    return [Block(*found) for found in _BLOCK.findall(TEXT) if found[0] in languages]
 
 
 def exchanges(block: Block) -> Iterator[tuple[Frame, Frame | None]]:

@@ -28,7 +28,7 @@ from labs.course.submission import commands
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
 from labs.support.paths import packages_folder
-from tests.docs.contract_page import PAGE, Block, Frame, blocks, exchanges
+from tests.docs.contract_page import TEXT, Block, Frame, blocks, exchanges
 
 SOON: Final = 20.0
 NODE: Final = Path(__file__).parents[2] / "examples" / "lab1-node"
@@ -88,7 +88,7 @@ def test_the_example_of_a_command_line_is_what_servers_are_started_with(tmp_path
 
 
 def test_the_arguments_of_all_roles_are_json() -> None:
-    cells = re.findall(r"^\|.*`(\{.*?\})`", PAGE.read_text(), re.MULTILINE)
+    cells = re.findall(r"^\|.*`(\{.*?\})`", TEXT, re.MULTILINE)
     assert len(cells) == 13
     assert all(isinstance(json.loads(cell), dict) for cell in cells)
 

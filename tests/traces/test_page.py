@@ -1,4 +1,4 @@
-"""Check traces.md: its examples are lines of a real trace, and it describes every kind of event and field."""
+"""Check the guides to traces: their examples are real, and they describe every kind of event and field."""
 
 import re
 from pathlib import Path
@@ -12,10 +12,10 @@ from labs.cli import lab
 from labs.traces.bodies import MOST
 from labs.traces.events import Event, Header, Kind, RunVerdict
 from labs.traces.recorder import END, START
-from tests.traces.page import PAGE, record
+from tests.traces.page import TEXT, record
 
 BLOCK: Final = re.compile(r"^```(\w+) ?([^\n]*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-BLOCKS: Final = [(found[1], found[2], found[3]) for found in BLOCK.finditer(PAGE.read_text())]
+BLOCKS: Final = [(found[1], found[2], found[3]) for found in BLOCK.finditer(TEXT)]
 
 
 @pytest.fixture(scope="module")
@@ -34,7 +34,7 @@ def test_every_example_is_a_line_of_the_trace(trace: Path) -> None:
 
 def test_every_kind_of_event_is_described_with_an_example() -> None:
     examples = [msgspec.json.decode(line) for kind, _, text in BLOCKS if kind == "json" for line in text.splitlines()]
-    table = "\n".join(line for line in PAGE.read_text().splitlines() if line.startswith("| `"))
+    table = "\n".join(line for line in TEXT.splitlines() if line.startswith("| `"))
     for kind in get_args(Kind):
         assert f"`{kind}`" in table, kind
         assert kind in {example.get("kind") for example in examples}, kind
@@ -42,9 +42,8 @@ def test_every_kind_of_event_is_described_with_an_example() -> None:
 
 @pytest.mark.parametrize("struct", [Event, Header, RunVerdict])
 def test_every_field_is_described(struct: type[msgspec.Struct]) -> None:
-    text = PAGE.read_text()
     for field in struct.__struct_fields__:
-        assert f"`{field}`" in text or f'"{field}"' in text, field
+        assert f"`{field}`" in TEXT or f'"{field}"' in TEXT, field
 
 
 def test_the_page_shows_the_output_of_the_command(trace: Path) -> None:
@@ -54,8 +53,7 @@ def test_the_page_shows_the_output_of_the_command(trace: Path) -> None:
 
 
 def test_the_page_has_the_limits_of_the_code() -> None:
-    text = PAGE.read_text()
-    assert f"at most {START.events + END.events:,} events and {(START.bytes + END.bytes) >> 20} MiB" in text
-    assert f"first {START.events:,} ({START.bytes >> 20} MiB)" in " ".join(text.split())
-    assert f"last {END.events:,} ({END.bytes >> 20} MiB)" in " ".join(text.split())
-    assert f"a body has more than {MOST} characters" in text
+    assert f"at most {START.events + END.events:,} events and {(START.bytes + END.bytes) >> 20} MiB" in TEXT
+    assert f"first {START.events:,} ({START.bytes >> 20} MiB)" in " ".join(TEXT.split())
+    assert f"last {END.events:,} ({END.bytes >> 20} MiB)" in " ".join(TEXT.split())
+    assert f"a body has more than {MOST} characters" in TEXT
