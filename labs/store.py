@@ -1,4 +1,4 @@
-"""A client for a running store (`lab up --data DIR`). `docs/students/store.md` shows how to use it."""
+"""A client for a running store (`lab up --data DIR`). A store always runs the reference solution."""
 
 import asyncio
 import importlib

@@ -172,7 +172,7 @@ async def _live(
             if data is not None:
                 await _check_answers(session)
                 data.open(cluster.net)
-                show(f"The data is in {short(data.path)}. docs/students/store.md shows how your programs can use it.")
+                show(f"The data is in {short(data.path)}. docs/anyone/store.md shows how your programs can use it.")
             if panel is not None:
                 show(f"the panel is at {await panel.start()}")
             if options.script is not None:

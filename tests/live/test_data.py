@@ -22,7 +22,7 @@ from labs.support.usage import BadUsage
 from tests.commands import LIMIT, lab
 from tests.live.sessions import PATIENT, UP
 
-READY = "docs/students/store.md"
+READY = "docs/anyone/store.md"
 
 
 def until_said(tmp_path: Path, text: str) -> None:
