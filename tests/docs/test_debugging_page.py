@@ -1,4 +1,4 @@
-"""Check docs/students/debugging.md: its commands print the output that it shows."""
+"""Check debugging.md and failing-test.md: their commands print the output that they show."""
 
 import re
 from pathlib import Path
@@ -7,7 +7,7 @@ import pytest
 
 from labs.course import inherited_course
 from labs.course.mistakes import load_all
-from tests.docs.transcripts import PAGE, Desk, Transcript, read
+from tests.docs.transcripts import PAGE, PAGES, Desk, Transcript, read
 
 LABS = ("lab1", "lab2", "lab3")
 
@@ -16,8 +16,8 @@ LABS = ("lab1", "lab2", "lab3")
 @pytest.mark.sampled
 def test_the_commands_print_what_the_page_shows(lab: str, tmp_path: Path) -> None:
     desk = Desk(tmp_path)
-    transcripts = [transcript for transcript in read() if transcript.lab == lab]
-    assert len(transcripts) == 2
+    transcripts = [transcript for page in PAGES for transcript in read(page) if transcript.lab == lab]
+    assert len(transcripts) == (3 if lab == "lab1" else 2)
     for transcript in transcripts:
         came = desk.play(transcript)
         assert transcript.pattern.fullmatch(came), f"$ {transcript.command}\n{came}"

@@ -1,4 +1,4 @@
-"""Run the commands of docs/students/debugging.md, and check that their output is what the page shows.
+"""Run the commands of the guides in `PAGES`, and check that their output is what the page shows.
 
 A `console` block contains commands, each after a `$`, with their output. A line `…` matches any number of lines, and
 `…` within a line matches any text. In a session of `lab debug`, the input follows the prompt. After a comment
@@ -26,6 +26,7 @@ from labs.course.mistakes import load_all, plant
 
 ROOT: Final = Path(__file__).parents[2]
 PAGE: Final = ROOT / "docs/students/debugging.md"
+PAGES: Final = (PAGE, ROOT / "docs/students/failing-test.md")
 WIDTH: Final = 100
 
 _PART: Final = re.compile(r"<!-- mine: (\w+), (.+?) -->|^```console\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -74,10 +75,10 @@ def _words(text: str) -> str:
     return ".*".join(map(re.escape, text.split("…")))
 
 
-def read() -> Iterator[Transcript]:
+def read(page: Path = PAGE) -> Iterator[Transcript]:
     """Yield the transcripts of the page in their order."""
     lab = mistake = ""
-    for part in _PART.finditer(PAGE.read_text()):
+    for part in _PART.finditer(page.read_text()):
         if part[3] is None:
             lab, mistake = part[1], part[2]
             continue
@@ -125,13 +126,13 @@ class Desk:
         self._planted = lab, mistake
 
 
-def main() -> int:
-    """Run all commands of the page. Return 1 if the output of any command differs."""
+def main(page: Path) -> int:
+    """Run all commands of a page. Return 1 if the output of any command differs."""
     wrong = 0
-    text = PAGE.read_text()
+    text = page.read_text()
     with tempfile.TemporaryDirectory() as folder:
         desk = Desk(Path(folder).resolve())
-        for transcript in read():
+        for transcript in read(page):
             came = desk.play(transcript)
             matches = transcript.pattern.fullmatch(came)
             if matches:
@@ -140,9 +141,9 @@ def main() -> int:
                 wrong += 1
                 print(f"$ {transcript.command}\n{came}")
     if "--write" in sys.argv:
-        PAGE.write_text(text)
+        page.write_text(text)
     return 1 if wrong else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(max(map(main, PAGES)))
