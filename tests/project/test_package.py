@@ -18,6 +18,10 @@ def config() -> configparser.ConfigParser:
     return read
 
 
+def test_the_changelog_begins_with_this_version(config: configparser.ConfigParser) -> None:
+    assert (ROOT / "CHANGELOG.md").read_text().split("\n## ")[1].split()[0] == config["metadata"]["version"]
+
+
 def test_setup_cfg_lists_every_package(config: configparser.ConfigParser) -> None:
     listed = set(config["options"]["packages"].split())
     folders = {

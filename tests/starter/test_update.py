@@ -37,6 +37,7 @@ def repository(first: Path, tmp_path: Path) -> Path:
     (folder / OWN).write_text("my code")
     (folder / "mine/lab1_pbservice/viewservice/core.py").write_text("my other code")
     (folder / "README.md").write_text("my notes")
+    (folder / "setup.cfg").write_text("[metadata]\nversion = 0.1.0+older\n")
     (folder / "docs/students/asyncio.md").unlink()
     return folder
 
@@ -49,7 +50,6 @@ def corrected(first: Path, tmp_path: Path) -> Path:
     for name in (TEST, GUIDE, OWN, LATER, "docs/new.md"):
         (folder / name).write_text("corrected")
     (folder / "docs/students/traces.md").unlink()
-    (folder / "setup.cfg").write_text((folder / "setup.cfg").read_text().replace(version(inherited_course()), "newer"))
     write_list(folder)
     return folder
 
@@ -87,7 +87,7 @@ def test_an_update_changes_the_handout_but_not_the_students_code(
     assert (repository / OWN).read_text() == "my code"
     assert "left alone, because you have changed it: mine/lab1_pbservice\n" in done.stdout
     assert (repository / "README.md").read_text() == "my notes"
-    assert f"version 0.1.0+newer (before: 0.1.0+{version(inherited_course())})" in done.stdout
+    assert f"+{version(inherited_course())} (before: 0.1.0+older)" in done.stdout
     assert (repository / "lab").stat().st_mode & 0o100
 
     assert "To undo this" not in lab_of(repository, "update", source).stdout  # a second update has nothing to do
