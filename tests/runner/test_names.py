@@ -98,7 +98,7 @@ def test_a_part_of_a_lab_does_not_get_the_column_of_the_lab(target, name):
 
 
 def test_the_failure_to_begin_with_is_in_the_first_part_and_a_test_of_ones_own_can_be_debugged(tmp_path):
-    test = '@graded(part="{0}", points=1, within=9)\nasync def test_{1}(cluster):\n    "Step {0}."\n    {2}\n    assert 0\n'
+    test = '@graded(part="{0}", points=1, within=9)\nasync def test_{1}(cluster):\n "Step {0}."\n {2}\n assert 0\n'
     tests = test.format("D", "later", "pass") + test.format("C+", "first", 'await cluster.start("viewserver", "vs")')
     (tmp_path / "test_own.py").write_text(f'from labs.testing import graded\nSUITE = "viewservice"\n{tests}')
     said = lab("test", "test_own.py", "--world", "sim", "--out", "run", folder=tmp_path, status=1).stdout

@@ -182,7 +182,7 @@ async def helper() -> None:
 def test_a_failure_in_a_helper_is_shown_at_the_line_of_the_test() -> None:
     here = Path(__file__)
     item = GradedItem(
-        "example_test", here, example_test, GradingInfo("Example", "A", 1, 1.0), inherited_course().main_suites[0]
+        "example_test", here, example_test, GradingInfo("Example", "A", 1, 1.0), inherited_course().main_suites[0], ""
     )
     line = example_test.__code__.co_firstlineno + 2
     text = f'Traceback (most recent call last):\n  File "{here}", line {line}, in example_test\n'
