@@ -1,28 +1,23 @@
-"""Test a small primary/backup service with every order of events, by a breadth-first search through all states.
+"""Test a small primary/backup service with every order of events. `tests/exploring.py` describes the search.
 
-A state consists of the view service, one to three servers, and all messages that were ever sent. A message stays in the
-state after it has arrived. So any message can arrive next, for the first time or again, and some never arrive. At any
-time a server can restart without its memory, and the view service can declare a living server dead. The numbers of
-views, restarts and calls are limited, so that the number of states is finite.
+A state consists of the view service, one to three servers, and the messages. At any time a server can restart without
+its memory, and the view service can declare a living server dead. The numbers of views, restarts and calls are limited,
+so that the number of states is finite.
 
 The search checks safety at every reply. The returned value must begin with everything that clients have seen before,
 and must contain nothing twice. It checks progress in every state in which a member of the current view has the data. If
 no more faults follow, clerks must get replies again, and a backup must get the data.
-
-    python -m tests.lab1_pbservice.explore --seconds 120
 """
 
-import argparse
-import pickle
-import sys
-import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Any, Final, NamedTuple
 
 from lab1_pbservice.pbservice.core import Replica
 from lab1_pbservice.pbservice.messages import Accepted, Forward, NotSynced, Transfer, Write
 from lab1_pbservice.viewservice.core import DEAD_TICKS, ViewService
+from tests.exploring import Search, Violation, ones
 
 SERVICE: Final = "vs"
 NAMES: Final = ("a", "b", "c")
@@ -32,12 +27,10 @@ ROUNDS: Final = 6
 
 
 class Scenario(NamedTuple):
-    """The limits of an exploration. The first two scenarios take less than half a minute to explore completely."""
+    """The limits of an exploration."""
 
     servers: int
     views: int
-    writes: str
-    """The letters to append. Each letter has its own client."""
     restarts: int
     """The number of restarts of all servers together."""
     batches: int
@@ -47,17 +40,14 @@ class Scenario(NamedTuple):
     silences: int
     """How often the view service declares a living server dead."""
 
-    def __str__(self) -> str:
-        return ", ".join(f"{value} {name}" for name, value in self._asdict().items())
 
-
-SCENARIOS: Final = (
-    Scenario(servers=1, views=3, writes="x", restarts=2, batches=2, timeouts=0, silences=1),
-    Scenario(servers=2, views=2, writes="x", restarts=0, batches=2, timeouts=0, silences=0),
-    Scenario(servers=2, views=3, writes="x", restarts=1, batches=1, timeouts=0, silences=1),
-    Scenario(servers=2, views=4, writes="x", restarts=2, batches=2, timeouts=1, silences=1),
-    Scenario(servers=3, views=3, writes="x", restarts=1, batches=1, timeouts=0, silences=1),
-)
+SCENARIOS: Final = {
+    "one server": Scenario(servers=1, views=3, restarts=2, batches=2, timeouts=0, silences=1),
+    "two servers": Scenario(servers=2, views=2, restarts=0, batches=2, timeouts=0, silences=0),
+    "two servers with faults": Scenario(servers=2, views=3, restarts=1, batches=1, timeouts=0, silences=1),
+    "two servers with many faults": Scenario(servers=2, views=4, restarts=2, batches=2, timeouts=1, silences=1),
+    "three servers": Scenario(servers=3, views=3, restarts=1, batches=1, timeouts=0, silences=1),
+}
 
 
 class Event(NamedTuple):
@@ -66,10 +56,6 @@ class Event(NamedTuple):
     node: str
     what: str
     about: Any = None
-
-
-class Violation(Exception):
-    """The service has lost data, or does not recover."""
 
 
 @dataclass
@@ -192,17 +178,8 @@ def is_spent(server: Server, event: Event) -> bool:
         case "reply", (incarnation, number, _):
             return (incarnation, number) < (replica.incarnation, server.calls + (server.calling is None))
         case "request", (_, _, _, request):
-            return bool(
-                request.viewnum < replica.view.viewnum
-            )  # the server would refuse it, which has the same effect as no reply
+            return request.viewnum < replica.view.viewnum  # a refusal has the same effect as no reply
     return False
-
-
-def ones(bits: int) -> Iterator[int]:
-    """Yield the positions of the bits that are set."""
-    while bits:
-        yield (bits & -bits).bit_length() - 1
-        bits &= bits - 1
 
 
 # --- recovery --------------------------------------------------------------------------------------------------------
@@ -267,161 +244,85 @@ class World(NamedTuple):
     """One bit for each message that was sent and can still have an effect."""
 
 
-class Exploration:
-    """All states of one scenario."""
+class Exploration(Search):
+    """All states of one scenario. A step is the number of an event."""
 
     def __init__(self, scenario: Scenario) -> None:
+        super().__init__()
         self.scenario = scenario
         self.names = (SERVICE, *NAMES[: scenario.servers])
-        self._nodes: list[bytes] = []
-        self._numbers: dict[bytes, int] = {}
-        self._events: list[Event] = []
-        self._indices: dict[bytes, int] = {}
-        self._steps: dict[tuple[int, int, str], tuple[int, str, int]] = {}
-        self._choices: dict[int, list[int]] = {}
-        self._spent: dict[tuple[int, int], bool] = {}
-        self._recovered: set[tuple[tuple[int, ...], str]] = set()
-        nodes: list[ViewService | Server] = [ViewService(), *(Server(Replica(name, 0)) for name in self.names[1:])]
-        first = World(tuple(map(self._number, nodes)), "", scenario.restarts, scenario.silences, 0)
-        self.worlds: dict[World, tuple[World, int] | None] = {first: None}
+        self._mail_to = dict.fromkeys(self.names, 0)
+        """For each node, the bits of all messages to it."""
+        self._restarts = [self.events.number(Event(name, "restart")) for name in self.names[1:]]
+        self._silences = [self.events.number(Event(SERVICE, "silence", name)) for name in self.names[1:]]
+        self._choices, self._effect, self._recover = cache(self._choices), cache(self._effect), cache(self._recover)
+        nodes = [ViewService(), *(Server(Replica(name, 0)) for name in self.names[1:])]
+        self.first = World(tuple(map(self.nodes.number, nodes)), "", scenario.restarts, scenario.silences, 0)
 
-    def run(self, seconds: float, states: int = 10**8) -> str:
-        """Explore until there is no new state or a limit is reached. Return the number of states as text.
-
-        Raises `Violation`.
-        """
-        end = time.monotonic() + seconds
-        todo = list(self.worlds)
-        for world in todo:
-            if time.monotonic() > end or len(todo) > states:
-                return f"{len(self.worlds):,} states, not all"
-            for event in self._possible(world):
-                try:
-                    new = self._after(world, event)
-                    if new in self.worlds or self._view(new.nodes[0]) > self.scenario.views:
-                        continue
-                    self._check_recovery(new)
-                except Violation as violation:
-                    story = "\n  ".join(str(self._events[index]) for index in (*self._story(world), event))
-                    raise Violation(f"{violation}, after\n  {story}") from None
-                self.worlds[new] = world, event
-                todo.append(new)
-        return f"{len(self.worlds):,} states, which are all"
-
-    def _possible(self, world: World) -> Iterator[int]:
-        """Yield the events that can happen next."""
+    def steps(self, world: World) -> Iterator[int]:
         for node in world.nodes[1:]:
-            yield from self._choices_of(node)
+            yield from self._choices(node)
         if world.restarts:
-            yield from (self._index(Event(name, "restart")) for name in self.names[1:])
+            yield from self._restarts
         if world.silences:
-            yield from (self._index(Event(SERVICE, "silence", name)) for name in self.names[1:])
+            yield from self._silences
         yield from ones(world.mail)
 
-    def _choices_of(self, node: int) -> list[int]:
+    def _choices(self, node: int) -> list[int]:
         """Return the events that a server can cause by itself."""
-        if node not in self._choices:
-            server: Server = pickle.loads(self._nodes[node])
-            name = server.replica.name
-            choices = [Event(name, "ping")]
-            if server.batches < self.scenario.batches:
-                choices += [Event(name, "lead", letter) for letter in ("", *self.scenario.writes)]
-            if server.timeouts < self.scenario.timeouts:
-                choices.append(Event(name, "timeout"))
-            self._choices[node] = [self._index(event) for event in choices]
-        return self._choices[node]
+        server: Server = self.nodes[node]
+        name = server.replica.name
+        choices = [Event(name, "ping")]
+        if server.batches < self.scenario.batches:
+            choices += [Event(name, "lead", ""), Event(name, "lead", "x")]  # an empty batch, or an Append
+        if server.timeouts < self.scenario.timeouts:
+            choices.append(Event(name, "timeout"))
+        return [self.events.number(event) for event in choices]
 
-    def _after(self, world: World, index: int) -> World:
-        """Return the state after an event."""
-        event = self._events[index]
+    def after(self, world: World, step: int) -> World:
+        event = self.events[step]
         place = self.names.index(event.node)
-        key = world.nodes[place], index, world.shown
-        if key not in self._steps:
-            self._steps[key] = self._step(*key)
-        node, shown, sent = self._steps[key]
+        node, shown, sent = self._effect(world.nodes[place], step, world.shown)
+        if event.node == SERVICE and self.nodes[node].view.viewnum > self.scenario.views:
+            return world
+        if (node, shown) == (world.nodes[place], world.shown) and not sent & ~world.mail and event.what != "silence":
+            return world  # most messages have arrived before
         nodes = (*world.nodes[:place], node, *world.nodes[place + 1 :])
-        mail = 0
-        for message in ones(world.mail | sent):
-            if not self._is_spent(nodes[self.names.index(self._events[message].node)], message):
-                mail |= 1 << message
+        mail = world.mail | sent
+        for name, server in zip(self.names[1:], nodes[1:], strict=True):
+            mail -= self.spent(server, mail & self._mail_to[name])
         restarts = world.restarts - (event.what == "restart")
         return World(nodes, shown, restarts, world.silences - (event.what == "silence"), mail)
 
-    def _step(self, node: int, index: int, shown: str) -> tuple[int, str, int]:
-        """Apply an event to a node.
-
-        Return the number of the node's new state, the longest value that a client has seen, and the messages that the
-        node sends.
-        """
-        state, event = pickle.loads(self._nodes[node]), self._events[index]
+    def _effect(self, node: int, step: int, shown: str) -> tuple[int, str, int]:
+        """Apply an event to a node. Return the new node, the new value of `shown`, and the messages that are sent."""
+        state, event = self.nodes.copy_of(node), self.events[step]
         sent: list[Event] = []
         if event.node == SERVICE:
             sent = step_service(state, event)
         elif event.what == "restart":
             state = Server(Replica(event.node, state.replica.incarnation + 1))
         else:
-            step = Step(state, shown)
-            step.take(event)
-            shown, sent = step.shown, step.sent
-        return self._number(state), shown, sum({1 << self._index(message) for message in sent})
+            taken = Step(state, shown)
+            taken.take(event)
+            shown, sent = taken.shown, taken.sent
+        mail = 0
+        for message in sent:
+            mail |= (bit := 1 << self.events.number(message))
+            self._mail_to[message.node] |= bit
+        return self.nodes.number(state), shown, mail
 
-    def _is_spent(self, node: int, index: int) -> bool:
-        """Return whether a message can never change this node again."""
-        if (node, index) not in self._spent:
-            state, event = pickle.loads(self._nodes[node]), self._events[index]
-            self._spent[node, index] = event.node != SERVICE and is_spent(state, event)
-        return self._spent[node, index]
+    def is_spent(self, node: int, event: int) -> bool:
+        return is_spent(self.nodes[node], self.events[event])
 
-    def _check_recovery(self, world: World) -> None:
+    def check(self, world: World) -> None:
+        self._recover(world.nodes, world.shown)
+
+    def _recover(self, nodes: tuple[int, ...], shown: str) -> None:
         """Check that the service recovers from this state, if a member of the view has the data."""
-        key = world.nodes, world.shown
-        if key not in self._recovered:
-            self._recovered.add(key)
-            service, *servers = (pickle.loads(self._nodes[node]) for node in world.nodes)
-            if data_is_there(service, servers):
-                recover(service, servers, world.shown)
+        service, *servers = map(self.nodes.copy_of, nodes)
+        if data_is_there(service, servers):
+            recover(service, servers, shown)
 
-    def _view(self, service: int) -> int:
-        """Return the number of the current view."""
-        state: ViewService = pickle.loads(self._nodes[service])
-        return state.view.viewnum
-
-    def _number(self, node: ViewService | Server) -> int:
-        """Return a number for the state of a node. Equal states have the same number."""
-        frozen = pickle.dumps(node)
-        if frozen not in self._numbers:
-            self._numbers[frozen] = len(self._nodes)
-            self._nodes.append(frozen)
-        return self._numbers[frozen]
-
-    def _index(self, event: Event) -> int:
-        """Return the number of an event. Equal events have the same number."""
-        frozen = pickle.dumps(event)
-        if frozen not in self._indices:
-            self._indices[frozen] = len(self._events)
-            self._events.append(event)
-        return self._indices[frozen]
-
-    def _story(self, world: World) -> list[int]:
-        """Return the events that led to a state."""
-        story: list[int] = []
-        while before := self.worlds[world]:
-            world, event = before
-            story.insert(0, event)
-        return story
-
-
-def main() -> None:
-    """Run the command line."""
-    parser = argparse.ArgumentParser(description="Test lab 1 with every order of events.")
-    parser.add_argument("--seconds", type=float, default=60.0, help="time for each scenario")
-    for scenario in SCENARIOS:
-        print(f"{scenario}: ", end="", flush=True)
-        try:
-            print(Exploration(scenario).run(parser.parse_args().seconds))
-        except Violation as violation:
-            sys.exit(str(violation))
-
-
-if __name__ == "__main__":
-    main()
+    def describe(self, step: int) -> str:
+        return str(self.events[step])

@@ -1,4 +1,4 @@
-"""Mistakes in the Paxos core, by the scenario of `explore.py` that finds them. Each breaks one rule of the protocol."""
+"""Mistakes in the Paxos core, by the small scenario of `explore.py` that finds them. Each breaks a rule of Paxos."""
 
 from functools import partial
 
@@ -31,11 +31,13 @@ BY_SCENARIO = {
         "believes any news": core("if accepted_under == ballot:", "if seq in self.accepted:"),
         "shares ballots": core(BALLOT, BALLOT.replace("self.me", "0")),
     },
-    "two proposers, one tries again": {
+    "p0 tries again, and reaches only its rival": {
         "adopts the lowest ballot": core(
             'self.found[seq] = max(self.found.get(seq, (NO_BALLOT, b"")), (theirs, value))',
             "self.found[seq] = min(self.found.get(seq, (theirs, value)), (theirs, value))",
         ),
+    },
+    "p0 tries again, and its rival reaches nobody": {
         "counts old promises": core(
             "if ballot != self.ballot or len(self.promises) >= self.quorum:", "if len(self.promises) >= self.quorum:"
         ),
@@ -43,9 +45,9 @@ BY_SCENARIO = {
             "if not self.needs_vote(peer, ballot, seq):", "if not self.needs_vote(peer, ballot := self.ballot, seq):"
         ),
     },
-    "a voter loses its memory": {
+    "the only common voter loses its memory": {
         "votes without memory": core("return Abstained(self.done) if self.lost_memory else None", "return None")
     },
-    "a proposer loses its memory": {"repeats its ballots": core(BALLOT, BALLOT.replace("self.lives", "0"))},
+    "the only proposer loses its memory": {"repeats its ballots": core(BALLOT, BALLOT.replace("self.lives", "0"))},
 }
 MISTAKES = {name: edit for edits in BY_SCENARIO.values() for name, edit in edits.items()}
