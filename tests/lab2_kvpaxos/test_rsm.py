@@ -1,17 +1,14 @@
 """Test PaxosRSM: first a single replica whose decisions come from the test, then three replicas in the simulation."""
 
 import asyncio
-from collections.abc import Coroutine
-from random import Random
 from typing import Any
 from unittest.mock import patch
 
 import msgspec
 import pytest
+from paxosrsm_helpers import Replicas
 
-from common.disk import Disk
 from common.host import CallFailed, Handlers
-from common.protocol import GetApplied, Submit
 from common.wire import Record, Request, encode
 from lab2_kvpaxos.durable.rsm import DurableRSM
 from lab2_kvpaxos.paxos.messages import Learn, Learned
@@ -22,42 +19,27 @@ from lab2_kvpaxos.paxosrsm.server import List
 from labs.cluster import Cluster
 from labs.cluster.faults import EVIL
 from tests.lab2_kvpaxos.skeleton import skeleton_example
+from tests.scripted_host import ScriptedHost
 
 pytestmark = [pytest.mark.anyio, pytest.mark.simulated("lab2_kvpaxos")]
 
 PEERS = ["a", "b", "c"]
 
 
-class IdleHost:
-    """A host without background tasks. Calls to servers that are not in `answering` fail."""
+class IdleHost(ScriptedHost):
+    """A host on which calls fail, except those to the servers in `answering`."""
 
     def __init__(self, name: str, lives: int) -> None:
-        self.name = name
-        self.lives = lives
-        self.disk: Disk | None = None
-        self.random = Random(1)
+        super().__init__(name, self.dispatch, lives)
         self.answering: dict[str, Handlers] = {}
 
-    def now(self) -> float:
-        return 0.0
-
-    async def sleep(self, seconds: float) -> None:
-        raise AssertionError("no task runs on this host, so nothing can sleep")
-
-    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str = "") -> "asyncio.Task[None]":
-        coroutine.close()
-        return asyncio.create_task(asyncio.sleep(0))
-
-    async def serve(self, handlers: Handlers) -> None:
-        raise AssertionError("this host has no clients")
-
-    async def call(self, address: str, request: Request[Any], timeout: float = 1.0) -> Any:
+    def dispatch(self, address: str, request: Request[Any]) -> Any:
         if address not in self.answering:
             raise CallFailed(f"{address} does not run")
         return self.answering[address][type(request)](request)
 
-    def log(self, text: str) -> None:
-        pass
+    async def sleep(self, seconds: float) -> None:
+        raise AssertionError("no task runs on this host, so nothing can sleep")
 
 
 class Replica:
@@ -254,71 +236,45 @@ async def test_parts_of_different_states_are_not_put_together(monkeypatch: pytes
 # --- replicas in the simulated world ---------------------------------------------------------------------------------
 
 
-async def start(cluster: Cluster) -> None:
-    """Start three replicas."""
-    for name in PEERS:
-        await cluster.start("rsm", name, peers=PEERS)
-
-
-async def lists(cluster: Cluster) -> list[list[str]]:
-    """Return the operations that each replica has applied."""
-    return [(await cluster.call(name, GetApplied())).operations for name in PEERS]
-
-
-async def all_have(cluster: Cluster, count: int) -> list[str]:
-    """Wait until every replica has applied `count` operations. Check that all lists are equal, and return this list."""
-
-    async def have() -> bool:
-        return [len(operations) for operations in await lists(cluster)] == [count] * len(PEERS)
-
-    await cluster.until(have, within=20.0, what=f"expected {count} operations at each replica")
-    first, *rest = await lists(cluster)
-    assert all(operations == first for operations in rest)
-    return first
-
-
 @pytest.mark.parametrize("seed", range(5))
-async def test_every_submission_is_applied_once_on_a_bad_network(cluster: Cluster, seed: int) -> None:
-    await start(cluster)
-    for name in PEERS:
+async def test_all_replicas_apply_each_submission_by_themselves_on_a_bad_network(cluster: Cluster, seed: int) -> None:
+    """The graded `test_evil` lets each replica catch up with a last operation."""
+    replicas = await Replicas.start(cluster, 3)
+    for name in replicas.names:
         cluster.tap(name, EVIL)
-    wanted = [f"{number} at {name}" for number in range(10) for name in PEERS]
-    places = await cluster.gather(*(cluster.call(text[-1], Submit(text), timeout=None) for text in wanted))
-    operations = await all_have(cluster, len(wanted))
-    assert [operations[place.index] for place in places] == wanted
+    await replicas.answer_all(0, 1, 2, count=10)
+    assert len(await replicas.until_same()) == 30
 
 
 @pytest.mark.parametrize("seed", range(3))
 @patch.object(module, "MAX_PART", 100)
 async def test_a_replica_without_memory_fetches_the_state_in_parts(cluster: Cluster, seed: int) -> None:
-    await start(cluster)
+    replicas = await Replicas.start(cluster, 3)
     for number in range(50):
-        await cluster.call("a", Submit(f"operation {number}"))
-    before = await all_have(cluster, 50)
+        await replicas.answer(0, f"operation {number}")
+    before = await replicas.until_same()
     await cluster.sleep(3.0)  # by then, every replica knows that the others are done
-    await cluster.kill("b")
-    await cluster.restart("b")
-    assert await all_have(cluster, 50) == before
-    assert "got the state after" in cluster.log("b")
-    await cluster.call("b", Submit("one more"))
-    assert await all_have(cluster, 51) == [*before, "one more"]
+    await cluster.kill("rsm-1")
+    await cluster.restart("rsm-1")
+    replicas.killed.add("rsm-1")
+    assert await replicas.until_same() == before
+    assert "got the state after" in cluster.log("rsm-1")
+    await replicas.answer(1, "one more")
+    assert await replicas.until_same() == [*before, "one more"]
 
 
-@pytest.mark.parametrize("dead", ["a", "b"])
+@pytest.mark.parametrize("dead", ["rsm-0", "rsm-1"])
+@patch("paxosrsm_helpers.CATCH_UP_WITHIN", 10.0)
 async def test_a_replica_catches_up_although_another_one_is_dead(cluster: Cluster, dead: str) -> None:
     """The replica must ask the others one after another, because it cannot know which of them is alive."""
-    await start(cluster)
-    cluster.partition(["a", "b"], ["c"])
+    replicas = await Replicas.start(cluster, 3)
+    replicas.part("01", "2")
     for number in range(30):
-        await cluster.call("a", Submit(str(number)))
+        await replicas.answer(0, str(number))
     await cluster.sleep(1.0)
     await cluster.kill(dead)
     cluster.heal()
-
-    async def has_all() -> bool:
-        return len((await cluster.call("c", GetApplied())).operations) == 30
-
-    await cluster.until(has_all, 10.0, "c to have applied all thirty operations")
+    await replicas.until_same()
 
 
 class Bare:

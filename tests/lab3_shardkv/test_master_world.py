@@ -1,20 +1,17 @@
 """Test details of the shard masters that the graded tests cannot check: local reads, refusals, and the log."""
 
-import asyncio
-from collections.abc import Callable, Coroutine
-from random import Random
 from typing import Any
 
 import pytest
 
-from common.disk import Disk
-from common.host import CallFailed, CallRefused, Handlers
+from common.host import CallFailed, CallRefused
 from common.protocol import NOBODY, Config, Join, Leave, Move, Query
 from common.wire import Request
 from lab3_shardkv.shardmaster.clerk import Clerk, News
 from lab3_shardkv.shardmaster.messages import Execute, Found, GetConfig, Op, Unknown
 from lab3_shardkv.shardmaster.server import ShardMaster
 from labs.cluster import Cluster
+from tests.scripted_host import ScriptedHost
 
 pytestmark = [pytest.mark.anyio, pytest.mark.simulated("lab3_shardkv")]
 
@@ -83,44 +80,8 @@ async def test_a_clerk_sends_its_requests_one_at_a_time(cluster: Cluster) -> Non
 # --- without a cluster -----------------------------------------------------------------------------------------------
 
 
-class ScriptedHost:
-    """A host on which the test answers all calls, and no tasks run."""
-
-    name = "sm-0"
-    lives = 0
-    disk: Disk | None = None
-
-    def __init__(self, answer: Callable[[str, Request[Any]], Any]) -> None:
-        self.answer = answer
-        self.random = Random(1)
-
-    def now(self) -> float:
-        return 0.0
-
-    async def sleep(self, seconds: float) -> None:
-        pass
-
-    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str = "") -> "asyncio.Task[None]":
-        coroutine.close()
-        return asyncio.get_running_loop().create_task(asyncio.sleep(0))
-
-    async def serve(self, handlers: Handlers) -> None:
-        pass
-
-    async def call(self, address: str, request: Request[Any], timeout: float = 1.0) -> Any:
-        return self.answer(address, request)
-
-    def log(self, text: str) -> None:
-        pass
-
-
-def nobody(address: str, request: Request[Any]) -> Any:
-    """Let every call fail."""
-    raise CallFailed("nobody answers")
-
-
 async def test_a_repeated_request_is_submitted_to_paxos_only_once() -> None:
-    master = ShardMaster(ScriptedHost(nobody), MASTERS)
+    master = ShardMaster(ScriptedHost("sm-0"), MASTERS)
     op = Op("join", client=7, seq=1, gid=1, servers=["a"])
     first = master.execute(Execute(op))
     assert [master.execute(Execute(op)) for _ in range(5)] == [first] * 5
@@ -139,7 +100,7 @@ async def test_a_clerk_repeats_a_request_with_the_same_number() -> None:
             raise CallFailed("lost")
         return Found(NOTHING)
 
-    clerk = Clerk(ScriptedHost(answer), MASTERS)
+    clerk = Clerk(ScriptedHost("mck", answer), MASTERS)
     await clerk.leave(1)
     await clerk.query()
     first, second = [("sm-0", 1), ("sm-1", 1), ("sm-2", 1), ("sm-0", 1), ("sm-1", 1)], [("sm-1", 2), ("sm-2", 2)]
@@ -155,7 +116,7 @@ async def test_each_question_for_news_goes_to_another_master() -> None:
             raise CallFailed("cut off")
         return Found(NOTHING) if address == "sm-2" else Unknown(newest=0)
 
-    news = News(ScriptedHost(answer), MASTERS)
+    news = News(ScriptedHost("mck", answer), MASTERS)
     configs = [await news.get(5) for _ in range(6)]
     assert sorted(asked[:3]) == sorted(asked[3:]) == MASTERS
     assert [config is not None for config in configs] == [address == "sm-2" for address in asked]
