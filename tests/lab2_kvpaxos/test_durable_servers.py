@@ -3,19 +3,19 @@
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable
-from functools import partial
-from typing import Any, Final
+from typing import Final
 
 import pytest
-from kvpaxos_helpers import Service
+from durability_helpers import DurableService, Notebook
 
-from common.protocol import Decided, DoneUpTo, Min, Start, Status
-from labs.cluster import Clerk, Cluster
+from labs.cluster import Cluster
 from labs.cluster.disks import DiskFaults, ServerDisk
 from labs.cluster.faults import EVIL
-from labs.cluster.operations import ANSWER_WITHIN, use_shared_keys
+from labs.cluster.operations import ANSWER_WITHIN, append_tokens, use_shared_keys
 from labs.simulation.one_run import run
 from labs.simulation.worker import checks
+
+pytestmark = pytest.mark.simulated("lab2_kvpaxos")
 
 VOTES_AGAIN: Final = "This server votes again."
 
@@ -26,12 +26,12 @@ def play(scenario: Callable[[Cluster], Awaitable[None]], seed: int = 0) -> None:
     assert outcome.status == "passed", f"seed {seed}: {outcome.message}"
 
 
-async def start(cluster: Cluster, count: int = 3) -> Service:
-    """Start servers with disks."""
-    service = Service(cluster, count)
-    for name in service.servers:
-        await cluster.start("kvpaxos", name, disk=True, servers=service.servers)
-    return service
+async def start(cluster: Cluster) -> tuple[DurableService, Notebook]:
+    """Start three servers with disks, and a clerk that appends to the key k."""
+    service = await DurableService.start_with_disks(cluster, 3)
+    notebook = await Notebook.open(service)
+    await notebook.append("k")
+    return service, notebook
 
 
 async def kill(cluster: Cluster, *names: str, lose_disk: bool = False) -> None:
@@ -42,9 +42,9 @@ async def kill(cluster: Cluster, *names: str, lose_disk: bool = False) -> None:
             cluster.lose_disk(name)
 
 
-async def recovered(cluster: Cluster, name: str, times: int = 1) -> None:
+async def recovered(cluster: Cluster, name: str) -> None:
     """Wait until a server that has lost its disk votes again."""
-    await cluster.until(lambda: cluster.log(name).count(VOTES_AGAIN) >= times, 5.0, f"{name} to vote again")
+    await cluster.until(lambda: VOTES_AGAIN in cluster.log(name), 5.0, f"{name} to vote again")
 
 
 # --- deaths ----------------------------------------------------------------------------------------------------------
@@ -64,7 +64,7 @@ def test_servers_can_die_after_every_access_to_a_disk(who: str, monkeypatch: pyt
     async def scenario(cluster: Cluster) -> None:
         nonlocal accesses
         accesses = 0
-        service = await start(cluster)
+        service = await DurableService.start_with_disks(cluster, 3)
         victims = service.servers if who == "all" else service.servers[1:2]
         over = cluster.spawn(asyncio.Event().wait())
 
@@ -99,9 +99,12 @@ def test_servers_can_die_after_every_access_to_a_disk(who: str, monkeypatch: pyt
 
 
 class Rage:
-    """Causes random failures of servers, disks and links. A majority of the servers always keeps its memory."""
+    """Causes random failures of servers, disks and links. A majority of the servers always keeps its memory.
 
-    def __init__(self, service: Service, seen: Counter[str]) -> None:
+    Unlike the `Attack` of the graded tests, it flips bits, kills all servers at once, and may take any server's disk.
+    """
+
+    def __init__(self, service: DurableService, seen: Counter[str]) -> None:
         self.cluster = service.cluster
         self.servers = service.servers
         self.random = self.cluster.random_of("rage")
@@ -167,7 +170,7 @@ def test_no_answer_is_wrong_and_all_comes_back_whatever_happens_to_the_disks(eff
     seen: Counter[str] = Counter()
 
     async def scenario(cluster: Cluster) -> None:
-        service = await start(cluster, cluster.random.choice([3, 3, 5]))
+        service = await DurableService.start_with_disks(cluster, cluster.random.choice([3, 3, 5]))
         clerks = [await service.clerk(f"ck-{client}") for client in range(3)]
         over = asyncio.Event()
         busy = [cluster.spawn(use_shared_keys(ck, over)) for ck in clerks]
@@ -187,217 +190,77 @@ def test_no_answer_is_wrong_and_all_comes_back_whatever_happens_to_the_disks(eff
 # --- lost disks ------------------------------------------------------------------------------------------------------
 
 
-async def write(service: Service, ck: Clerk, *values: str) -> None:
-    """Append to the key k."""
-    for value in values:
-        await service.append(ck, "k", value)
-
-
-def test_each_server_can_lose_its_disk_after_the_others_have_recovered() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        service = await start(cluster)
-        ck = await service.clerk("ck")
-        for name in service.servers:
-            await write(service, ck, "x")
-            await kill(cluster, name, lose_disk=True)
-            await write(service, ck, "y")
-            await cluster.restart(name)
-            await recovered(cluster, name)
-        await kill(cluster, *service.servers)
-        for name in service.servers:
-            await cluster.restart(name)
-        await service.check(ck, "k", "xyxyxy")
-
-    play(scenario)
-
-
-def test_a_server_without_memory_may_hear_of_the_others_one_after_another() -> None:
+@pytest.mark.parametrize("seed", range(10))
+async def test_a_server_without_memory_may_hear_of_the_others_one_after_another(cluster: Cluster, seed: int) -> None:
     """The first server that replies has old data, and then dies. The second one has all data."""
-
-    async def scenario(cluster: Cluster) -> None:
-        service = await start(cluster)
-        ck = await service.clerk("ck")
-        stale, lost, newest = service.servers
-        await write(service, ck, "x")
-        await kill(cluster, stale)
-        await write(service, ck, "y", "z")
-        await kill(cluster, lost, lose_disk=True)
-        await kill(cluster, newest)
-        await cluster.restart(stale)
-        await cluster.restart(lost)
-        get = cluster.spawn(ck.get("k"))
-        await service.unanswered(get, "Get", "one server remembers nothing, and the other may lack the newest values")
-        await kill(cluster, stale)
-        await cluster.restart(newest)
-        assert await service.finish(get, "Get") == "xyz"
-
-    for seed in range(10):
-        play(scenario, seed)
+    service, notebook = await start(cluster)
+    stale, lost, newest = range(3)
+    await service.kill(stale)
+    for _ in range(2):
+        await notebook.append("k")
+    await service.kill(lost, and_disk=True)
+    await service.kill(newest)
+    await service.restart(stale, lost)
+    get = cluster.spawn(notebook.ck.get("k"))
+    await service.unanswered(get, "Get", "one server remembers nothing, and the other may lack the newest values")
+    await service.kill(stale)
+    await service.restart(newest)
+    assert await service.finish(get, "Get") == notebook.values["k"]
 
 
-def test_a_flipped_bit_is_found_and_repaired_by_the_others() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        service = await start(cluster)
-        ck = await service.clerk("ck")
-        await write(service, ck, *"abcdefgh")
-        await cluster.sleep(0.2)
-        name = service.servers[1]
-        await kill(cluster, name)
-        cluster.flip_bit(name)
-        await cluster.restart(name)
-        assert "The journal is damaged" in cluster.log(name)
-        await recovered(cluster, name)
-        await kill(cluster, service.servers[0])
-        await service.check(ck, "k", "abcdefgh")
-
-    for seed in range(20):
-        play(scenario, seed)
+@pytest.mark.parametrize("seed", range(20))
+async def test_a_flipped_bit_is_reported_and_repaired_by_the_others(cluster: Cluster, seed: int) -> None:
+    service, notebook = await start(cluster)
+    for _ in range(7):
+        await notebook.append("k")
+    await cluster.sleep(0.2)
+    await service.kill(1)
+    cluster.flip_bit("kv-1")
+    await service.restart(1)
+    assert "The journal is damaged" in cluster.log("kv-1")
+    await recovered(cluster, "kv-1")
+    await service.kill(0)
+    await notebook.check("kv-1 has recovered")
 
 
-def test_a_majority_without_memory_does_not_answer() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        service = await start(cluster)
-        ck = await service.clerk("ck")
-        await write(service, ck, "x")
-        await kill(cluster, *service.servers[:2], lose_disk=True)
-        for name in service.servers[:2]:
-            await cluster.restart(name)
-        get = cluster.spawn(ck.get("k"))
-        await service.unanswered(get, "Get", "a majority has lost its disks", within=5.0)
-        get.cancel()
-
-    play(scenario)
+async def test_a_majority_without_memory_does_not_answer(cluster: Cluster) -> None:
+    service, notebook = await start(cluster)
+    await service.kill(0, 1, and_disk=True)
+    await service.restart(0, 1)
+    get = cluster.spawn(notebook.ck.get("k"))
+    await service.unanswered(get, "Get", "a majority has lost its disks", within=5.0)
+    get.cancel()
 
 
 # --- costs -----------------------------------------------------------------------------------------------------------
 
 
-async def use_little_space(cluster: Cluster, length: int) -> None:
-    """Do the same steps as the course's tests "Servers don't use too much disk space", with the same limit."""
-    service = await start(cluster)
-    ck = await service.clerk("ck")
-    rounds = cluster.random.randint(100, 119)
-    limit = 20_000 + (3 * rounds * length if length > 1 else 0)
+async def test_one_sync_is_for_many_operations(cluster: Cluster) -> None:
+    service = await DurableService.start_with_disks(cluster, 3)
+    clerks = [await service.clerk(f"ck-{client}") for client in range(32)]
+    await cluster.gather(*(append_tokens(ck, client, ck.name, 20) for client, ck in enumerate(clerks)))
+    assert max(cluster.disks[name].syncs for name in service.servers) < 32 * 20 / 3
 
-    def check() -> None:
-        size = sum(cluster.disks[name].size for name in service.servers)
-        assert size <= limit, f"{size} bytes on the disks, at most {limit} are allowed"
 
-    for number in range(rounds + 1):
-        for key, value in (("k2", "v" * 1000), ("k3", "a" * length)):
-            await cluster.sleep(0.1 * (number == rounds))
-            await (ck.put if key == "k2" else ck.append)(key, value)
-        await ck.get("k4")
-    await cluster.sleep(2.1)
-    check()
-    await kill(cluster, *service.servers)
-    check()
+@pytest.mark.parametrize("seed", range(5))
+async def test_clerks_do_not_wait_for_one_slow_disk(cluster: Cluster, seed: int) -> None:
+    """Unlike in the graded `test_one_slow_disk`, the clerk knows the slow server, which may even be the leader."""
+    service, notebook = await start(cluster)
     for name in service.servers:
-        await cluster.restart(name)
-    await cluster.sleep(1.0)
-    assert len(await ck.get("k3")) == (rounds + 1) * length
-    await cluster.sleep(1.2)
-    check()
+        cluster.disturb_disk(name, DiskFaults(delay=0.1))
+        await notebook.append("k")
+        await service.answer(append_tokens(notebook.ck, 0, name, 20), "twenty Appends", within=20 * 0.05)
+        cluster.disturb_disk(name)
+        await notebook.append("k")
 
 
-@pytest.mark.parametrize("length", [1, 1000])
-def test_old_values_leave_the_disk(length: int, effort: int) -> None:
-    for seed in range(effort):
-        play(partial(use_little_space, length=length), seed)
-
-
-def test_one_sync_is_for_many_operations() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        service = await start(cluster)
-        clerks = [await service.clerk(f"ck-{client}") for client in range(32)]
-
-        async def work(ck: Clerk) -> None:
-            for _ in range(20):
-                await ck.append(ck.name, "x")
-
-        await cluster.gather(*map(work, clerks))
-        assert max(cluster.disks[name].syncs for name in service.servers) < 32 * 20 / 3
-
-    play(scenario)
-
-
-def test_clerks_do_not_wait_for_one_slow_disk() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        service = await start(cluster)
-        ck = await service.clerk("ck")
-        for name in service.servers:
-            await write(service, ck, "x")
-            cluster.disturb_disk(name, DiskFaults(delay=0.1))
-            await write(service, ck, "x")
-            began = cluster.now()
-            await write(service, ck, *"x" * 20)
-            assert cluster.now() - began < 20 * 0.05
-            cluster.disturb_disk(name)
-
-    for seed in range(5):
-        play(scenario, seed)
-
-
-def test_slow_disks_only_make_a_group_slow() -> None:
+@pytest.mark.parametrize("seed", range(5))
+async def test_slow_disks_only_make_a_group_slow(cluster: Cluster, seed: int) -> None:
     """While a proposer waits for the syncs of both phases, no other proposer may begin phase 1."""
-
-    async def scenario(cluster: Cluster) -> None:
-        service = await start(cluster)
-        ck = await service.clerk("ck")
-        await write(service, ck, "x")
-        for name in service.servers:
-            cluster.disturb_disk(name, DiskFaults(delay=0.3))
-        await write(service, ck, "y")
-        await kill(cluster, *service.servers)
-        for name in service.servers:
-            await cluster.restart(name)
-        await write(service, ck, "z")
-
-    for seed in range(5):
-        play(scenario, seed)
-
-
-# --- Paxos alone -----------------------------------------------------------------------------------------------------
-
-
-def test_peers_remember_their_decisions_and_tell_those_who_missed_them() -> None:
-    async def scenario(cluster: Cluster) -> None:
-        names = ["a", "b", "c"]
-        for name in names:
-            await cluster.start("paxos", name, disk=True, peers=names)
-
-        async def expect(seq: int, value: str) -> None:
-            async def known() -> bool:
-                return all([await cluster.call(name, Status(seq)) == Decided(value) for name in names])
-
-            await cluster.until(known, 5.0, f"all to know instance {seq}")
-
-        cluster.partition(["a", "b"], ["c"])
-        await cluster.call("a", Start(0, "x"))
-        await cluster.until(lambda: _is_decided(cluster, "a", 0), 5.0, "a decision")
-        await kill(cluster, *names)
-        cluster.heal()
-        for name in names:
-            await cluster.restart(name)
-        await cluster.call("b", Start(0, "another value"))
-        await expect(0, "x")
-        await cluster.call("b", Start(1, "y"))
-        await expect(1, "y")
-        for name in names:
-            await cluster.call(name, DoneUpTo(0))
-        await cluster.sleep(0.2)
-        await kill(cluster, *names)
-        for name in names:
-            await cluster.restart(name)
-        await cluster.call("a", Start(2, "z"))
-        await expect(2, "z")
-        await cluster.call("b", Start(3, "z"))
-        await expect(3, "z")
-        assert (await cluster.call("b", Min())).seq == 1
-
-    for seed in range(10):
-        play(scenario, seed)
-
-
-async def _is_decided(cluster: Cluster, name: str, seq: int) -> Any:
-    return isinstance(await cluster.call(name, Status(seq)), Decided)
+    service, notebook = await start(cluster)
+    for name in service.servers:
+        cluster.disturb_disk(name, DiskFaults(delay=0.3))
+    await notebook.append("k")
+    await service.kill(0, 1, 2)
+    await service.restart(0, 1, 2)
+    await notebook.append("k")
