@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from functools import cache
 from itertools import pairwise, permutations, product
 from pathlib import Path
 from random import Random
@@ -30,9 +31,15 @@ def is_balanced(shards: list[int], gids: list[int]) -> bool:
     return sum(sizes) == len(shards) and max(sizes) - min(sizes) <= 1
 
 
+@cache
+def balanced_assignments(count: int, *gids: int) -> list[list[int]]:
+    """Return all balanced assignments of `count` shards."""
+    return [[*shards] for shards in product(gids, repeat=count) if is_balanced([*shards], [*gids])]
+
+
 def fewest_by_trying_all(before: list[int], gids: list[int]) -> int:
     """Return the fewest moves that lead to a balanced assignment, by trying all assignments."""
-    return min(moves(before, list(after)) for after in product(gids, repeat=len(before)) if is_balanced([*after], gids))
+    return min(moves(before, after) for after in balanced_assignments(len(before), *gids))
 
 
 def fewest(before: list[int], gids: list[int]) -> int:
@@ -73,12 +80,15 @@ def test_both_ways_find_the_same_number_of_moves(situation: tuple[list[int], lis
 # --- balancing -------------------------------------------------------------------------------------------------------
 
 
-@given(situations())
-def test_shards_are_balanced_with_the_fewest_moves(situation: tuple[list[int], list[int]]) -> None:
+@given(situations(), st.randoms(use_true_random=False))
+def test_shards_are_balanced_with_the_fewest_moves(situation: tuple[list[int], list[int]], random: Random) -> None:
     shards, groups = situation
     after = rebalance(shards, groups)
     assert is_balanced(after, groups)
     assert moves(shards, after) == fewest(shards, groups)
+    assert rebalance(after, groups) == after, "a balanced assignment must not change"
+    for reordered in (random.sample(groups, len(groups)), set(groups)):
+        assert rebalance(shards, reordered) == after, "the order in which groups are named must not matter"
 
 
 def test_all_small_situations() -> None:
@@ -93,22 +103,6 @@ def test_all_small_situations() -> None:
                 after = rebalance(before, groups)
                 assert is_balanced(after, groups), (before, groups)
                 assert moves(list(before), after) == fewest_by_trying_all(list(before), groups), (before, groups)
-
-
-@given(situations(), st.randoms(use_true_random=False))
-def test_the_order_in_which_groups_are_named_does_not_matter(
-    situation: tuple[list[int], list[int]], random: Random
-) -> None:
-    shards, groups = situation
-    shuffled = random.sample(groups, len(groups))
-    assert rebalance(shards, shuffled) == rebalance(shards, groups) == rebalance(shards, set(groups))
-
-
-@given(situations())
-def test_a_balanced_assignment_does_not_change(situation: tuple[list[int], list[int]]) -> None:
-    shards, groups = situation
-    even = rebalance(shards, groups)
-    assert rebalance(even, groups) == even
 
 
 def test_without_groups_no_shard_has_an_owner() -> None:
@@ -188,19 +182,25 @@ def changes_nothing(config: Config, op: Op) -> bool:
     return op.gid not in config.groups or not 0 <= op.number < len(shards) or shards[op.number] == op.gid
 
 
+def apply_and_check(machine: Configurations, op: Op) -> bool:
+    """Execute an operation, and check the newest configuration. Return whether it is a new one."""
+    before = query(machine)
+    machine.apply(op)
+    if changes_nothing(before, op):
+        assert query(machine) is before
+        return False
+    check_change(before, query(machine), op)
+    return True
+
+
 @given(HISTORIES, st.sampled_from([1, 2, 10, 16]))
 def test_each_change_creates_one_correct_configuration(history: list[Op], shards: int) -> None:
     machine = Configurations(shards)
     assert machine.configs == [Config(0, [NOBODY] * shards, {})]
     encoded = [encode(machine.configs[0])]
     for seq, op in enumerate(history, start=1):
-        before = query(machine)
         op.seq = seq
-        machine.apply(op)
-        if changes_nothing(before, op):
-            assert query(machine) is before
-        else:
-            check_change(before, query(machine), op)
+        if apply_and_check(machine, op):
             encoded.append(encode(query(machine)))
         assert [encode(config) for config in machine.configs] == encoded, "an older configuration changed"
 
@@ -220,12 +220,7 @@ def test_thousands_of_histories() -> None:
             kind, gid = random.choice(kinds), random.choice(gids)
             op = {"join": join(gid), "leave": leave(gid), "move": move(random.randrange(16), gid)}[kind]
             op.seq = seq
-            before = query(machine)
-            machine.apply(op)
-            if changes_nothing(before, op):
-                assert query(machine) is before
-            else:
-                check_change(before, query(machine), op)
+            apply_and_check(machine, op)
 
 
 @given(HISTORIES, st.integers(0, 40))
