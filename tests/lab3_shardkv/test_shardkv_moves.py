@@ -20,7 +20,8 @@ def seeds(quick: int, full: int) -> pytest.MarkDecorator:
 
 async def start(cluster: Cluster, *gids: int) -> tuple[Service, Clerk]:
     """Start these groups of A, B and C, and let them join. All keys are written before the second group joins."""
-    service = await Service.start(cluster, 3, gids[0], asleep=tuple({A, B, C} - {*gids}))
+    service = await Service.start(cluster, 3, asleep=tuple({A, B, C} - {*gids}))
+    await service.join(gids[0])
     ck = await service.clerk("ck")
     await service.put_all(ck)
     await service.join(*gids[1:])
@@ -46,10 +47,10 @@ async def settle(service: Service, within: float = SETTLE_WITHIN) -> None:
     await service.until(is_so, f"shards as in {config}", within=within)
 
 
-async def append_to_all(service: Service, ck: Clerk) -> None:
+async def append_to_all(ck: Clerk) -> None:
     """Append a "+" to every key."""
     for key in KEYS:
-        await service.append(ck, key, "+")
+        await ck.append(key, "+")
 
 
 async def fill(ck: Clerk, shard: int, count: int) -> dict[str, str]:
@@ -70,7 +71,7 @@ async def test_a_group_that_never_started_does_no_harm_after_it_has_left(cluster
     await service.check_all(ck, served, "shards that do not move must still be served")
     await service.leave(C)
     await settle(service)
-    await append_to_all(service, ck)
+    await append_to_all(ck)
     await service.check_all(ck, values := {key: key + "+" for key in KEYS})
     await service.start_group(C)
     await service.join(C)
@@ -122,7 +123,7 @@ async def test_the_only_group_is_replaced_by_one_with_the_same_number(cluster: C
         "the old servers to have no shards",
     )
     await cluster.gather(*map(cluster.kill, old))
-    await append_to_all(service, ck)
+    await append_to_all(ck)
     await service.check_all(ck, {key: key + "+" for key in KEYS})
 
 
@@ -154,9 +155,10 @@ async def test_servers_that_lose_their_memory_while_shards_move(cluster: Cluster
             name = service.groups[(A, B)[turn // 2]][seed % 3]
             await cluster.kill(name)
             await cluster.restart(name)
-        await append_to_all(service, ck)
+        await append_to_all(ck)
     await settle(service)
-    await service.check_all(ck, values | {key: key + 6 * "+" for key in KEYS})
+    await service.check_all(ck, {key: key + 6 * "+" for key in KEYS})
+    assert {key: await ck.get(key) for key in values} == values
 
 
 @pytest.mark.parametrize("place", range(3))
@@ -192,7 +194,8 @@ async def test_a_server_dies_while_a_large_shard_is_on_its_way(
     await cluster.until(some_of_it_is_there, within=5.0, what="a part of the shard to arrive", every=0.002)
     await cluster.kill(service.groups[gid][place])
     await settle(service, within=4.0)
-    await service.check_all(ck, values | {key: key for key in KEYS})
+    await service.check_all(ck)
+    assert {key: await ck.get(key) for key in values} == values
 
 
 @patch.object(core, "MAX_PART", 50)
