@@ -5,7 +5,6 @@ import io
 import os
 import sys
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -145,11 +144,18 @@ def test(watch: bool, seconds: float | None, **options: Any) -> int:
         from labs.runner import watching
 
         return watching.watch(TestOptions(**options))
-    from labs.debugger.cause import simplify
+    chosen = TestOptions(**options)
+    if chosen.world == "sim":
+        from labs.simulation import workers
+
+        workers.start_early()
     from labs.runner import searching, suites_run
 
-    chosen = TestOptions(**options)
-    explain = partial(simplify, chosen.course, submission=chosen.submission, patience=chosen.patience)
+    def explain(*failed: Any) -> Any:
+        from labs.debugger.cause import simplify  # a run that passes need not import the debugger
+
+        return simplify(chosen, *failed)
+
     return searching.search(chosen, seconds, explain) if seconds else suites_run.run(chosen, explain)
 
 
@@ -478,7 +484,7 @@ def check(workers: int, seeds: int, full: bool, quick: bool) -> int:
 @lab.command(context_settings={"ignore_unknown_options": True}, add_help_option=False)
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
 def mutants(words: tuple[str, ...]) -> int:
-    """Look for small changes of the reference that no graded test notices."""
+    """Find changes of the reference that no test notices."""
     from labs import checking
 
     return checking.mutants(words)

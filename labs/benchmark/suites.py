@@ -1,6 +1,7 @@
 """Measure how long the graded suites take: with the reference solutions in both worlds, and with unfinished ones."""
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -10,9 +11,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from labs import starter
 from labs.benchmark.figures import Figure, Options, command
 from labs.course import mistakes, read_course
 from labs.support import paths
+from labs.support.files import copy_all
 
 PROCESS_SECONDS: Final = 100.0
 """The target: on two cores, all suites together take at most this many seconds in real processes."""
@@ -42,9 +45,25 @@ def measure(options: Options) -> list[Figure]:
         Figure("  of their tests failed", "tests", found["process, failed"], at_most=0),
         Figure("one seed of all graded tests, simulated", "s", found["sim"], at_most=SIM_SECONDS),
         Figure("  of these failed", "tests", found["sim, failed"], at_most=0),
+        _start(options),
         *_unfinished(options),
         *_textbook(options),
     ]
+
+
+def _start(options: Options) -> Figure:
+    """Compare one short simulated test with an empty test in pytest without plugins, in turns."""
+    with tempfile.TemporaryDirectory(prefix="lab-start-") as folder:
+        Path(folder, "test_empty.py").write_text("def test_empty(): pass\n")
+        environment, ratios = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}, []
+        for _ in range(1 if options.small else 9):
+            began = time.perf_counter()
+            subprocess.run(
+                [sys.executable, "-m", "pytest"], cwd=folder, env=environment, capture_output=True, check=True
+            )
+            plain = time.perf_counter() - began
+            ratios.append(_run(["viewservice::test_first_primary", "--world", "sim", "--seed", "1"])[0] / plain)
+    return Figure("one simulated test, compared with an empty test in pytest", "times", ratios, at_most=2)
 
 
 def _unfinished(options: Options) -> Iterator[Figure]:
@@ -69,8 +88,10 @@ def _textbook(options: Options) -> Iterator[Figure]:
         return
     what = ["shardkv", "-k", "test_basic_join_leave"] if options.small else ["lab3"]
     with tempfile.TemporaryDirectory(prefix="lab-textbook-") as folder:
+        given = starter.given(read_course("").known["lab3"])
+        copy_all({parts[1].name / name: file for name, file in given.items()}, Path(folder))
         for part in parts:
-            shutil.copytree(part, Path(folder, part.name))
+            shutil.copytree(part, Path(folder, part.name), dirs_exist_ok=True)
         for name, words in TEXTBOOK_RUNS.items():
             options.say(f"lab 3 on a textbook Paxos: {name}")
             seconds, failed = zip(

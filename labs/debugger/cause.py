@@ -14,11 +14,11 @@ from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from labs.course import Course
 from labs.debugger.divergence import TurningPoint, simple, turning_point
 from labs.debugger.schedules import NOTHING, STEPS, Schedule, count, job_of, kind_of, outcome_of, run, subject_of
 from labs.debugger.shrinking import Shrinker
 from labs.runner.failures import failure_of, keep
+from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
 from labs.scoring.results import Failure
 from labs.simulation.choices import Choice
@@ -53,16 +53,15 @@ class _OutOfTime(Exception):
     """The search has taken `SECONDS`."""
 
 
-def simplify(
-    course: Course, test: str, failure: Failure, told: Callable[[str], object], submission: Path | None, patience: float
-) -> Failure | None:
+def simplify(options: TestOptions, test: str, failure: Failure, told: Callable[[str], object]) -> Failure | None:
     """Return the failure of the simplest run that was found, with its files in a new folder.
 
     `test` is the id of the test. Return None if the failure cannot be repeated. `told` gets the progress, in words.
     """
+    course, patience = options.course, options.patience
     try:
         item = select_one(course, str(course.locate(test))).playing(failure.episode)
-        job = job_of(course, item, failure.seed, submission, patience)
+        job = job_of(course, item, failure.seed, options.submission, patience)
     except BadUsage:
         return None
     with SimWorker() as worker:

@@ -425,7 +425,7 @@ def pytest_unconfigure(config: pytest.Config) -> None:
         return
     config.stash[RUNNER].close()
     run = config.stash[RUN]
-    if run.folder.exists():
+    if run.folder.exists() and "process" in config.stash[ASKED].worlds:
         left = leftovers.sweep(run.id, run.folder)
         try:
             if left != leftovers.Leftovers(0, 0):

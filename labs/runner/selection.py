@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from labs.course import Course
-from labs.course.manifest import MANIFEST, Suite
+from labs.course.manifest import MANIFEST, Suite, suggestion
 from labs.course.submission import FILE as LAB_TOML
 from labs.course.submission import packages
 from labs.runner.course_tests import course_tests
@@ -71,13 +71,9 @@ def _meant(course: Course, target: str, strict: bool) -> tuple[list[Path], list[
     try:
         files = _files(course, target, strict)
     except BadUsage:
-        everything = (item for suite in course.suites for item in graded_items(course, suite).values())
-        found = [item for item in everything if item.is_called(target)]
-        if len(found) > 1:
-            raise BadUsage(f"several suites have this test. Choose one of {', '.join(i.key for i in found)}") from None
-        if not found:
+        if (item := _without_suite(course, target)) is None:
             raise
-        return [found[0].file], found
+        return [item.file], [item]
     items = [item for file in files for item in read_tests(course, file).items.values()]
     if word and not among(target, items) and len(files) == 1:  # the test may have moved to another file of its suite
         suite = read_tests(course, files[0]).suite
@@ -85,6 +81,17 @@ def _meant(course: Course, target: str, strict: bool) -> tuple[list[Path], list[
     # Late work runs the tests of its grading folder by name, also those that the course has left out since.
     items = [item for item in existing(target, items) if item.is_called(word) or not tests.is_left_out(item)]
     return [item.file for item in items] if word else files, items
+
+
+def _without_suite(course: Course, name: str) -> GradedItem | None:
+    """Return the test of any suite with this function or title. Raises `BadUsage` if that needs another name."""
+    items = [item for suite in course.suites for item in graded_items(course, suite).values()]
+    found = [item for item in items if item.is_called(name)]
+    if len(found) > 1:
+        raise BadUsage(f"several suites have this test. Choose one of {', '.join(item.key for item in found)}")
+    if not found and re.fullmatch(r"test_\w+", name):
+        raise BadUsage(f"{name!r} names no test. {suggestion(name, (item.name for item in items))}")
+    return found[0] if found else None
 
 
 def _files(course: Course, target: str, strict: bool) -> list[Path]:

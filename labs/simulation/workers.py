@@ -40,6 +40,15 @@ class _Result(NamedTuple):
     """Whether this seed ended its process."""
 
 
+_early: list["_Seeds"] = []
+
+
+def start_early() -> None:
+    """Start a process for the next `SimWorker`. It imports the simulation while this process imports pytest."""
+    _early.append(_Seeds())
+    _early[-1].start()
+
+
 class SimWorker:
     """One or more processes that run simulations. They share the seeds of a test.
 
@@ -49,8 +58,8 @@ class SimWorker:
 
     def __init__(self, processes: int = 1, real_limit: float = REAL_LIMIT) -> None:
         self.real_limit = real_limit
-        self._processes = [_Seeds() for _ in range(processes)]
-        self._path: list[str] = []
+        self._processes = [_early.pop() if _early else _Seeds() for _ in range(processes)]
+        self._path: list[str] | None = None
         self.deadline = math.inf
         """At this time of `time.monotonic`, all runs are stopped, and they give no outcome."""
 
@@ -102,9 +111,9 @@ class SimWorker:
 
     def _work(self, path: list[str], waiting: deque[SimJob], more: Iterator[SimJob]) -> Generator[_Result, None, None]:
         """Run jobs that have this module path. If the generator is closed early, stop the processes."""
-        if path != self._path:
+        if self._path not in (None, path):
             self.stop()  # the processes may have imported modules with the same names from other folders
-            self._path = path
+        self._path = path
         try:
             while time.monotonic() < self.deadline:
                 for process in self._processes:

@@ -30,5 +30,10 @@ def drop_settings() -> None:
     dropped = os.environ.keys() - _without_settings().keys()
     for name in dropped:
         del os.environ[name]
-    if any(name.startswith("PYTHON") for name in dropped) and "pydevd" not in sys.modules:  # an editor would lose it
+    has_read_one = any(name.startswith("PYTHON") for name in dropped)
+    if sys.getfilesystemencoding() != "utf-8" and os.environ.get("PYTHONUTF8") != "1":  # our files are in UTF-8
+        os.environ["PYTHONUTF8"] = "1"
+        os.environ.setdefault("PYTHONIOENCODING", sys.getfilesystemencoding())  # that of the terminal
+        has_read_one = True
+    if has_read_one and "pydevd" not in sys.modules:  # an editor's debugger would lose the process
         os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])

@@ -309,7 +309,7 @@ def test_bad_usage_is_one_line(tmp_path: Path) -> None:
         (("replay", tmp_path / "none.json"), "cannot read the schedule"),
         (("replay", good, "--submission", tmp_path / "nobody"), "there is no folder"),
         (("replay", good, "--out", tmp_path), "is not empty. Choose a new or empty folder"),
-        (("shrink", "test_nothing", "--seed", 1, "--out", tmp_path / "x"), "there is no 'test_nothing' in any suite"),
+        (("shrink", "test_nothing", "--seed", 1, "--out", tmp_path / "x"), "'test_nothing' names no test"),
         (("shrink", TEST, "--seed", 1, "--out", tmp_path / "no" / "x"), "there is no folder"),
     ]:
         assert message in refused(*words)

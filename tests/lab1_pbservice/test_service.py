@@ -6,8 +6,8 @@ from pbservice_helpers import Service
 from common.protocol import View
 from lab1_pbservice.pbservice.server import PBServer
 from labs.cluster import ForbiddenReply
-from labs.simulation.one_run import run
 from tests.graded.lab1 import test_pbservice_data
+from tests.simulating import run
 
 
 def passes(test):

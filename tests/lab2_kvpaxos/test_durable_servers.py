@@ -12,8 +12,7 @@ from labs.cluster import Cluster
 from labs.cluster.disks import DiskFaults, ServerDisk
 from labs.cluster.faults import EVIL
 from labs.cluster.operations import ANSWER_WITHIN, append_tokens, use_shared_keys
-from labs.simulation.one_run import run
-from labs.simulation.worker import checks
+from tests.simulating import run
 
 pytestmark = pytest.mark.simulated("lab2_kvpaxos")
 
@@ -22,7 +21,7 @@ VOTES_AGAIN: Final = "This server votes again."
 
 def play(scenario: Callable[[Cluster], Awaitable[None]], seed: int = 0) -> None:
     """Play a scenario, and check that all answers were linearizable."""
-    outcome = run(scenario, "lab2_kvpaxos", seed, after=checks())
+    outcome = run(scenario, "lab2_kvpaxos", seed)
     assert outcome.status == "passed", f"seed {seed}: {outcome.message}"
 
 

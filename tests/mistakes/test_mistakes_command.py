@@ -21,6 +21,7 @@ from labs.mistakes.document import document
 from labs.mistakes.matrix import matrix
 from labs.mistakes.matrix_table import tables as tables_of
 from labs.mistakes.measuring import MeasuredCase, NoticeCount
+from labs.mistakes.trial import TrialRun
 from labs.runner.selection import select_one
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, ROOT, refused
@@ -148,7 +149,7 @@ def test_a_mistake_without_a_conclusive_run_is_reported_as_unknown(interrupted: 
     test = "test_death_after_five_intervals"
     mistake = Mistake("VS10", "dead late", "Clerks wait.", (Edit("viewservice/core.py", "", ""),), (test,))
     tally = NoticeCount(test, "viewservice", named=True)
-    tally.note(1, "inconclusive", 2.0, "the machine was too busy")
+    tally.note(TrialRun(1, "inconclusive", "the machine was too busy", 2.0))
     subject = MeasuredCase("lab1", "lab1_pbservice", mistake, "process", 1, {test: tally}, suite="viewservice")
     came = matrix([subject], {}, interrupted)
     with StringIO() as shown:

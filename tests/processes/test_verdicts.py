@@ -19,9 +19,11 @@ from labs.course import inherited_course
 from labs.course.manifest import Suite
 from labs.processes import busyness, process_cluster, snapshots
 from labs.processes.busyness import Watch
+from labs.processes.launcher import Launcher
 from labs.runner import in_processes, options, process_run
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.one_test import Runner
+from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.support.runfolders import RunLock
 from labs.traces.events import FILE, Event, Header, read
 from labs.traces.history import History
@@ -30,6 +32,12 @@ HERE = Path(__file__).parent
 TOY = Suite("toy", "toy", "toy_lab", "Toy servers", Path())
 
 Test = Callable[[Cluster], Awaitable[None]]
+
+
+class Distrusting(Launcher):
+    """Treats servers as the sandbox does, but does not confine them."""
+
+    is_trusted, recover = ConfinedLauncher.is_trusted, ConfinedLauncher.recover
 
 
 class Bench:
@@ -45,7 +53,8 @@ class Bench:
         item = GradedItem("test_x", Path(__file__), test, GradingInfo("x", "A", 1, within), TOY, "test_x")  # type: ignore[arg-type]
         turns = RunLock(self.folder)
         asked_for = options.TestOptions(course=inherited_course(), submission=HERE, record=record, **more)
-        runner = Runner("verdicts", asked_for, turns=turns)
+        launcher = Distrusting(inherited_course(), "verdicts") if asked_for.sandbox else None
+        runner = Runner("verdicts", asked_for, turns=turns, launcher=launcher)
         try:
             return runner.run(item, "process", [1], self.folder / "test_x")
         finally:

@@ -272,7 +272,7 @@ def test_the_replay_command_of_a_users_own_test_has_the_same_options(lab: Lab, t
     words = ["--world", world, "--patience", "2.5", *["--no-trace"] * (world == "process")]
     done = lab("test", file, *words, "--out", tmp_path / "run", status=1)
     (replay,) = re.findall("^replay  (.*)$", done.stdout, re.MULTILINE)
-    assert replay.endswith(f"::test_wrong --world {world} --seed 1 --patience 2.5")
+    assert replay.endswith(f"::test_wrong' --world {world} --seed 1 --patience 2.5")
     assert not re.search("^(shrink|debug)  ", done.stdout, re.MULTILINE)
     again = lab(*shlex.split(replay)[1:], "--out", tmp_path / "again", status=1)
     assert replay in again.stdout

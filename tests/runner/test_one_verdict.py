@@ -14,30 +14,30 @@ from common.protocol import GetView
 from labs.testing import graded
 
 SUITE = "viewservice"
-test = graded(part="A", points=1, within=30)
+mark = graded(part="A", points=1, within=30)
 
-@test
+@mark
 async def test_passed(cluster):
     "The server answers."
     await cluster.start("viewserver", "vs")
     await cluster.call("vs", GetView())
 
-@test
+@mark
 async def test_failed_in_a_helper(cluster):
     "Helpers are imported like any module."
     checks_of_staff.check()
 
-@test
+@mark
 async def test_failed_by_its_history(cluster):
     "A client reads a value that was never written."
     cluster.history.end(cluster.history.begin("ck-1", "get", "k", None, 0.0), "x", 1.0)
 
-@test
+@mark
 async def test_error(cluster):
     "The test itself crashes."
     raise KeyError("no backup")
 """
-SERVER = "import warnings\nwarnings.warn('old')\nprint('→', len(str(10**700)))\nassert __debug__ or 1 / 0\n"
+SERVER = "import warnings\nwarnings.warn('old')\nprint('→', len(str(10**700)))\n"
 """A correct server can do all this."""
 ENVIRONMENT = {
     "PYTHONOPTIMIZE": "2",

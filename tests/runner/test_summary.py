@@ -53,7 +53,7 @@ def test_a_failure_of_a_fixture_is_not_shown_first():
     early, own = attempt("a", f"{NO_START}: no backup"), attempt("b", "a wrong view")
     early.suite = own.suite = "viewservice"
     early.failure.cause = "no start"
-    assert min([early, own], key=lambda each: display._difficulty([own.suite], each)) is own
+    assert min([early, own], key=lambda each: display._difficulty([own], each)) is own
 
 
 def test_first_seeds_run_first_and_no_seed_follows_a_failure(tmp_path):

@@ -72,7 +72,7 @@ def test_an_episode_does_not_hide_an_error_in_the_code(counter_sweep, tmp_path):
 def test_an_episode_needs_its_whole_name_and_a_sweep():
     assert "is not the name of an episode" in refused("test", *GET, "--episode", "7")
     episode = "--episode", "pb-1:pb-2:Forward:reply:1:held:the_clerks_go_on"
-    assert "is a sweep" in refused("test", "viewservice", *episode)
+    assert "needs a sweep" in refused("test", "viewservice", *episode)
     assert "is no sweep" in refused("debug", "viewservice::test_first_primary", *episode)
 
 

@@ -285,7 +285,7 @@ def test_other_servers_cannot_reach_a_stopped_server() -> None:
     assert "ZeroDivisionError" in outcome.message
 
 
-def test_an_exception_in_a_task_of_the_test_fails_the_test() -> None:
+def test_an_exception_in_a_task_of_the_test_is_a_crash_of_the_test() -> None:
     async def scenario(cluster: SimCluster) -> None:
         async def fail() -> None:
             raise ValueError("nobody awaits me")
@@ -294,7 +294,7 @@ def test_an_exception_in_a_task_of_the_test_fails_the_test() -> None:
         await cluster.sleep(1)
 
     outcome = play(scenario)
-    assert outcome.status == "failed"
+    assert outcome.status == "error"
     assert "ValueError: nobody awaits me" in outcome.message
 
 

@@ -1,6 +1,10 @@
-"""The solutions in `tests/solutions/lab*` leave out the files that students are given."""
+"""The solutions in `tests/solutions/lab*` leave out the files that students are given.
+
+`python -m tests.solutions.sources DIR` writes complete copies into DIR, for `lab grade`.
+"""
 
 import shutil
+import sys
 from pathlib import Path
 
 from labs.course import inherited_course
@@ -17,3 +21,8 @@ def assemble(source: Path, folder: Path) -> Path:
                 copy.parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy(file, copy)
     return folder
+
+
+if __name__ == "__main__":
+    for source in Path(__file__).parent.glob("lab*"):
+        assemble(source, Path(sys.argv[1], source.name))

@@ -9,17 +9,17 @@ from labs.course.mistakes import Mistake, changed_files
 from labs.mistakes.trial import trial
 from labs.runner.options import TestOptions as Options
 from labs.runner.selection import select, select_one
+from tests.solutions.sources import assemble
 from tests.solutions.table import HERE, NOT_REPLICATED, QUICK, VARIANTS
 
 COURSE = inherited_course()
 
 
-def changes(variant):
-    """Return the changes of a variant, and the package to which they apply."""
+def changes(variant, folder):
+    """Return the changes of a variant, and the package to which they apply. It may be a copy in `folder`."""
     package = COURSE.find_suites(variant.suite)[0].package
-    return Mistake("", variant.name, "", variant.edits, ()), (
-        variant.source or COURSE.lab_of(package).solution
-    ) / package
+    source = assemble(variant.source, folder) if variant.source else COURSE.lab_of(package).solution
+    return Mistake("", variant.name, "", variant.edits, ()), source / package
 
 
 @cache
@@ -34,7 +34,8 @@ def item_of(suite, test):
 )
 def test_a_solution_gets_its_expected_results(variant, tmp_path):
     tests = variant.expected or {item.key: "passed" for item in select(COURSE, [variant.suite])}
-    with trial(*changes(variant), Options(course=COURSE, world=variant.world, patience=variant.patience)) as solution:
+    options = Options(course=COURSE, world=variant.world, patience=variant.patience)
+    with trial(*changes(variant, tmp_path), options) as solution:
         for test, expected in tests.items():
             item = item_of(variant.suite, test)
             limit = item.grade.within / variant.patience  # only the waits are shorter, not the whole test
@@ -43,9 +44,9 @@ def test_a_solution_gets_its_expected_results(variant, tmp_path):
             assert last.status == "passed" or variant.message in last.message
 
 
-def test_all_changes_fit_the_reference_and_name_existing_tests():
+def test_all_changes_fit_the_reference_and_name_existing_tests(tmp_path):
     for variant in VARIANTS:
-        for file, text in changed_files(*changes(variant)).items():
+        for file, text in changed_files(*changes(variant, tmp_path)).items():
             compile(text, f"{file} ({variant.name})", "exec")
         assert all(item_of(variant.suite, test) for test in variant.expected or ())
 
