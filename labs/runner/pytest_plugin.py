@@ -412,6 +412,9 @@ class _CrashWithoutMemory:
 @pytest.hookimpl(tryfirst=True)
 def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
     """Stop the keepers and the simulation, however the tests ended."""
+    if hasattr(session.config, "workerinput"):  # it ends anyway, and from here on pytest would print a traceback
+        for number in (signal.SIGINT, signal.SIGTERM):
+            signal.signal(number, signal.SIG_IGN)
     if exitstatus == pytest.ExitCode.INTERRUPTED and session.config.pluginmanager.has_plugin("dsession"):
         for worker in psutil.Process().children():  # otherwise the workers would finish their tests first
             worker.terminate()

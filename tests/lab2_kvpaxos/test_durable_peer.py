@@ -45,8 +45,12 @@ def walk(seed: int) -> World:
     return world
 
 
+WALKS = 3500
+"""The correct code gets all the walks that the planted mistakes get."""
+
+
 def test_peers_agree_whatever_they_lose() -> None:
-    worlds = [walk(seed) for seed in range(1000)]
+    worlds = [walk(seed) for seed in range(WALKS)]
     assert sum(len(world.decided) for world in worlds) > 200
     assert sum(world.recovered for world in worlds) > 100
 
@@ -56,7 +60,7 @@ def test_peers_agree_whatever_they_lose() -> None:
 def test_walks_find_a_planted_mistake(mistake, edit):
     edit(MISTAKES[mistake])
     with pytest.raises(AssertionError, match="two values"):
-        all(map(walk, range(20_000)))
+        all(map(walk, range(WALKS)))
 
 
 def vote_late(world: World) -> None:

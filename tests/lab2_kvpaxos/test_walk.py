@@ -13,7 +13,8 @@ import pytest
 from tests.lab2_kvpaxos.planted import MISTAKES
 from tests.lab2_kvpaxos.world import Lines, World
 
-WALKS: Final = 50
+WALKS: Final = 110
+"""The correct code gets all the walks that the planted mistakes get."""
 STEPS: Final = 1500
 AHEAD: Final = 2
 """A peer proposes at most this many instances beyond the highest one that it knows."""
@@ -169,4 +170,4 @@ def test_peers_agree_and_everything_is_decided_after_the_faults(seed: int) -> No
 def test_walks_find_a_planted_mistake(mistake, edit):
     edit(MISTAKES[mistake])
     with pytest.raises(AssertionError, match="walk"):
-        all(map(walk, range(300)))
+        all(map(walk, range(WALKS)))

@@ -16,8 +16,8 @@ from tests.lab3_shardkv.groups import SHARDS, World
 from tests.lab3_shardkv.planted_shards import MISTAKES
 
 WALKS: Final = 200
-MOST_WALKS: Final = 2000
-"""A planted mistake must be found within this many walks. The rarest one appears in about one walk in a hundred."""
+FIRST_WALKS: Final = 40
+"""A planted mistake must be found in these walks, which the correct code gets even with `--quick`."""
 STEPS: Final = 1500
 CONFIGS: Final = 25
 KEPT: Final = 60
@@ -154,7 +154,9 @@ def _small_parts(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(core, "MAX_PART", 12)
 
 
-@pytest.mark.parametrize("seeds", [range(first, first + 20) for first in range(0, WALKS, 20)], ids=str)
+@pytest.mark.parametrize(
+    "seeds", [range(first, first + FIRST_WALKS) for first in range(0, WALKS, FIRST_WALKS)], ids=str
+)
 @pytest.mark.sampled
 def test_at_most_one_group_serves_a_shard_and_its_owner_gets_it(seeds: range) -> None:
     moves = sum(walk(seed).world.moves for seed in seeds)
@@ -166,4 +168,4 @@ def test_at_most_one_group_serves_a_shard_and_its_owner_gets_it(seeds: range) ->
 def test_walks_find_a_planted_mistake(mistake, edit):
     edit(*MISTAKES[mistake])
     with pytest.raises(AssertionError, match="walk"):
-        all(map(walk, range(MOST_WALKS)))
+        all(map(walk, range(FIRST_WALKS)))

@@ -20,8 +20,9 @@ from labs.mistakes import planting
 from labs.mistakes.document import document
 from labs.mistakes.matrix import matrix
 from labs.mistakes.matrix_table import tables as tables_of
-from labs.mistakes.measuring import MeasuredCase, NoticeCount
+from labs.mistakes.measuring import MeasuredCase, NoticeCount, subjects
 from labs.mistakes.trial import TrialRun
+from labs.runner.discovery import graded_items
 from labs.runner.selection import select_one
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, ROOT, refused
@@ -142,6 +143,18 @@ def test_a_mistake_that_is_not_noticed_makes_the_command_fail(tmp_path: Path) ->
     assert [mistake["caught"] for mistake in found["mistakes"]] == [True, False]
     (test,) = found["mistakes"][1]["worlds"]["sim"]["tests"]
     assert test["runs"] == 15
+
+
+def test_tests_of_the_same_name_in_two_suites_are_told_apart() -> None:
+    course, edits = inherited_course(), (Edit("shardkv/core.py", "", ""),)
+    shared = graded_items(course, course.suite_named("shardmaster")).keys() & graded_items(
+        course, course.suite_named("shardkv")
+    )
+    name = min(shared)
+    mistake = Mistake("", "both", "", edits, (name, "shardmaster::test_basic"))
+    case, *_ = subjects(course, "lab3", [mistake], "sim", 1, all_tests=True)
+    assert [case.tallies[f"{suite}::{name}"].named for suite in ("shardkv", "shardmaster")] == [True, False]
+    assert case.begin()[0].tests[0] == f"shardkv::{name}"
 
 
 @pytest.mark.parametrize("interrupted", [False, True])

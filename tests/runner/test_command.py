@@ -278,6 +278,12 @@ def test_the_replay_command_of_a_users_own_test_has_the_same_options(lab: Lab, t
     assert replay in again.stdout
 
 
+def test_stopping_after_a_failure_prints_no_traceback_while_a_worker_ends(lab: Lab, tmp_path: Path) -> None:
+    slow = "import gc, time\n    gc.callbacks.append(lambda _, info: info['generation'] == 2 and time.sleep(0.1))"
+    (tmp_path / "test_own.py").write_text(OWN.replace("assert", f"{slow}\n    assert"))  # pytest collects at its end
+    assert not lab("test", tmp_path / "test_own.py", "-x", "-n2", "--no-trace", "--out", tmp_path / "run").stderr
+
+
 def test_an_interrupted_run_is_reported_as_interrupted(lab: Lab, tmp_path: Path) -> None:
     first = OWN.partition("@")[1] + OWN.partition("@")[2].replace("test_wrong", "test_first")
     first = first.replace("assert cluster.now() < 0", "raise KeyboardInterrupt  # as with Ctrl-C")
