@@ -145,7 +145,7 @@ def test(watch: bool, seconds: float | None, **options: Any) -> int:
 
         return watching.watch(TestOptions(**options))
     chosen = TestOptions(**options)
-    if chosen.world == "sim":
+    if chosen.world == "sim" and not seconds:
         from labs.simulation import workers
 
         workers.start_early()

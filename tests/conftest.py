@@ -32,10 +32,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def _group(item: pytest.Function) -> object:
-    """Return the same value for the cases of a `sampled` test, and for a file's graded tests in real processes."""
+    """Return the same value for the cases of a `sampled` test, and for similar graded tests in real processes."""
     if item.get_closest_marker("sampled"):
         return item.function
-    return item.path if grade_of(item.function) and item.name.endswith("[process]") else item
+    if (grade := grade_of(item.function)) and item.name.endswith("[process]"):
+        return item.path.parent if grade.episodes else item.path  # the sweeps of a lab share their stage
+    return item
 
 
 def pytest_configure(config: pytest.Config) -> None:

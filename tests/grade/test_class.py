@@ -4,6 +4,7 @@ No servers run here. Each job passes all its tests, with today's points, as a re
 """
 
 import csv
+import dataclasses
 import json
 import shutil
 from contextlib import nullcontext
@@ -13,7 +14,7 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from labs.course import inherited_course
+from labs.course import CourseSettings, inherited_course
 from labs.grade.grading_run import GradeOptions, grade
 from labs.grade.ledger import grades, scale
 from labs.grade.ledger.facts import Graded, JournalHeader, Selection
@@ -282,7 +283,7 @@ def test_work_that_waits_for_its_tests_needs_attention(monkeypatch, capsys):
     ],
 )
 def test_a_part_of_a_lab_does_not_have_the_name_of_the_lab(lab1, labs, keyword, name):
-    course = Mock(settings=Mock(checkpoints={"week2": []}), find_suites=inherited_course().find_suites)
+    course = dataclasses.replace(inherited_course(), settings=CourseSettings(checkpoints={"week2": ("lab1",)}))
     assert scale.name(course, JournalHeader(Mock(), lab1, 0.0, Selection(labs, keyword))) == name
 
 

@@ -95,7 +95,7 @@ def test_the_autograder_can_contain_the_reference_of_an_earlier_lab(tmp_path: Pa
     with zipfile.ZipFile(bundle) as archive:
         names = set(archive.namelist())
         assert archive.read("project/lab2_kvpaxos/paxos/core.py") == (ROOT / "lab2_kvpaxos/paxos/core.py").read_bytes()
-        assert b"options='--lab lab3 --reference lab2'" in archive.read("run_autograder")
+        assert b"set -- --lab lab3 --reference lab2 " in archive.read("run_autograder")
     assert "project/lab3_shardkv/shardkv/core.py" not in names
 
 

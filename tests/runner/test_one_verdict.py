@@ -81,7 +81,7 @@ def test_the_verdict_is_in_the_name_of_each_test(folder, words):
 
 
 def test_plain_pytest_refuses_to_run_without_assertions(folder):
-    done = python("-m", "pytest", "test_staff.py", folder=folder, PYTHONOPTIMIZE="1")
+    done = python("-m", "pytest", "test_staff.py", folder=folder, PYTHONOPTIMIZE="1", PYTHONDONTWRITEBYTECODE="1")
     assert done.returncode == pytest.ExitCode.USAGE_ERROR
     assert "Python skips the checks of the tests" in done.stderr
 

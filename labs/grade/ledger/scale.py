@@ -126,7 +126,7 @@ def _hidden(course: Course, folder: Path | None) -> list[str]:
         raise BadUsage(
             f"move {folder} out of {root()}: tests in there are public, and students would see their messages"
         )
-    if any(map(course.id_of_file, files)):
+    if not all(is_hidden(course.id_of_file(file)) for file in files):
         raise BadUsage(f"{folder} has the public tests of a lab. Leave out --tests, or name a folder with other tests")
     return [str(file) for file in files]
 
