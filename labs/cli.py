@@ -166,6 +166,8 @@ def test(watch: bool, seconds: float | None, **options: Any) -> int:
 def new(course: Course, name: str, folder: Path, language: Any) -> int:
     """Make a starting point for a lab: the assignment and a skeleton.
 
+    A skeleton in the other language is replaced, unless you have changed its code.
+
     \b
     lab new lab1 mine                    makes mine/lab1_pbservice
     lab test lab1 --submission mine      all tests fail, and say what you have to write
@@ -173,7 +175,7 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
     from labs import starter
     from labs.support.paths import command
 
-    package = starter.new(course, name, folder, language or starter.usual_language(course, folder))
+    package = starter.new(course, name, folder, language)
     click.echo(
         f"Created {package}. Start with {package / 'README.md'}. Then run {command()} test {name} --submission {folder}"
     )

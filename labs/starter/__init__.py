@@ -5,33 +5,112 @@ It consists of what the lab's manifest names: the skeleton, the assignment, and 
 """
 
 import ast
+import shutil
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
-from typing import Literal
+from typing import Final, Literal
 
 from labs.course import Course, go
 from labs.course.manifest import MANIFEST, Lab
+from labs.course.submission import commands
 from labs.support.files import copy_all, matching
 from labs.support.usage import BadUsage
 
 Language = Literal["python", "go"]
+_OTHER: Final[dict[Language, Language]] = {"python": "go", "go": "python"}
 
 
-def new(course: Course, lab: str, folder: Path, language: Language = "python") -> Path:
+def new(course: Course, lab: str, folder: Path, language: Language | None = None) -> Path:
     """Create the package of a lab in `folder`, as a starting point. Return its folder, with the assignment.
 
-    Raises `BadUsage`.
+    An unchanged skeleton in the other language is replaced. No other file is overwritten or removed. Raises `BadUsage`.
     """
     packages = {each.name: each.package for each in course.labs}
     found = course.lab_of(packages.get(lab, lab))
     if found is None:
         raise BadUsage(f"there is no lab {lab!r}. Choose one of {', '.join(packages)}")
-    target = folder / found.package
-    if target.exists():
-        raise BadUsage(f"there is already a {found.package} in {folder}. Remove it, or choose another folder")
+    language = language or (usual_language(course, folder) if has_go(found) else "python")
     files = files_for(course, found, language)
+    _check_not_begun(course, found, folder, language)
+    replaced = _replaced_with(course, found, folder, _OTHER[language])
+    for each in replaced:
+        if not _is_begun(course, each, folder, language):
+            files |= files_for(course, each, language)
     copy_all({name: file for name, file in files.items() if not (folder / name).exists()}, folder)
-    return target
+    for each in replaced:
+        _remove(_code(each, folder, _OTHER[language]), folder)
+        print(f"Replaced the unchanged {_OTHER[language].title()} skeleton of {each.name}.")
+    if replaced and language == "python":
+        _remove_unused_kit(folder)
+    return folder / found.package
+
+
+def _check_not_begun(course: Course, lab: Lab, folder: Path, language: Language) -> None:
+    """Raise `BadUsage` if the folder has the student's own code for this lab."""
+    # Lab 3 in Go brings the packages of lab 2 along. The student can still fetch the assignment of lab 2 afterwards.
+    is_complete = (folder / lab.package).exists() and _is_begun(course, lab, folder, language)
+    is_elsewhere = lab.package in commands(course, folder) and not _code(lab, folder, "go")  # in lab.toml or src/
+    if is_complete or is_elsewhere or _is_begun(course, lab, folder, _OTHER[language]):
+        raise BadUsage(
+            f"there is already a {lab.package} in {folder}, and its code differs from the skeleton. "
+            "Remove that code, or choose another folder"
+        )
+
+
+def _replaced_with(course: Course, lab: Lab, folder: Path, old: Language) -> list[Lab]:
+    """Return the unchanged skeletons that leave the language `old` together with a lab. Raises `BadUsage`.
+
+    Lab 3 imports lab 2, so they change their language together. A skeleton stays if the student's code builds on it.
+    """
+    there = [each for each in map(course.lab_of, course.packages) if each and _code(each, folder, old)]
+    begun = [each for each in there if _is_begun(course, each, folder, old)]
+    needed_by = {used: each for each in begun for used in course.used_labs(each.package)}
+    if lab in needed_by:
+        raise BadUsage(
+            f"your {needed_by[lab].name} in {folder} needs {lab.name} in {old.title()}, so nothing was written. "
+            "Choose another folder"
+        )
+    return [
+        each
+        for each in there
+        if has_go(each) and each not in needed_by
+        if each in course.used_labs(lab.package) or lab in course.used_labs(each.package)
+    ]
+
+
+def _code(lab: Lab, folder: Path, language: Language) -> dict[Path, Path]:
+    """Return a lab's source files in a submission, by their paths in it."""
+    if language == "python":
+        return matching(folder, [f"{lab.package}/**/*.py"])
+    return matching(folder, [f"{package.name}/**/*.go" for package in lab.folder.glob("go/start/*")])
+
+
+def _is_begun(course: Course, lab: Lab, folder: Path, language: Language) -> bool:
+    """Whether the student has changed or added any of a lab's code in this language."""
+    code = _code(lab, folder, language)
+    return bool(code) and not _are_copies(code, files_for(course, lab, language))
+
+
+def _are_copies(files: dict[Path, Path], sources: dict[Path, Path]) -> bool:
+    return all(name in sources and file.read_bytes() == sources[name].read_bytes() for name, file in files.items())
+
+
+def _remove_unused_kit(folder: Path) -> None:
+    """Remove the kit and its `go.mod` if no other Go is left. They would make Go the language of the next skeleton."""
+    left = matching(folder, ["go.mod", "**/*.go"])
+    if _are_copies(left, go.skeleton([])):
+        _remove(left, folder)
+
+
+def _remove(names: Iterable[Path], folder: Path) -> None:
+    """Remove files from a folder, and the folders inside it that become empty."""
+    for name in names:
+        (folder / name).unlink()
+        for parent in name.parents[:-1]:
+            shutil.rmtree(folder / parent / "__pycache__", ignore_errors=True)
+            with suppress(OSError):  # it contains other files
+                (folder / parent).rmdir()
 
 
 def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:

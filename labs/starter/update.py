@@ -56,6 +56,8 @@ def update(source: str) -> int:
         raise BadUsage(
             "this repository was not made by lab handout. If you installed a package, install its newer version"
         )
+    if Path(source).resolve() == repository.resolve():
+        raise BadUsage(f"{source} is this repository. Name the newer handout that your course has published")
     before = version_of(repository)
     saved = repository / f"{BEFORE}.new"  # renamed at the end, because `source` may be the folder BEFORE
     with TemporaryDirectory() as scratch:

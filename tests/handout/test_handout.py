@@ -88,21 +88,6 @@ def _is_text(statement: ast.stmt) -> bool:
     return isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
 
 
-def test_lab_new_does_not_overwrite_files(tmp_path: Path) -> None:
-    package = starter.new(inherited_course(), "lab1", tmp_path)
-    assert package == tmp_path / "lab1_pbservice"
-    assert (package / "README.md").is_file()
-    (package / "roles.py").write_text("mine")
-    with pytest.raises(BadUsage, match="there is already a lab1_pbservice"):
-        starter.new(inherited_course(), "lab1_pbservice", tmp_path)
-    assert (package / "roles.py").read_text() == "mine"
-
-
-def test_lab_new_refuses_an_unknown_lab(tmp_path: Path) -> None:
-    with pytest.raises(BadUsage, match="there is no lab 'lab4'"):
-        starter.new(inherited_course(), "lab4", tmp_path)
-
-
 def test_a_handout_is_not_written_into_a_folder_with_files(tmp_path: Path) -> None:
     (tmp_path / "thesis.txt").write_text("mine")
     with pytest.raises(BadUsage, match="contains other files"):

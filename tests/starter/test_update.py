@@ -135,7 +135,7 @@ def test_an_invalid_handout_changes_nothing(repository: Path, tmp_path: Path) ->
     (tmp_path / "empty").mkdir()
     (tmp_path / "notes.txt").touch()
     before = contents(repository)
-    for source in (tmp_path / "empty", tmp_path / "notes.txt", "nowhere"):
+    for source in (tmp_path / "empty", tmp_path / "notes.txt", "nowhere", repository):
         done = lab_of(repository, "update", source)
         assert done.returncode == 2
         assert str(source) in done.stderr
@@ -158,3 +158,11 @@ def test_code_that_the_student_has_deleted_does_not_come_back(repository: Path, 
     assert "mine/lab3_shardkv" in apply(corrected, repository).kept
     assert not apply(corrected, repository).changed
     assert not (repository / deleted).exists()
+
+
+def test_an_update_keeps_the_language_that_the_student_has_chosen(repository: Path, corrected: Path) -> None:
+    done = lab_of(repository, "new", "lab2", "mine", "--language", "go")
+    assert "Replaced the unchanged Python skeleton of lab3" in done.stdout
+    apply(corrected, repository)
+    assert not [*repository.glob("mine/lab[23]_*/**/*.py")]
+    assert (repository / "mine/shardkv/server.go").is_file()
