@@ -19,7 +19,7 @@ LAB: Final = (sys.executable, "-m", "labs")
 """The first words of the command line."""
 LIMIT: Final = 300.0
 """The time limit for a command, in seconds. It is long enough for a busy machine."""
-_ENVIRONMENT: Final = os.environ | {"PYTHONPATH": str(ROOT)}
+_ENVIRONMENT: Final = dict(os.environ)
 """The environment before any test has changed it."""
 
 Done = subprocess.CompletedProcess[str]
@@ -45,24 +45,29 @@ def lab(*words: object, folder: Path = ROOT, typed: str = "", status: int | None
     if needs_new_python:
         done = python("-m", "labs", *words, folder=folder, typed=typed, **environment)
     else:
-        done = _forked([*map(str, words)], folder.absolute(), typed, os.environ | environment)
+        done = forked(ROOT, ["lab", *map(str, words)], folder.absolute(), environment, typed)
     assert status in (None, done.returncode), f"exit status {done.returncode}\n{done.stdout}{done.stderr}"
     return done
 
 
-def _forked(words: list[str], folder: Path, typed: str, environment: dict[str, str]) -> Done:
-    parent = _preloaded()
+def forked(
+    project: Path, words: list[str], folder: Path, environment: dict[str, str], typed: str = "", until: str = ""
+) -> Done:
+    """Run a program, or the `lab` of a project whose harness never changes. Press Ctrl-C when it prints `until`."""
+    parent = _preloaded(project)
     with TemporaryDirectory() as files:
         stdin, stdout, stderr = streams = [Path(files, name) for name in ("in", "out", "err")]
         stdin.write_text(typed)
-        print(json.dumps([LIMIT, words, folder, environment, streams], default=str), file=parent.stdin, flush=True)
+        order = [LIMIT, until, words, folder, os.environ | environment, streams]
+        print(json.dumps(order, default=str), file=parent.stdin, flush=True)
         return Done(words, int(parent.stdout.readline()), stdout.read_text(), stderr.read_text())
 
 
 @cache
-def _preloaded() -> subprocess.Popen[str]:
-    command = [sys.executable, "-P", "-m", "tests.preloaded"]
-    parent = subprocess.Popen(command, env=_ENVIRONMENT, stdin=PIPE, stdout=PIPE, text=True)
+def _preloaded(project: Path) -> subprocess.Popen[str]:
+    command = [sys.executable, "-P", ROOT / "tests/preloaded.py"]
+    environment = _ENVIRONMENT | {"PYTHONPATH": str(project)}
+    parent = subprocess.Popen(command, cwd=project, env=environment, stdin=PIPE, stdout=PIPE, text=True)
     atexit.register(parent.communicate)
     return parent
 

@@ -6,46 +6,60 @@ Each line of standard input describes a command (see `tests/commands.py`). The a
 import gc
 import json
 import os
+import re
 import signal
 import sys
+import time
 from importlib import import_module
+from pathlib import Path
 
 from labs import cli
+from labs.__main__ import main
+from labs.support import html
 
-MODULES = "grade.grading_run handout debugger.cause report.showing runner.searching"
+MODULES = "debugger.cause report.showing runner.searching"
+STAFF_MODULES = "grade.grading_run handout"
 
 
 def become(words, folder, environment, streams):
-    """Turn this process into `python -m labs WORDS`."""
+    """Turn this process into a command. The program `lab` means `python -m labs`."""
     for number, file in enumerate(streams):
         with open(file, "ab" if number else "rb") as stream:
             os.dup2(stream.fileno(), number)
     os.chdir(folder)
+    if words[0] != "lab":
+        os.execvpe(words[0], words, environment)
     os.environ.clear()
     os.environ.update(environment)
     sys.path.insert(0, folder)
-    sys.argv = ["lab", *words]
-    cli.main()
+    sys.argv, sys.orig_argv = words, [sys.executable, "-m", "labs", *words[1:]]
+    main()
 
 
-def wait(child, seconds):
-    """Return the exit status of a child. Kill it if it takes too long."""
-    signal.signal(signal.SIGALRM, lambda *_: os.kill(child, signal.SIGKILL))
-    signal.setitimer(signal.ITIMER_REAL, seconds)
-    _, status = os.waitpid(child, 0)
-    signal.setitimer(signal.ITIMER_REAL, 0)
-    signal.signal(signal.SIGALRM, signal.SIG_DFL)
-    return os.waitstatus_to_exitcode(status)
+def wait(child, seconds, until, output):
+    """Return the exit status of a child. Interrupt it when its output matches `until`. Kill it if it takes too long."""
+    deadline = time.monotonic() + seconds
+    while not (ended := os.waitpid(child, os.WNOHANG))[0]:
+        if time.monotonic() > deadline:
+            os.kill(child, signal.SIGKILL)
+        elif until and output.exists() and re.search(until, output.read_text(errors="replace")):
+            os.kill(child, signal.SIGINT)
+            until = ""
+        time.sleep(0.01)
+    return os.waitstatus_to_exitcode(ended[1])
 
 
 if __name__ == "__main__":
-    for name in MODULES.split():
+    for name in MODULES.split() + STAFF_MODULES.split() * ("handout" in cli.lab.commands):
         import_module(f"labs.{name}")
-    import_module("jinja2")
+    for name in ("pdb", "unittest"):  # pytest imports these when it starts
+        import_module(name)
+    for name in ("report/page.html", "support/page.html"):  # each failed run writes a report
+        html._environment().get_template(name)
     gc.freeze()
     while line := sys.stdin.buffer.readline():
-        seconds, *command = json.loads(line)
+        seconds, until, *command, streams = json.loads(line)
         if child := os.fork():
-            print(wait(child, seconds), flush=True)
+            print(wait(child, seconds, until, Path(streams[1])), flush=True)
         else:
-            become(*command)
+            become(*command, streams)

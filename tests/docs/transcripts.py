@@ -14,7 +14,6 @@ import os
 import re
 import shlex
 import shutil
-import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
@@ -23,8 +22,9 @@ from typing import Final, NamedTuple
 
 from labs.course import inherited_course
 from labs.course.mistakes import load_all, plant
+from tests import commands
+from tests.commands import ROOT
 
-ROOT: Final = Path(__file__).parents[2]
 PAGE: Final = ROOT / "docs/students/debugging.md"
 PAGES: Final = (PAGE, ROOT / "docs/students/failing-test.md")
 WIDTH: Final = 100
@@ -98,20 +98,10 @@ class Desk:
     def play(self, transcript: Transcript) -> str:
         """Run the command. Return its output without the paths of this machine."""
         self._plant(transcript.lab, transcript.mistake)
-        program, *words = shlex.split(transcript.command)
-        done = subprocess.run(
-            [sys.executable, "-m", "labs", *words] if program == "./lab" else [program, *words],
-            cwd=self.folder,
-            env={**os.environ, "NO_COLOR": "1", "COLUMNS": str(WIDTH), "PYTHONPATH": str(ROOT)},
-            input="\n".join(transcript.typed),
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            timeout=600,
-            check=False,
-        )
+        _, *words = shlex.split(transcript.command)
+        done = commands.lab(*words, folder=self.folder, typed="\n".join(transcript.typed), COLUMNS=str(WIDTH))
         script = os.path.relpath(ROOT / "lab", self.folder)
-        came = done.stdout.replace(script, "./lab")
+        came = (done.stdout + done.stderr).replace(script, "./lab")
         for place in (f"{self.folder}/", f"{ROOT}/"):
             came = came.replace(place, "")
         return "\n".join(line.rstrip() for line in came.splitlines()) + "\n"

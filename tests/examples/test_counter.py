@@ -45,13 +45,6 @@ def solve(mine: Path) -> None:
         (mine / "counter" / file.name).write_bytes(file.read_bytes())
 
 
-def change(file: Path, before: str, after: str) -> None:
-    """Replace a text that appears exactly once in the file."""
-    text = file.read_text()
-    assert text.count(before) == 1
-    file.write_text(text.replace(before, after))
-
-
 @pytest.mark.parametrize("world", ["process", "sim"])
 def test_the_solution_gets_all_points(lab: Lab, world: str) -> None:
     found = lab("counter", "--world", world, *(["--seeds", "10", "-n0"] if world == "sim" else ["-n2"]))
@@ -65,7 +58,8 @@ def test_a_submission_with_the_tutorial_is_tested_without_naming_it(lab: Lab, mi
     assert found.points == 100, found
 
 
-@pytest.mark.parametrize("world", ["process", "sim"])
+@pytest.mark.parametrize("world", ["sim", "process"])
+@pytest.mark.sampled
 def test_at_the_start_every_test_says_what_is_still_to_be_written(lab: Lab, mine: Path, world: str) -> None:
     found = lab("counter", "--submission", mine, "--world", world, "-n0")
     assert [test.status for test in found.tests] == ["failed"] * 7

@@ -99,6 +99,11 @@ async def cluster(tmp_path: Path) -> AsyncIterator[ProcessCluster]:
     keeper.close()
 
 
+async def view_server(cluster: ProcessCluster) -> Any:
+    await cluster.start("viewserver", "vs")
+    return links.read(cluster.net / "vs" / "vs")
+
+
 @pytest.mark.parametrize(
     "data",
     [
@@ -115,9 +120,7 @@ async def cluster(tmp_path: Path) -> AsyncIterator[ProcessCluster]:
     ids=lambda data: data[:8].hex(),
 )
 async def test_invalid_data_only_closes_its_own_connection(cluster: ProcessCluster, data: bytes) -> None:
-    await cluster.start("viewserver", "vs")
-    endpoint = links.read(cluster.net / "vs" / "vs")
-    assert endpoint is not None
+    endpoint = await view_server(cluster)
     reader, writer = await asyncio.open_connection(*endpoint)
     writer.write(data)
     assert await asyncio.wait_for(reader.read(), SOON) == b""
@@ -127,9 +130,7 @@ async def test_invalid_data_only_closes_its_own_connection(cluster: ProcessClust
 
 
 async def test_a_caller_that_disconnects_does_no_harm(cluster: ProcessCluster) -> None:
-    await cluster.start("viewserver", "vs")
-    endpoint = links.read(cluster.net / "vs" / "vs")
-    assert endpoint is not None
+    endpoint = await view_server(cluster)
     for _ in range(20):
         _, writer = await asyncio.open_connection(*endpoint)
         writer.write(encode_request(1, GetView()) * 1000 + encode_notification(GetView()))
@@ -139,9 +140,7 @@ async def test_a_caller_that_disconnects_does_no_harm(cluster: ProcessCluster) -
 
 
 async def test_another_msgpack_rpc_client_can_call_the_server(cluster: ProcessCluster) -> None:
-    await cluster.start("viewserver", "vs")
-    endpoint = links.read(cluster.net / "vs" / "vs")
-    assert endpoint is not None
+    endpoint = await view_server(cluster)
     reader, writer = await asyncio.open_connection(*endpoint)
     client: Any = aio_msgpack_rpc.Client(reader, writer)
     views = await asyncio.gather(*(client.call("GetView") for _ in range(50)))
@@ -155,9 +154,7 @@ async def test_another_msgpack_rpc_client_can_call_the_server(cluster: ProcessCl
 
 async def test_a_method_may_be_named_in_binary(cluster: ProcessCluster) -> None:
     """The client library of Neovim sends method names as binary data."""
-    await cluster.start("viewserver", "vs")
-    endpoint = links.read(cluster.net / "vs" / "vs")
-    assert endpoint is not None
+    endpoint = await view_server(cluster)
     reader, writer = await asyncio.open_connection(*endpoint)
     writer.write(msgpack.packb([0, 7, b"GetView", []]))
     answer = msgpack.packb([1, 7, None, [0, "", ""]])

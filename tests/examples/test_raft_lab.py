@@ -11,7 +11,7 @@ from labs.course.version import version
 from labs.handout import autograders, handout
 from labs.runner.discovery import graded_items
 from labs.support.usage import BadUsage
-from tests.commands import lab, lab_of
+from tests.commands import lab
 
 COURSE = read_course("")
 
@@ -47,10 +47,6 @@ def test_a_handout_has_its_tests_and_no_solution(tmp_path):
         *("__init__", "roles", "probes", "raft", "server", "clerk")
     }
     assert not [*out.rglob("mistakes")]
-    tests = "raft::test_first_election", "kvraft::test_basic"
-    done = lab_of(out, "test", *tests, "--world", "sim", "--seeds", "1", "-n", "0")
-    assert "Raft.start is still to be written" in done.stdout
-    assert "2 failed" in done.stdout
 
 
 def test_an_own_lab_of_the_same_name_takes_its_place(tmp_path):

@@ -6,35 +6,11 @@ import pytest
 import yaml
 
 from labs import starter
-from labs.course import go, read_course
+from labs.course import read_course
 from labs.course.submission import commands
-from labs.handout import autograders, handout
-from labs.support.usage import BadUsage
+from labs.handout import autograders
 
 COURSE = read_course("")
-
-
-def test_a_handout_has_the_skeletons_and_the_guide(tmp_path):
-    handout(COURSE, tmp_path, language="go")
-    assert all(go.offers(COURSE.lab_of(each), tmp_path / "mine") for each in ("lab1_pbservice", "lab3_shardkv"))
-    assert not [*(tmp_path / "mine").rglob("*.py")]
-    assert "docs/students/go.md" in (tmp_path / "README.md").read_text()
-    assert (tmp_path / "docs/students/go.md").is_file()
-    assert (tmp_path / "labs/course/go/kit/main/main.go").is_file()
-    assert (tmp_path / "tests/graded/lab1/go/roles/pbservice.go").is_file()
-
-
-def test_a_second_lab_joins_the_module_and_keeps_the_students_code(tmp_path):
-    starter.new(COURSE, "lab2", tmp_path, "go")
-    (tmp_path / "paxos/paxos.go").write_text("package paxos // mine")
-    starter.new(COURSE, "lab3", tmp_path, "go")
-    assert (tmp_path / "paxos/paxos.go").read_text() == "package paxos // mine"
-    assert (tmp_path / "shardkv/server.go").is_file()
-
-
-def test_a_lab_without_go_is_refused(tmp_path):
-    with pytest.raises(BadUsage, match="has no skeleton in Go"):
-        starter.new(COURSE, "counter", tmp_path, "go")
 
 
 @pytest.mark.parametrize("language", ["python", "go"])

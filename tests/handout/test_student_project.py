@@ -18,9 +18,15 @@ GUIDE = for_handout((ROOT / "docs/students/writing-tests.md").read_text())
 EXAMPLES = dict(re.findall(r"as `(mine/tests/\w+\.py)`.*?```python\n(.*?)```", GUIDE, re.DOTALL))
 
 
+@pytest.fixture(scope="module")
+def published(tmp_path_factory):
+    handout(inherited_course(), folder := tmp_path_factory.mktemp("published"))
+    return folder
+
+
 @pytest.fixture
-def repository(tmp_path):
-    handout(inherited_course(), tmp_path)
+def repository(published, tmp_path):
+    shutil.copytree(published, tmp_path, dirs_exist_ok=True)
     (tmp_path / "mine/tests").mkdir()
     for name, code in EXAMPLES.items():
         (tmp_path / name).write_text(code)
@@ -68,8 +74,8 @@ def test_mypy_accepts_the_skeletons_and_knows_their_types(repository):
     assert re.match(r'mine/wrong.py:2: .*expected "Host"', error)
 
 
-def test_an_update_adds_editor_settings_but_keeps_the_students_own(tmp_path):
-    handout(inherited_course(), tmp_path)
+def test_an_update_adds_editor_settings_but_keeps_the_students_own(published, tmp_path):
+    shutil.copytree(published, tmp_path, dirs_exist_ok=True)
     for file in (tmp_path / ".vscode").iterdir():
         file.unlink()
     write_list(tmp_path)

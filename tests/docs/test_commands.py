@@ -1,0 +1,157 @@
+"""Run the commands of the README, the assignments and the students' guides, in a checkout and in handouts.
+
+Each page starts with skeletons in `mine`. A command must succeed, or show that it has begun its work. A long one is
+interrupted then. If a page needs a file that the reader would have, add it to `BLANKS` and `prepare`.
+"""
+
+import os
+import re
+import shlex
+import shutil
+import sys
+from pathlib import Path
+from signal import SIGKILL
+
+import pytest
+
+from labs import starter
+from labs.course import built_in, go, read_course
+from labs.handout import handout
+from labs.handout.new_lab import new_lab
+from tests.commands import ROOT, forked, planted
+
+GUIDES = ("README.md", "examples/*/README.md", "docs/students/*.md")
+PAGES = {"checkout": (*GUIDES, "lab?_*/*.md"), "python": (*GUIDES, "mine/*/*.md"), "go": ("README.md",)}
+CODE = re.compile(r"(?ms)^ *```(\w*)[^\n]*\n(.*?)^ *```$|`([^`]+)`")
+COMMAND = re.compile(r"(\w+=\S+ )*(\./lab|\.venv/bin/(?!python$)|(lab|cd|git|go|mypy|node|pip|pytest|python3?)\s)")
+SAVED_FILE = re.compile(r"(?s)Save this[^`]* as `(\S+)`.*?```python\n(.*?)```")
+SKIPPED = re.compile(r"lab check$|pip install ")
+
+FAILURE = "example/pbservice/test_old_primary_serves_no_gets/1"
+BLANKS = {
+    r"FILE(\.jsonl)?": f"{FAILURE}/trace.jsonl",
+    r"FILES/run.json|mine\.json": f"{FAILURE}/simplest/1/run.json",
+    r"runs/\d+-\d+-\w+": "example",
+    r"DIR": "original",
+    r"(?<=--seeds )\d\d+": "1",
+    r"(?<=lab )handout$": "handout course",
+    r"(?<=lab )new-lab$": "new-lab lock",
+    r"(?<=lab )update$": "update ../published",
+}
+"""The words that readers replace or add, and their values here."""
+CHEAP = {"lab test|pytest": "-x -n 0", "lab test(?!.*--world)": "--no-trace", "lab grade": "-k test_first_primary"}
+"""The options that are added with `--quick`."""
+LONG = re.compile(r"lab test(?!.* --(out|help))|pytest| --web| --follow")
+"""The commands that are interrupted. After `--out`, the next command needs the files."""
+AT_WORK = r"(?m)still to be written|^(passed|inconclusive) |the panel is at|^ +\d+\.\d{6} |^(\S+\.py )?[.F]+( |$)"
+"""A skeleton has run, a test has a result, a cluster is up, a trace has an event, or pytest shows progress."""
+
+
+def commands_in(text):
+    """Yield the commands of a page. A shell block that does not call `lab` is one command."""
+    for language, block, inline in CODE.findall(text):
+        code = re.sub(r"(?m)(^| +)#.*", "", block).strip()
+        if language in ("sh", "bash"):
+            yield from filter(None, map(str.strip, code.splitlines())) if "./lab" in code else [code]
+        elif COMMAND.match(inline):
+            yield " ".join(inline.split())
+        else:
+            yield from re.findall(r"(?m)^ *(?:\$ |(?=\./lab ))(.*)", code)
+
+
+def completed(line, quick):
+    """Return a command with its blanks filled in. A name such as `lab debug` only shows its help."""
+    if re.fullmatch(r"lab \S+", line):
+        return f"{line} --help"
+    for blank, value in BLANKS.items():
+        line = re.sub(rf"(?<!\S)(?:{blank})(?!\S)", value, line)
+    assert not re.search(r"(?<!\S)([A-Z]{2,}\b(?!=)|…)", line), f"Add the placeholder to BLANKS: {line}"
+    cheap = [options for pattern, options in CHEAP.items() if quick and re.search(pattern, line)]
+    return " ".join([re.sub(r"^(LAB_PYTHON=\S+ )?\./lab\b", "lab", line), *cheap])
+
+
+def run(project, line):
+    """Run a command. Return "" if it works, or else its output."""
+    environment = {"PYTHONPATH": str(project), "NO_COLOR": "1", "COLUMNS": "200", "LAB_COURSE": "", "BROWSER": "true"}
+    environment |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
+    words = shlex.split(line) if line.split()[0] == "lab" else ["bash", "-ec", line.replace(".venv/bin/", "")]
+    done = forked(project, words, project, environment, until=AT_WORK if LONG.search(line) else "")
+    has_worked = done.returncode == 0 or (re.search(AT_WORK, done.stdout) and done.returncode != -SIGKILL)
+    # Our Ctrl-C may hit the cleanup of a command that is ending by itself. That is no fault of the page.
+    if re.search(r"(?m)^(Traceback|lab: )", done.stderr) and "\nKeyboardInterrupt" not in done.stderr:
+        has_worked = False
+    return "" if has_worked else f"$ {line}\nexit status {done.returncode}\n{done.stdout[-1500:]}{done.stderr[-1500:]}"
+
+
+def create(place, project):
+    """Copy the checkout, or make a handout in this language with all labs and one from `lab new-lab`."""
+    if place == "checkout":
+        shutil.copytree(ROOT, project, ignore=shutil.ignore_patterns(".venv", ".git", ".*_cache", "runs", "mine"))
+        for lab in built_in():
+            starter.new(read_course(""), lab.name, project / "mine")
+    else:
+        names = [*(lab.name for lab in built_in()), new_lab(project.with_name("lock"))]
+        project.with_name("course.toml").write_text(f"labs = {names}")
+        handout(read_course(str(project.parent)), project.with_name("published"), language=place)
+        shutil.copytree(project.with_name("published"), project)
+        assert not [page for page in project.glob("mine/*/*.md") if "lab new" in page.read_text()]
+
+
+def prepare(project):
+    """Add what readers have from earlier work: the tutorial, a run, submissions, and a lab of the original course."""
+    starter.new(read_course(""), "counter", project / "mine")
+    shutil.copytree(ROOT / "tests/graded/lab1/go/start", project / "original/src")
+    wrong = planted("lab1_pbservice", "Gets do not ask the backup", project / "wrong")
+    starter.new(read_course(""), "lab2", wrong)
+    shutil.make_archive(project / "submissions/student", "zip", project / "mine", "lab1_pbservice")
+    tests = "pbservice::test_old_primary_serves_no_gets kvpaxos::test_basic"
+    assert not run(project, f"lab test {tests} --world sim --seed 1 -n 0 --submission wrong --out example")
+
+
+def failures(place, project, pages, quick):
+    """Run the commands of the pages, and yield a text for each one that fails."""
+    mine, latest, seen = project / "mine", project / "runs/latest", set()
+    skeletons = shutil.copytree(mine, project.with_name("skeletons"))
+    latest.parent.mkdir(exist_ok=True)
+    for page, text in pages.items():
+        shutil.rmtree(mine)
+        shutil.copytree(skeletons, mine)
+        for name, code in SAVED_FILE.findall(text):
+            (project / name).parent.mkdir(exist_ok=True)
+            (project / name).write_text(code)
+        for line in (completed(each, quick) for each in commands_in(text) if not SKIPPED.search(each)):
+            if quick and " --submission mine " in f"{line} " and page != Path("README.md") and place == "checkout":
+                continue  # the handout runs the same command on the same code
+            if (key := (line, go.is_root(mine))) not in seen or line.startswith("lab new "):
+                seen.add(key)
+                latest.unlink(missing_ok=True)
+                latest.symlink_to("../example")
+                if failure := run(project, line):
+                    yield f"{page}: {failure}"
+
+
+@pytest.mark.parametrize("place", PAGES)
+def test_every_documented_command_runs(place, tmp_path, effort):
+    create(place, project := tmp_path / "project")
+    files = [file for pattern in PAGES[place] for file in sorted(project.glob(pattern))]
+    pages = {file.relative_to(project): file.read_text() for file in files}
+    readme = pages[Path("README.md")]
+    assert list(commands_in(readme))
+    if place == "go":
+        assert not [*project.glob("mine/lab*/**/*.py")]
+        assert all((project / name).is_file() for name in ("mine/shardkv/server.go", "docs/students/go.md"))
+        assert "docs/students/go.md" in readme
+    else:
+        prepare(project)
+    missing = {program for program in ("go", "node") if not shutil.which(program)}
+    pages = {file: text for file, text in pages.items() if missing.isdisjoint(re.split(r"\W", f"{place}/{file}"))}
+    if found := "\n".join(failures(place, project, pages, quick=effort == 1)):
+        pytest.fail(found, pytrace=False)
+    if missing:
+        pytest.skip(f"the pages that need {' and '.join(missing)} were left out")
+
+
+@pytest.mark.parametrize("page", ["Run `./lab test raft::Z`.", "```sh\n./lab show --nothing  # why\n```", "`lab tset`"])
+def test_a_wrong_command_is_noticed(page):
+    (line,) = commands_in(page)
+    assert "exit status 2" in run(ROOT, completed(line, quick=True))
