@@ -3,7 +3,7 @@
 import math
 import shutil
 from collections.abc import Generator, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -93,11 +93,13 @@ class SimRunner:
 
         Yield the folder of each test that needs no more seeds. For these, `run` returns the result at once.
         """
-        for job, outcome in self._workers.run_jobs([self._job(item, seeds, folder) for folder, item in tests.items()]):
-            folder = Path(str(job.folder))
-            self._ahead[folder] = outcome
-            if outcome.is_wrong or len(seeds) == 1:
-                yield folder
+        jobs = [self._job(item, seeds, folder) for folder, item in tests.items()]
+        with closing(self._workers.run_jobs(jobs)) as results:
+            for job, outcome in results:
+                folder = Path(str(job.folder))
+                self._ahead[folder] = outcome
+                if outcome.is_wrong or len(seeds) == 1:
+                    yield folder
         if self.options.seeds_by_time:
             passed = {folder: each.real_seconds for folder, each in self._ahead.items() if not each.is_wrong}
             seconds = more_seeds.SECONDS if len(tests) > 1 else self.more_seconds

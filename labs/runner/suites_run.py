@@ -245,6 +245,7 @@ def _arguments(options: TestOptions, items: list[GradedItem], workers: _Workers)
     arguments = ["-c", os.devnull, "--noconftest", "--rootdir", str(root()), "--import-mode=importlib"]
     arguments += ["-p", "labs.runner.pytest_plugin", "-p", "no:cacheprovider"]
     arguments += ["-p", "no:tmpdir"]  # it would delete the files of earlier runs of pytest, which can take a minute
+    arguments += ["-p", "no:unraisableexception"]  # it would swallow a Ctrl-C that hits a destructor (see `__main__`)
     arguments += ["-p", "no:logging"]  # it would keep each logged error in memory, with the messages that caused it
     arguments += ["--sim-workers", str(workers.seeds)]
     if workers.tests:

@@ -98,14 +98,15 @@ class SimWorker:
         for seed in left if fatal.in_a_row else ():
             yield Outcome(seed, "error", f"not tried: {ENDS_IN_A_ROW} seeds in a row ended the simulation's process")
 
-    def run_jobs(self, jobs: Iterable[SimJob]) -> Iterator[tuple[SimJob, Outcome]]:
+    def run_jobs(self, jobs: Iterable[SimJob]) -> Generator[tuple[SimJob, Outcome], None, None]:
         """Give each job to the next free process. Yield each outcome with its job as soon as it is ready.
 
         With a `deadline`, there may be no end to the jobs.
         """
         for path, alike in groupby(jobs, lambda job: job.path):
-            for job, outcome, _ in self._work(path, deque(), alike):
-                yield job, outcome
+            with closing(self._work(path, deque(), alike)) as results:
+                for job, outcome, _ in results:
+                    yield job, outcome
             if time.monotonic() >= self.deadline:
                 return
 
