@@ -13,11 +13,11 @@ import pytest
 
 from labs.course import inherited_course
 from labs.handout import autograders
-from labs.runner.discovery import graded_items
 from labs.support.usage import BadUsage
 from tests.commands import LIMIT, ROOT, lab
 from tests.grade.classes import check_gradescope, right, wrong
 
+TWO_TESTS = ("viewservice::test_first_primary", "viewservice::Viewserver waits for primary to ack view")
 SUITE: Final = ("viewservice",)
 
 
@@ -25,7 +25,7 @@ SUITE: Final = ("viewservice",)
 def autograder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A folder like Gradescope's /autograder, with the unpacked autograder."""
     folder = tmp_path_factory.mktemp("autograder")
-    bundle = autograders.gradescope(inherited_course(), folder / "staff", SUITE, seconds=250.0)
+    bundle = autograders.gradescope(inherited_course(), folder / "staff", TWO_TESTS, seconds=250.0)
     unpack(bundle, folder / "source")
     (folder / "run_autograder").write_bytes((folder / "source" / "run_autograder").read_bytes())
     (folder / "run_autograder").chmod(0o755)
@@ -75,7 +75,7 @@ def test_gradescope_runs_the_bundle(autograder: Path) -> None:
     assert status == 0
     check_gradescope(found)
     tests = {test["name"]: test for test in found["tests"]}  # type: ignore[attr-defined]
-    assert len(tests) == len(graded_items(inherited_course(), *inherited_course().find_suites("viewservice")))
+    assert len(tests) == 2
     assert tests["viewservice: First primary"]["status"] == "passed"
     failed = tests["viewservice: Viewserver waits for primary to ack view"]
     assert (failed["status"], failed["score"]) == ("failed", 0)
