@@ -65,9 +65,10 @@ def select(targets: Sequence[str]) -> list[Mutant]:
 
 
 def lab_items(package: str) -> list[GradedItem]:
-    """Return the graded tests of a lab and of the later labs, which may use its code."""
-    labs = [lab.name for lab in inherited_course().labs if lab.package.startswith("lab") and lab.package >= package]
-    return selection.select(inherited_course(), labs)
+    """Return the graded tests of a lab, and of those of labs 1 to 3 that build on it."""
+    course = inherited_course()
+    users = [lab for lab in course.labs if package in (lab.package, *course.borrows(lab.package))]
+    return selection.select(course, [lab.name for lab in users if lab.package.startswith("lab")])
 
 
 def try_all(trials: Iterable[tuple], seeds: int, workers: int) -> Iterator[tuple]:
@@ -87,7 +88,7 @@ def trials(chosen: Sequence[Mutant], seeds: int, workers: int, noticed: Counter[
     """Choose the tests for each change. Begin with fast ones, and with those that noticed other changes of its file."""
     if not chosen:
         return
-    keys = [item.key for item in lab_items(min(Path(mutant.file).parts[0] for mutant in chosen))]
+    keys = sorted({item.key for package in {each.file.split("/")[0] for each in chosen} for item in lab_items(package)})
     print(f"running {len(keys)} tests on the unchanged solution", file=sys.stderr)
     with worker_pool(workers, root()) as pool:
         normal = dict(zip(keys, pool.map(observe, keys, repeat(seeds)), strict=True))
