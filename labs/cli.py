@@ -204,7 +204,7 @@ def new_lab_(folder: Path) -> int:
 @click.argument("folder", type=FOLDER, metavar="DIR")
 @click.option("--github", is_flag=True, help="Add a workflow for GitHub Actions that grades each push.")
 @click.option("--gradescope", is_flag=True, help="Make DIR/autograder.zip for Gradescope instead.")
-@click.option("--lab", multiple=True, metavar="LAB or SUITE", help="Let these two grade with the tests of this lab.")
+@click.option("--lab", multiple=True, metavar="TESTS", help="Let these two grade with these tests, such as lab1.")
 @click.option("--seconds", type=click.FloatRange(min=0, min_open=True), help="Their time limit in seconds.")
 @click.option("--reference", multiple=True, metavar="LAB", help="Include the solution of this lab, for the next one.")
 @click.option("--compiled", is_flag=True, help="Include it without its source code.")
@@ -306,8 +306,8 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
 @click.option(
     "--lab",
     multiple=True,
-    metavar="LAB or SUITE",
-    help="Grade with these tests.  [default: the labs of most submissions]",
+    metavar="TESTS",
+    help="Grade with these tests, such as lab1 or lab1::A.  [default: the labs of most submissions]",
 )
 @click.option(
     "--tests",
@@ -523,6 +523,7 @@ def mistakes(**options: Any) -> int:
     lab mistakes                      all of them, in the simulation
     lab mistakes --sandbox            all of them, in the run that gives points
     lab mistakes lab1 --world both    one lab, in both worlds
+    lab mistakes pbservice::B5        those that these tests must notice
     lab mistakes PX5 "promise"        a kind of mistake; a part of a name
     """
     from labs.mistakes import planting

@@ -3,11 +3,11 @@
 import inspect
 import os
 import signal
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, settings
 
 from common.main import new_event_loop
 from labs.cluster.grading import grade_of
@@ -52,11 +52,14 @@ def pytest_configure(config: pytest.Config) -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
         signal.signal(signal.SIGHUP, signal.SIG_DFL)
-    # On a busy machine, a single example of Hypothesis can take very long.
-    patient = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
-    examples = 100 if config.getoption("quick") else 500
-    settings.register_profile("any machine", patient, derandomize=True, max_examples=examples)
-    settings.load_profile("any machine")
+    with suppress(ModuleNotFoundError):  # the graded tests need none of the tools that `lab check` installs
+        from hypothesis import HealthCheck, settings
+
+        # On a busy machine, a single example of Hypothesis can take very long.
+        patient = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
+        examples = 100 if config.getoption("quick") else 500
+        settings.register_profile("any machine", patient, derandomize=True, max_examples=examples)
+        settings.load_profile("any machine")
     config.addinivalue_line("markers", "sampled: only the first case runs without `lab check --full`")
     config.addinivalue_line("markers", "slow: only runs with `lab check --full`")
     config.addinivalue_line(

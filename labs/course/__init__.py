@@ -113,7 +113,7 @@ class Course:
     def find_suites(self, name: str) -> tuple[Suite, ...]:
         """Return the suites of a lab, a package or a checkpoint, or the one suite with this name. Raises `BadUsage`."""
         checkpoints = self.settings.checkpoints
-        meant = {each.partition("::")[0] for each in checkpoints.get(name, [name])}
+        meant = {each.partition("::")[0] for each in checkpoints[name]} if name in checkpoints else {name}
         meant |= {lab.name for each in meant - self._names() if (lab := self.lab_of(each))}
         if found := tuple(suite for suite in self.suites if meant & {suite.name, suite.lab}):
             return found

@@ -112,6 +112,8 @@ def _check(course: Course, labs: Sequence[str]) -> None:
     if not labs:
         raise BadUsage(f"choose at least one lab or suite to grade, for example with --lab {course.labs[0].name}")
     for lab in labs:
+        if lab.partition("::")[0].endswith(".py"):
+            raise BadUsage(f"the autograder will not have the file in {lab}. Name tests by their lab or suite")
         if {item.suite for item in select(course, [lab], strict=True)} - {*course.for_students().suites}:
             raise BadUsage(f"{lab} is only handed out if a course.toml names it in `labs`. Write one, and add --course")
 

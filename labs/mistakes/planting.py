@@ -5,7 +5,7 @@ import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Future, ProcessPoolExecutor, wait
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -25,11 +25,12 @@ from labs.mistakes.document import document
 from labs.mistakes.heatmap import page
 from labs.mistakes.matrix import VERSION, Matrix, matrix
 from labs.mistakes.matrix_table import tables
-from labs.mistakes.measuring import MeasuredCase, MeasuringJob, NoticeCount, World
+from labs.mistakes.measuring import MeasuredCase, MeasuringJob, NoticeCount, World, expected_tests
 from labs.processes import leftovers
 from labs.processes.interruption import held_back
 from labs.processes.quota import cores
 from labs.runner.display import Terminal
+from labs.runner.selection import select
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
 from labs.support.paths import short
@@ -125,6 +126,8 @@ def choose(course: Course, there: dict[str, list[Mistake]], targets: tuple[str, 
     unknown = [target for target in targets if not _meant(course, there, target)]
     if unknown and unknown[0] in course.known:
         raise BadUsage(f"{unknown[0]} has no table of mistakes in {short(course.known[unknown[0]].mistakes)}")
+    if unknown and "::" in unknown[0]:
+        raise BadUsage(f"no table has a mistake that {unknown[0]} must notice")
     if unknown:
         raise BadUsage(f"expected a lab, a suite, a kind such as VS1, or words of a mistake's name, got {unknown[0]!r}")
     meant = {id(mistake) for target in targets for mistake in _meant(course, there, target)}
@@ -133,13 +136,20 @@ def choose(course: Course, there: dict[str, list[Mistake]], targets: tuple[str, 
 
 
 def _meant(course: Course, there: dict[str, list[Mistake]], target: str) -> list[Mistake]:
-    """Return the mistakes that a target names. The name of a lab includes its optional parts."""
+    """Return the mistakes that a target names. The name of a lab includes its optional parts.
+
+    A name of tests means the mistakes that they must notice.
+    """
     found = []
+    tests = select(course, [target]) if "::" in target or target.startswith("test_") else []
     for name, mistakes in there.items():
         lab = course.known[name]
         is_whole = target in (name, lab.package, (course.lab_of(lab.package) or lab).name)
         for mistake in mistakes:
             names = (mistake.suite, measuring.suite_of(course, name, mistake), mistake.student_bug)
+            with suppress(ValueError):  # measuring reports a name that means no test
+                if tests and any(each in tests for each in expected_tests(course, name, mistake)):
+                    found.append(mistake)
             found += [mistake] if is_whole or target in names or target in mistake.name else []
     return found
 

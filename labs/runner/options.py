@@ -93,7 +93,7 @@ class TestOptions:
     """Labs, suites, or files of graded tests. If empty, all labs are tested, or all labs in the submission."""
     course: Course = field(kw_only=True)
     keyword: str | None = _option(
-        "-k", "keyword", metavar="EXPR", help="Only tests with these parts in their names. Combine with and, or, not."
+        "-k", "keyword", metavar="EXPR", help="Only these tests: a title, or parts of names with and, or, not."
     )
     original: bool = _option("--original", default=False, is_flag=True, help="Only the tests of MIT 6.824 (2015).")
     first: bool = _option("-x", "first", default=False, is_flag=True, help="Stop after the first test that fails.")

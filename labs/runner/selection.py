@@ -5,7 +5,7 @@ without its suite.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -16,7 +16,7 @@ from labs.course.submission import packages
 from labs.runner.course_tests import course_tests
 from labs.runner.discovery import check_tests, graded_items, read_tests, remark
 from labs.runner.graded_item import GradedItem
-from labs.runner.names import among, existing
+from labs.runner.names import among, existing, named
 from labs.scoring.results import Attempt
 from labs.support.files import matching
 from labs.support.paths import command, short
@@ -38,7 +38,7 @@ def select(
     items = list({item.id: item for _, items in meant for item in items}.values())
     items = [item for item in items if not original or item.grade.is_original]
     if keyword and keyword.strip():
-        items = called(course, items, keyword) or [item for item in items if _matches(item, keyword)]
+        items = called(course, items, keyword) or _matching(course, items, keyword)
     if not items:
         wanted = [f"matches -k {keyword!r}"] * bool(keyword) + ["is from 2015"] * original
         wanted += ["is in this course"] * bool(course.settings.leave_out)
@@ -67,7 +67,8 @@ def _meant(course: Course, target: str, strict: bool) -> tuple[list[Path], list[
     tests = course_tests(course)
     if target in tests.checkpoints:
         return [item.file for item in tests.checkpoints[target]], tests.checkpoints[target]
-    word = target.partition("::")[2]
+    target = re.sub(r"(::test\w*)\[[\w-]+\]$", r"\1", target)  # the id of a result may end with its world
+    scope, _, word = target.partition("::")
     try:
         files = _files(course, target, strict)
     except BadUsage:
@@ -79,7 +80,8 @@ def _meant(course: Course, target: str, strict: bool) -> tuple[list[Path], list[
         suite = read_tests(course, files[0]).suite
         items = [*graded_items(course, suite).values()] if files[0].resolve() in suite.files else items
     # Late work runs the tests of its grading folder by name, also those that the course has left out since.
-    items = [item for item in existing(target, items) if item.is_called(word) or not tests.is_left_out(item)]
+    kept = [item for item in tests.checkpoints.get(scope, items) if not tests.is_left_out(item)]
+    items = [item for item in existing(target, items) if item.is_called(word) or item in kept]
     return [item.file for item in items] if word else files, items
 
 
@@ -105,9 +107,12 @@ def _files(course: Course, target: str, strict: bool) -> list[Path]:
     except BadUsage:
         if files := [] if strict or not path.is_dir() else _in_folder(course, path):
             return files
-        # The file of a suite may be named without its folder.
-        suites = [suite for suite in course.suites if word and f"{path.stem}_".startswith(f"test_{suite.name}_")]
-        if not suites:
+        # A suite may be named by one of its files or by its folder in a run, as in `pbservice_data::test_x`.
+        stem = path.stem.removeprefix("test_").partition("_")[0]
+        suites = [suite for suite in course.suites if word and suite.name == stem]
+        if not suites or (path.name != scope and path.parent.resolve() != suites[0].folder):
+            if scope.endswith(".py"):
+                raise BadUsage(f"there is no file {scope}") from None
             raise
     return [file for suite in suites for file in suite.files]
 
@@ -145,16 +150,23 @@ def called(course: Course, items: Sequence[GradedItem], keyword: str) -> list[Gr
     ]
 
 
-def _matches(item: GradedItem, expression: str) -> bool:
-    """Evaluate an expression such as `basic and not unreliable`, as pytest does. Raises `BadUsage`."""
-    names = " ".join([item.suite.lab, item.file.parent.name, item.file.name, item.name, *item.marks]).lower()
+def _matching(course: Course, items: Sequence[GradedItem], expression: str) -> list[GradedItem]:
+    """Return the tests for which an expression such as `basic and not lab1::A` is true. Raises `BadUsage`.
 
-    def words() -> Iterator[str]:
-        for word in re.findall(r"[()]|[^\s()]+", expression):
-            yield word if word in ("and", "or", "not", "(", ")") else str(word.lower() in names)
+    As in pytest, a word is true if it is a part of a test's name. A word with `::` is one of the `names`.
+    """
+    words = re.findall(r"[()]|[^\s()]+", expression)
+    meant = {word: called(course, items, word) or named(course, word) for word in words if "::" in word}
 
-    code = " ".join(words())
+    def value(word: str, item: GradedItem) -> str:
+        if word in ("and", "or", "not", "(", ")"):
+            return word
+        text = " ".join([item.suite.lab, item.file.parent.name, item.file.name, item.name, *item.marks])
+        return str(item in meant[word] if word in meant else word.lower() in text.lower())
+
+    codes = [" ".join(value(word, item) for word in words) for item in items]
     with suppress(SyntaxError):
-        if not re.search(r"[e)] \(|\( \)", code):  # Python would take this for a call or a tuple
-            return bool(eval(code))  # it has only truth values, brackets and the three operators
+        if not any(re.search(r"[e)] \(|\( \)", code) for code in codes):  # Python would see a call or a tuple
+            # The code has only truth values, brackets and the three operators.
+            return [item for item, code in zip(items, codes, strict=True) if eval(code)]
     raise BadUsage(f"-k {expression!r} is no title of a test, and no expression such as 'basic and not unreliable'")

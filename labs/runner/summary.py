@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterable, Iterator
+from pathlib import Path
 from typing import Final
 
 from rich.console import Group, RenderableType
@@ -16,10 +17,10 @@ from labs.scoring.results import (
     Attempt,
     Status,
     TestResult,
-    folder_name,
     remarks,
     summarise,
 )
+from labs.support.paths import root, short
 from labs.support.text import counted
 
 COLOURS: Final[dict[Status, str]] = {
@@ -151,8 +152,9 @@ def other_failures(failed: list[Attempt], first: Attempt) -> Iterator[str]:
 
 
 def name_of(attempt: Attempt) -> str:
-    """Return the short name of a test, as in `kvpaxos::test_basic`."""
-    return f"{attempt.suite}::{folder_name(attempt.test).name.removesuffix(f'.{attempt.world}')}"
+    """Return the short name of a test, as in `kvpaxos::test_basic`. A test of one's own is named by its file."""
+    file, _, name = attempt.test.removesuffix(f"[{attempt.world}]").rpartition("::")
+    return f"{attempt.suite if Path(file).stem.startswith(f'test_{attempt.suite}') else short(root() / file)}::{name}"
 
 
 def counts(statuses: list[Status]) -> list[tuple[str, str]]:

@@ -61,7 +61,8 @@ def _check_not_begun(course: Course, lab: Lab, folder: Path, language: Language)
 def _replaced_with(course: Course, lab: Lab, folder: Path, old: Language) -> list[Lab]:
     """Return the unchanged skeletons that leave the language `old` together with a lab. Raises `BadUsage`.
 
-    Lab 3 imports lab 2, so they change their language together. A skeleton stays if the student's code builds on it.
+    Lab 3 imports lab 2, so they change their language together. A skeleton stays if the student's code builds on it,
+    or if it builds on such code.
     """
     there = [each for each in map(course.lab_of, course.packages) if each and _code(each, folder, old)]
     begun = [each for each in there if _is_begun(course, each, folder, old)]
@@ -75,6 +76,7 @@ def _replaced_with(course: Course, lab: Lab, folder: Path, old: Language) -> lis
         each
         for each in there
         if has_go(each) and each not in needed_by
+        if each == lab or not any(used in begun for used in course.used_labs(each.package))
         if each in course.used_labs(lab.package) or lab in course.used_labs(each.package)
     ]
 

@@ -278,7 +278,7 @@ def test_work_that_waits_for_its_tests_needs_attention(monkeypatch, capsys):
     [
         (("lab1",), None, "lab1"),
         (("week2",), None, "week2"),
-        (("lab1::A", "lab1::B"), None, "viewservice pbservice"),
+        (("lab1::A", "lab1::B"), None, "lab1::A lab1::B"),
         (("lab1",), "primary", "viewservice pbservice"),
     ],
 )

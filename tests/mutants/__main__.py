@@ -22,6 +22,7 @@ from typing import Final
 
 import click
 import msgspec
+from rich.progress import track
 
 from labs.course import inherited_course
 from labs.course.mistakes import Edit, Mistake, changed_files, load
@@ -89,9 +90,9 @@ def trials(chosen: Sequence[Mutant], seeds: int, workers: int, noticed: Counter[
     if not chosen:
         return
     keys = sorted({item.key for package in {each.file.split("/")[0] for each in chosen} for item in lab_items(package)})
-    print(f"running {len(keys)} tests on the unchanged solution", file=sys.stderr)
     with worker_pool(workers, root()) as pool:
-        normal = dict(zip(keys, pool.map(observe, keys, repeat(seeds)), strict=True))
+        runs = pool.map(observe, keys, repeat(seeds))
+        normal = dict(zip(keys, track(runs, "the unchanged solution", len(keys)), strict=True))
     for mutant in chosen:
         package, _, name = mutant.file.partition("/")
         place, keys = (str(root() / mutant.file), mutant.function), [item.key for item in lab_items(package)]

@@ -1,6 +1,7 @@
 """Check that `pip install` installs all packages and data files, and that they work with older libraries."""
 
 import configparser
+import re
 import subprocess
 import sys
 
@@ -67,3 +68,10 @@ def test_the_command_loads_if_the_types_of_click_are_not_generic():
 def test_grading_uses_the_sandbox_unless_it_is_turned_off(words, sandbox):
     """Versions of click disagree about the default of a flag that turns something off."""
     assert cli.grade.make_context("grade", ["--out", "out", *words]).params["sandbox"] is sandbox
+
+
+def test_pytest_collects_the_graded_tests_without_the_tools_of_maintainers():
+    tools = re.findall(r"(?m)^(\w+)==", (ROOT / "requirements-dev.txt").read_text())
+    words = ["-p", "no:hypothesispytest", "--assert=plain", "--collect-only", "tests/graded/lab1/test_viewservice.py"]
+    code = f"import sys, pytest; sys.modules |= dict.fromkeys({tools}); sys.exit(pytest.main({words}))"
+    assert subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=False).returncode == 0

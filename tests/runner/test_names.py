@@ -3,8 +3,10 @@
 import pytest
 
 from labs.course import inherited_course, read_course
+from labs.course.mistakes import load_all
 from labs.grade.ledger import scale
 from labs.grade.ledger.facts import JournalHeader, Selection
+from labs.mistakes.planting import choose
 from labs.runner.course_tests import course_tests
 from labs.runner.selection import catalogue, select, select_one
 from labs.support.usage import BadUsage
@@ -41,6 +43,17 @@ def test_a_name_means_the_same_in_a_command_in_a_keyword_and_in_a_course(name, m
     assert {item.suite for item in select(course, ["week"])} <= set(course.find_suites("week"))
 
 
+def test_a_part_of_a_checkpoint_has_no_tests_outside_of_it(tmp_path):
+    (tmp_path / "course.toml").write_text('checkpoints.week = ["pbservice::B5", "paxos::A"]')
+    rule = [item for item in select(COURSE, ["pbservice::B5"]) if item.grade.part == "B+"]
+    assert keys(select(read_course(str(tmp_path)), ["week::B+"])) == keys(rule)
+
+
+def test_tests_select_the_mistakes_that_they_must_notice():
+    (chosen,) = choose(COURSE, load_all(COURSE), ("viewservice::test_death_after_five_intervals",)).values()
+    assert all("test_death_after_five_intervals" in mistake.caught_by for mistake in chosen)
+
+
 def test_a_key_names_exactly_one_test():
     assert [select_one(COURSE, item.key) for item in ALL] == ALL
 
@@ -50,6 +63,7 @@ def test_a_key_names_exactly_one_test():
     [
         *("test_first_backup", "First backup", "viewservice::First backup", f"{FILE}::test_first_backup"),
         *(f"{FILE.name}::test_first_backup", f"{FILE.with_stem('test_viewservice_rules')}::test_first_backup"),
+        *("viewservice_rules::test_first_backup", f"{FILE}::test_first_backup[sim]"),
     ],
 )
 def test_one_test_has_several_spellings(name):
@@ -60,6 +74,7 @@ def test_one_test_has_several_spellings(name):
     ("keyword", "expected"),
     [
         *((each, ["first_backup"]) for each in ("test_first_backup", "First backup", "first back", "FIRST_B")),
+        ("first_ and not (viewservice::test_first_primary or pbservice::B5)", ["first_backup"]),
         ("(first_primary or first_backup) and not lab2", ["first_backup", "first_primary"]),
     ],
 )
@@ -77,6 +92,8 @@ def test_the_full_name_of_a_test_selects_only_that_test():
     [
         ("test_basic", None, "Choose one of kvpaxos::test_basic, shardmaster::test_basic"),
         ("viewservice::test_frist_backup", None, "Did you mean 'viewservice::test_first_backup'"),
+        ("mine/test_viewservice.py::test_first_backup", None, "there is no file mine/test_viewservice.py"),
+        ("lab1", "not lab1::Z9", "'lab1::Z9' names no test"),
         *(("lab1", each, "no title of a test, and no expression") for each in ("a and", "a (b)", "()", "(a", "a z")),
     ],
 )
@@ -92,7 +109,7 @@ def test_a_file_with_the_name_of_a_suite_is_ignored(tmp_path, monkeypatch):
     assert {item.suite.name for item in select(COURSE, ["viewservice"])} == {"viewservice"}
 
 
-@pytest.mark.parametrize(("target", "name"), [("raft::A", "raft::A"), ("lab1::B5", "pbservice"), ("raft", "raft")])
+@pytest.mark.parametrize(("target", "name"), [("raft::A", "raft::A"), ("lab1::B5", "lab1::B5"), ("raft", "raft")])
 def test_a_part_of_a_lab_does_not_get_the_column_of_the_lab(target, name):
     assert scale.name(COURSE, JournalHeader(None, catalogue(COURSE, [target]), 0, Selection((target,)))) == name
 

@@ -74,3 +74,10 @@ def test_a_skeleton_that_does_not_exist_is_refused(tmp_path, lab, complaint):
 def test_the_tutorial_is_in_python_also_beside_go(tmp_path):
     new(COURSE, "lab1", tmp_path, "go")
     assert languages(new(COURSE, "counter", tmp_path)) == {".py"}
+
+
+def test_a_skeleton_stays_in_the_language_of_the_students_code_on_which_it_builds(tmp_path):
+    new(COURSE, "lab3", tmp_path, "go")
+    (tmp_path / "paxos/paxos.go").write_text("package paxos // mine")
+    new(COURSE, "transactions", tmp_path)
+    assert (tmp_path / "shardkv/server.go").is_file()

@@ -101,12 +101,14 @@ def kept(opened: JournalHeader, out: Path) -> str:
 
 
 def name(course: Course, header: JournalHeader) -> str:
-    """Return the names of the graded labs or checkpoints, or else of the graded suites.
+    """Return the names of the graded labs, checkpoints, parts or rules, or else of the graded suites.
 
     The name chooses the column of the class list. So a part of a lab must never have the name of the lab.
     """
     selection, tests = header.selection or Selection(()), header.catalogue
-    if any(target in course.settings.checkpoints for target in selection.labs):
+    single = {word.lower() for test in tests for word in (test.title, test.test.rpartition("::")[2])}
+    is_part = any(target.partition("::")[2].lower() not in ("", *single) for target in selection.labs)
+    if is_part or any(target in course.settings.checkpoints for target in selection.labs):
         return " ".join(selection.labs)
     suites = {test.suite for test in tests}
     parts = {test.lab for test in tests if not suites.issuperset(suite.name for suite in course.find_suites(test.lab))}
