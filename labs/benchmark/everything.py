@@ -40,7 +40,7 @@ def _run(name: str, options: Sequence[str]) -> int:
 @click.option("--json", "json_file", type=click.Path(dir_okay=False, writable=True, path_type=Path), metavar="FILE")
 @click.option("--html", "html_file", type=click.Path(dir_okay=False, writable=True, path_type=Path), metavar="FILE")
 def _everything(rounds: int | None, peers: bool, json_file: Path | None, html_file: Path | None) -> int:
-    """Run all measurements, one after the other. With --peers this takes about half an hour."""
+    """Run all measurements, one after the other. With --peers this takes about 20 minutes."""
     common = [*(["--rounds", str(rounds)] if rounds else []), *(["--peers"] if peers else [])]
     reports: list[dict[str, Any]] = []
     statuses: list[int] = []

@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -11,18 +10,16 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from labs import starter
 from labs.benchmark.figures import Figure, Options, command
 from labs.course import mistakes, read_course
 from labs.support import paths
-from labs.support.files import copy_all
 
 PROCESS_SECONDS: Final = 100.0
 """The target: on two cores, all suites together take at most this many seconds in real processes."""
 SIM_SECONDS: Final = 15.0
 UNFINISHED: Final = ("a proposer tries once", "a decision is not told")
 """Mistakes of lab 2 that leave out a part of a solution, so that tests wait until their time is up."""
-TEXTBOOK: Final = ("examples/lab2-textbook/lab2_kvpaxos", "tests/solutions/lab3_pulled_shards/lab3_shardkv")
+TEXTBOOK: Final = "examples/lab2-textbook"
 TEXTBOOK_RUNS: Final = {
     "one seed": ["--world", "sim", "--seeds", "1"],
     "simulated by default": ["--world", "sim"],
@@ -82,23 +79,14 @@ def _unfinished(options: Options) -> Iterator[Figure]:
 
 
 def _textbook(options: Options) -> Iterator[Figure]:
-    """Measure a lab 3 of another design on a textbook Paxos, as students have it. Only a checkout has this code."""
-    parts = [paths.root() / each for each in TEXTBOOK]
-    if not all(part.is_dir() for part in parts):
-        return
-    what = ["shardkv", "-k", "test_basic_join_leave"] if options.small else ["lab3"]
-    with tempfile.TemporaryDirectory(prefix="lab-textbook-") as folder:
-        given = starter.given(read_course("").known["lab3"])
-        copy_all({parts[1].name / name: file for name, file in given.items()}, Path(folder))
-        for part in parts:
-            shutil.copytree(part, Path(folder, part.name), dirs_exist_ok=True)
-        for name, words in TEXTBOOK_RUNS.items():
-            options.say(f"lab 3 on a textbook Paxos: {name}")
-            seconds, failed = zip(
-                *(_run([*what, *words, "--submission", folder]) for _ in range(options.rounds)), strict=True
-            )
-            yield Figure(f"lab 3 on a textbook Paxos, {name}", "s", seconds)
-            yield Figure("  of its tests failed", "tests", failed, at_most=0)
+    """Measure a lab 2 with a textbook Paxos, as students have it. Only a checkout has this code."""
+    folder = paths.root() / TEXTBOOK
+    what = ["kvpaxos::test_basic" if options.small else "lab2", "--submission", str(folder)]
+    for name, words in TEXTBOOK_RUNS.items() if folder.is_dir() else ():
+        options.say(f"lab 2 with a textbook Paxos: {name}")
+        seconds, failed = zip(*(_run([*what, *words]) for _ in range(options.rounds)), strict=True)
+        yield Figure(f"lab 2 with a textbook Paxos, {name}", "s", seconds)
+        yield Figure(f"  of its tests failed, {name}", "tests", failed, at_most=0)
 
 
 def _run(words: list[str]) -> tuple[float, int]:

@@ -37,6 +37,7 @@ def test_each_benchmark_writes_figures_and_a_page(name: str, tmp_path: Path) -> 
     assert any(figure["target"] for figure in figures.values())
     if name == "suites":
         assert [each["least"] > 0 for what, each in figures.items() if "failed because" in what] == [True, True]
+        assert not [what for what, each in figures.items() if "tests failed" in what and each["most"]]
     text = (tmp_path / "a.html").read_text()
     assert text == page(report)
     assert "://" not in text
