@@ -1,5 +1,6 @@
 """The start of the `lab` command, and of `python -m labs`. Ctrl-C at any moment ends it without a traceback."""
 
+import gc
 import os
 import signal
 import sys
@@ -27,6 +28,7 @@ def main() -> None:
             cli.main()
         finally:
             signal.signal(signal.SIGINT, at_once)
+            gc.freeze()  # otherwise Python spends a tenth of a second on garbage at its exit
     except SystemExit:
         raise
     except BaseException as error:

@@ -204,7 +204,7 @@ def new_lab_(folder: Path) -> int:
 @click.argument("folder", type=FOLDER, metavar="DIR")
 @click.option("--github", is_flag=True, help="Add a workflow for GitHub Actions that grades each push.")
 @click.option("--gradescope", is_flag=True, help="Make DIR/autograder.zip for Gradescope instead.")
-@click.option("--lab", multiple=True, metavar="TESTS", help="Let these two grade with these tests, such as lab1.")
+@click.option("--lab", multiple=True, metavar="TESTS", help="Let these two grade with these tests.")
 @click.option("--seconds", type=click.FloatRange(min=0, min_open=True), help="Their time limit in seconds.")
 @click.option("--reference", multiple=True, metavar="LAB", help="Include the solution of this lab, for the next one.")
 @click.option("--compiled", is_flag=True, help="Include it without its source code.")
@@ -307,7 +307,7 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
     "--lab",
     multiple=True,
     metavar="TESTS",
-    help="Grade with these tests, such as lab1 or lab1::A.  [default: the labs of most submissions]",
+    help="Grade with these tests, named as for `lab test`.  [default: the labs of most submissions]",
 )
 @click.option(
     "--tests",

@@ -252,10 +252,8 @@ def _arguments(options: TestOptions, items: list[GradedItem], workers: _Workers)
         arguments += ["-p", "xdist.plugin"]
         # Each worker begins in another part of the list. So tests that mostly wait run beside tests that compute a lot.
         arguments += [] if options.first else ["--dist", "worksteal"]
-        arguments += [
-            "--max-worker-restart",
-            "1000",
-        ] * options.sandbox  # servers can crash a worker
+        if options.sandbox:  # servers can crash a worker, and that must not end the run
+            arguments += ["--max-worker-restart", "1000"]
     if options.junit is not None:
         arguments += ["--junit-xml", str(options.junit)]
     if options.record is not None:

@@ -212,6 +212,7 @@ def small(mine: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     raise AssertionError("none of the seeds fails")
 
 
+@pytest.mark.slow
 def test_an_interruption_saves_the_smallest_run_so_far(
     mine: Path, small: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

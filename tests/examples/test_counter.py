@@ -46,6 +46,7 @@ def solve(mine: Path) -> None:
 
 
 @pytest.mark.parametrize("world", ["process", "sim"])
+@pytest.mark.sampled
 def test_the_solution_gets_all_points(lab: Lab, world: str) -> None:
     found = lab("counter", "--world", world, *(["--seeds", "10", "-n0"] if world == "sim" else ["-n2"]))
     assert (found.points, found.max_points) == (100, 100), found

@@ -200,6 +200,7 @@ def test_a_worker_gets_exactly_the_files_that_the_grader_has(tmp_path: Path) -> 
     assert unpacking.digest(tmp_path / "there") == unpacking.digest(files)
 
 
+@pytest.mark.slow
 def test_a_missing_cluster_is_an_error(tmp_path: Path) -> None:
     right(tmp_path / "alice")
     with socket.socket() as nobody:

@@ -197,6 +197,7 @@ def test_only_a_changed_submission_is_graded_again(tmp_path: Path) -> None:
     assert "bob: there are no files to grade any more. The earlier ones got 0 points" in done.stdout
 
 
+@pytest.mark.slow
 def test_late_work_that_is_named_by_another_column_of_the_roster_changes_no_other_grade(tmp_path: Path) -> None:
     (tmp_path / "class.csv").write_text("id,login\n101,alice\n104,eve\n")
     options = ("--roster", tmp_path / "class.csv", "--out", tmp_path / "out", "--lab", "viewservice")
@@ -220,6 +221,7 @@ def test_a_loose_file_among_the_submissions_is_not_run_with_the_hidden_tests(tmp
     assert not (tmp_path / "ran").exists()
 
 
+@pytest.mark.slow
 def test_late_work_in_a_folder_of_its_own_changes_no_other_grade_unnoticed(tmp_path: Path) -> None:
     (tmp_path / "class.csv").write_text("id\nalice\nbob\ncarol\n")
     options = ("--roster", tmp_path / "class.csv", "--out", tmp_path / "out", "--lab", "viewservice")

@@ -73,6 +73,7 @@ def odd(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
+@pytest.mark.slow
 def test_a_refused_archive_leaves_no_files(odd: Path) -> None:
     assert not list((odd / "out" / "submissions").glob(".*"))
 

@@ -77,6 +77,7 @@ def test_a_folder_of_a_release_can_be_regraded(release, tmp_path):
     assert (new["before"], new["points"]) == (old["points"], new["max_points"])
 
 
+@pytest.mark.slow
 def test_a_test_that_no_longer_exists_keeps_its_result(graded, tmp_path):
     file = graded / "journal.jsonl"
     file.write_text(file.read_text().replace("::test_first_primary", "::test_removed"))
@@ -204,6 +205,7 @@ def test_a_correction_by_hand_stays_and_is_shown(graded: Path) -> None:
     assert results(graded)["alice"]["corrections"] == []
 
 
+@pytest.mark.slow
 def test_a_correction_replaces_an_earlier_one_with_the_same_reason(graded: Path) -> None:
     words = ("regrade", graded, "--student", "bob", "--reason", "bonus", "--add")
     said = lab(*words, "3").stdout

@@ -258,7 +258,7 @@ def test_pip_finds_every_package_of_a_repository(repository: Path) -> None:
 @pytest.mark.parametrize(
     ("target", "world"), [*((lab, "sim") for lab in PACKAGES), ("viewservice", "process"), ("shardmaster", "process")]
 )
-@pytest.mark.sampled
+@pytest.mark.slow
 def test_with_an_unchanged_handout_every_test_says_what_is_still_to_be_written(
     repository: Path, target: str, world: str, tmp_path: Path
 ) -> None:

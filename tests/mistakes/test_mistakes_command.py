@@ -237,6 +237,7 @@ def test_in_the_sandbox_every_run_must_notice_a_mistake(world: str, is_sure: boo
     assert matrix([subject], {}, False).is_good == is_sure
 
 
+@pytest.mark.slow
 def test_add_combines_the_results_with_earlier_ones(tmp_path: Path) -> None:
     there = tables(tmp_path, "GOOD", "OTHER", "HARMLESS")
     earlier, markdown = tmp_path / "earlier.json", tmp_path / "page.md"

@@ -63,6 +63,7 @@ def test_the_search_ends_with_the_first_failure_and_explains_it(rare: Path, tmp_
     assert re.search(r"^replay .*::test_rare --world sim --seed 25$", done.stdout, re.MULTILINE)
 
 
+@pytest.mark.slow
 def test_the_next_search_goes_on_behind_the_seeds_of_the_last_one(rare: Path, tmp_path: Path) -> None:
     done = commands.lab("test", rare, "--world", "sim", "--seed", "26", "--for", "5s", folder=tmp_path, status=0)
     (newest, following) = re.findall(r"2 tests passed, with seeds 26 to (\d+)\. .* add --seed (\d+)\.$", done.stdout)[0]

@@ -41,6 +41,7 @@ def test_a_correct_solution_passes_the_first_episodes_in_both_worlds(counter_swe
 
 
 @pytest.mark.parametrize("more", [("--seeds", 2), ("--for", "3s")])
+@pytest.mark.sampled
 def test_more_seeds_play_the_rest(counter_sweep, more):
     assert "The sweeps tried all their 10 episodes." in lab("test", counter_sweep, "--world", "sim", *more).stdout
 

@@ -141,6 +141,7 @@ def test_nothing_is_graded_if_results_cannot_be_protected(place: str, new_folder
     assert not (came.out / "results.json").exists()
 
 
+@pytest.mark.slow
 def test_no_server_starts_without_a_layer_that_worked_before(new_folder: Callable[[], Path]) -> None:
     """Another submission could use up what a layer needs. Here, a layer is said to have worked, and now it fails."""
     folder = new_folder()
@@ -201,6 +202,7 @@ def test_a_late_submission_cannot_read_those_that_are_graded_already(new_folder:
     assert "PermissionError" in came.grade("late")["tests"][0]["message"], came.said
 
 
+@pytest.mark.slow
 def test_all_of_a_repository_is_closed_if_the_submission_is_a_part_of_it(new_folder: Callable[[], Path]) -> None:
     folder = new_folder()
     folder.chmod(0o755)
@@ -253,6 +255,7 @@ def test_a_server_cannot_hide_its_files_by_running_an_unreadable_program(new_fol
 
 
 @pytest.mark.parametrize("place", [BAREST, "docker"])
+@pytest.mark.sampled
 def test_a_lab_in_any_folder_is_graded_and_the_files_of_staff_stay_closed(place, new_folder):
     folder = new_folder()
     folder.chmod(0o777)  # if staff unpack an archive as root, it keeps the permissions that a student has chosen

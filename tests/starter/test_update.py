@@ -107,6 +107,7 @@ def test_new_code_is_never_mixed_with_the_students_code(repository: Path, correc
 
 
 @pytest.mark.parametrize("begun", [False, True])
+@pytest.mark.sampled
 def test_an_official_lab_2_does_not_replace_the_students_lab_2(repository: Path, tmp_path: Path, begun: bool) -> None:
     own = repository / "mine/lab2_kvpaxos"
     if begun:
@@ -120,6 +121,7 @@ def test_an_official_lab_2_does_not_replace_the_students_lab_2(repository: Path,
 
 
 @pytest.mark.parametrize("form", ["folder", "zip"])
+@pytest.mark.sampled
 def test_a_whole_repository_is_graded_by_the_students_own_code(repository: Path, tmp_path: Path, form: str) -> None:
     """The repository can also contain an official solution, and the files from before the last update."""
     handout(inherited_course(), tmp_path / "later", ["lab2"])
@@ -142,6 +144,7 @@ def test_an_invalid_handout_changes_nothing(repository: Path, tmp_path: Path) ->
     assert contents(repository) == before
 
 
+@pytest.mark.slow
 def test_lab_handout_also_updates_an_existing_handout(first: Path, tmp_path: Path) -> None:
     folder = tmp_path / "course"
     (folder / ".git").mkdir(parents=True)
