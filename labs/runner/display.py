@@ -7,7 +7,7 @@ import re
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Generator
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -41,7 +41,7 @@ from labs.scoring.results import (
 )
 from labs.support import jsonlines
 from labs.support.paths import command, runs_folder, short
-from labs.support.usage import discard
+from labs.support.usage import BadUsage, discard
 from labs.traces import events, story
 
 Simplify = Callable[[str, Failure, Callable[[str], object]], Failure | None]
@@ -112,6 +112,14 @@ class Reporter:
 
     # --- hooks of pytest ---------------------------------------------------------------------------------------------
 
+    @pytest.hookimpl(wrapper=True)
+    def pytest_cmdline_main(self) -> Generator[None, object, object]:
+        """Raise `BadUsage` if the plugin refuses the run, for example because the sandbox does not work here."""
+        try:
+            return (yield)
+        except pytest.UsageError as error:
+            raise BadUsage(str(error)) from None
+
     @pytest.hookimpl(trylast=True)
     def pytest_configure(self, config: pytest.Config) -> None:
         """Replace pytest's own reporter."""
@@ -127,11 +135,12 @@ class Reporter:
             self._live.start()
 
     @pytest.hookimpl(tryfirst=True)
-    def pytest_unconfigure(self) -> None:
-        """Show the results."""
+    def pytest_unconfigure(self, config: pytest.Config) -> None:
+        """Show the results, unless the run was refused."""
         if self._live is not None:
             self._live.stop()
-        self._show_results()
+        if RUN in config.stash:
+            self._show_results()
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         """Remember that the user stopped the run. With `-x`, it also stops after a failure."""

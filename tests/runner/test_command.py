@@ -69,6 +69,12 @@ def test_options_can_be_turned_back_into_arguments(words: str) -> None:
 # --- which tests -----------------------------------------------------------------------------------------------------
 
 
+def test_a_run_that_the_sandbox_refuses_is_bad_usage_and_has_no_results(tmp_path: Path) -> None:
+    words = "test", "test_first_primary", "--sandbox", "--limits", "foo=1"
+    assert "'foo=1' is not a limit" in refused(*words, folder=tmp_path)
+    assert not list(tmp_path.iterdir())
+
+
 def test_a_folder_given_as_a_suite_leads_to_a_hint_about_submission(lab: Lab, broken: Path) -> None:
     done = lab("test", broken, status=2)
     assert f"test lab1 --submission {broken}" in done.stderr
