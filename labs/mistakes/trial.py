@@ -53,7 +53,7 @@ class Trial:
         self._runner = Runner(
             run, options, launcher=ConfinedLauncher(options.course, run, sandbox) if sandbox else None
         )
-        self.worker = SimWorker()
+        self._worker = SimWorker()
 
     def run(self, item: GradedItem, seeds: Sequence[int], **job: Any) -> Iterator[TrialRun]:
         """Run a test with each seed. `job` has fields of `SimJob`. Raises `NoVerdict`."""
@@ -66,7 +66,7 @@ class Trial:
             began = time.monotonic()
 
     def _simulate(self, item: GradedItem, seeds: Sequence[int], job: Any) -> Iterator[tuple[TrialRun, Cause]]:
-        for outcome in self.worker.run(item.job(self._options, seeds, failed_twice=False, **job)):
+        for outcome in self._worker.run(item.job(self._options, seeds, failed_twice=False, **job)):
             yield TrialRun(outcome.seed, outcome.status, outcome.message, 0.0, outcome.digest), cause_of(outcome)
 
     def _in_processes(self, item: GradedItem, seeds: Sequence[int]) -> Iterator[tuple[TrialRun, Cause]]:
@@ -77,7 +77,7 @@ class Trial:
 
     def close(self) -> None:
         """Stop all processes."""
-        self.worker.stop()
+        self._worker.stop()
         self._runner.close()
 
 

@@ -15,6 +15,7 @@ import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, wait
+from functools import cache
 from itertools import islice, repeat
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -65,6 +66,7 @@ def select(targets: Sequence[str]) -> list[Mutant]:
     return [mutant for name in chosen for mutant in mutants(name, names[name].read_bytes())]
 
 
+@cache
 def lab_items(package: str) -> list[GradedItem]:
     """Return the graded tests of a lab, and of those of labs 1 to 3 that build on it."""
     course = inherited_course()
