@@ -4,6 +4,7 @@ Labs import only `testing` and `layout`. These are the packages. Each one import
 
 * `support`: Helpers for all other packages: paths, files, exit statuses, text, HTML.
 * `course`: The course and its labs, as `course.toml` and the manifests describe them, and the labs of a submission.
+* `building`: Builds a submission in a compiled language, and explains a build that fails.
 * `traces`: What happened in a run: events, the clients' history, and exports for other tools.
 * `linearizability`: Checks whether a history is linearizable. If not, it finds the answers that prove this.
 * `cluster`: What a graded test uses: servers, links, faults and clerks, the same in both worlds.

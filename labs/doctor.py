@@ -121,7 +121,7 @@ def _go() -> list[Finding]:
     """Check the compiler, if the student's code is in Go."""
     if (mine := own_code()) is None or not go.is_root(mine):
         return []
-    missing = go.missing_compiler()
+    missing = go.missing_compiler(mine)
     return [Finding("Go", _version("go", "version") or "not installed", not missing, missing and f"install {missing}")]
 
 

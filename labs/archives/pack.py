@@ -10,12 +10,13 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from labs.archives import unpacking
+from labs.archives import rehearsal, unpacking
 from labs.archives.apart import SubmissionRefused, apart
+from labs.building import BuildFailed, built, diagnosis, sources
 from labs.course import Course, go
-from labs.course.submission import check_offered, commands, packages
-from labs.processes.building import BuildFailed, built, source_names
+from labs.course.submission import LEFT_OUT, SubmissionCommand, check_offered, commands, packages
 from labs.support.paths import short
+from labs.support.text import readable
 from labs.support.usage import FAILED, PASSED, BadUsage
 
 
@@ -29,49 +30,57 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
         raise BadUsage(f"the name of the archive must end in .zip, and {out} does not")
     check_offered(course, submission, suite.package, "process")
     names = {
-        path.name
-        for path in submission.iterdir()
-        if not unpacking.LEFT_OUT.search(path.name) and path.resolve() != out.resolve()
+        path.name for path in submission.iterdir() if not LEFT_OUT.search(path.name) and path.resolve() != out.resolve()
     }
-    parts, warnings = _parts(course, submission, suite.package, names)
+    command = commands(course, submission).get(suite.package)
+    parts, warnings = _parts(command, suite.package, names) if command else _needed(course, submission, suite.package)
+    has_own_build = bool(command and command.build and not command.kit)
     with TemporaryDirectory() as scratch:
         archive = Path(scratch, out.name)
-        files = (item for item in _files(submission, parts) if (submission / item.name).resolve() != out.resolve())
+        found = (
+            (item for item in unpacking.entries(submission) if item.name in parts)
+            if has_own_build
+            else _files(submission, parts)
+        )
+        files = (item for item in found if (submission / item.name).resolve() != out.resolve())
         warnings += _write(files, archive)
         try:
             warnings += _check(course, archive, suite.package)
         except (SubmissionRefused, BadUsage) as error:
             raise BadUsage(" ".join([*warnings, f"Nothing was packed. The grader would say: {error}"])) from None
+        if command and not command.kit and not warnings:
+            warnings += rehearsal.in_sandbox(course, suite, archive.with_name("unpacked"))
         out.parent.mkdir(parents=True, exist_ok=True)
         Path(shutil.copyfile(archive, out.with_name(f".{out.name}.new"))).replace(out)
-    print(f"Packed from {submission}: {', '.join(sorted({os.path.dirname(part) or part for part in parts}))}")
+    shown = {part.partition("/")[0] if has_own_build else os.path.dirname(part) or part for part in parts}
+    print(f"Packed from {submission}: {', '.join(sorted(shown))}")
     unused = names - {part.partition("/")[0] for part in parts}
     if go.is_root(submission):  # the grader has its own kit, and the package's folder has only the assignment
         unused -= {"kit", *course.packages}
     if others := sorted(name for name in unused if not name.startswith(".")):
-        print(f"Not packed, because {suite.package} does not import them: {', '.join(others)}")
+        why = "they are build products or links" if has_own_build else f"{suite.package} does not import them"
+        print(f"Not packed, because {why}: {', '.join(others)}")
     for warning in warnings:
         print(f"Warning: {warning}")
+    tested = "Only lab test shows your points." if command and not command.kit else "No tests were run."
     advice = "Check the warnings before you hand it in." if warnings else "Hand in this file."
-    print(f"The grader can read {out} ({out.stat().st_size:,} bytes). No tests were run. {advice}")
+    print(f"The grader can read {out} ({out.stat().st_size:,} bytes). {tested} {advice}")
     return FAILED if warnings else PASSED
 
 
-def _parts(course: Course, submission: Path, package: str, names: set[str]) -> tuple[set[str], list[str]]:
+def _parts(command: SubmissionCommand, package: str, names: set[str]) -> tuple[set[str], list[str]]:
     """Return the files and folders to pack, and warnings. `names` is all that the submission has at its top."""
-    command = commands(course, submission).get(package)
-    if command is None:
-        return _needed(course, submission, package)
     try:
-        built(command, announce=print)
+        program = built(command, announce=print)
+        code, warning = program.folder, "" if command.kit else diagnosis.warning(program)
     except BuildFailed as error:
-        warnings = [f"{package} would get no points, because {error}"]
-    else:
-        warnings = []
+        code, warning = None, f"{package} would get no points, because {error}"
     if command.kit:
-        return {*map(str, go.own_files(command.kit, submission))}, warnings
-    # We cannot know which files a program in another language needs.
-    return ({*map(str, source_names(command))} if command.build else names), warnings
+        names = {*map(str, go.own_files(command.kit, command.folder))}
+    elif command.build:  # otherwise, we cannot know which files a program in another language needs
+        copy = rehearsal.without_products(command, code) if code else sources.read(command)
+        names = {readable(str(name)) for name in (*copy.files, *copy.empty_folders)}
+    return names, [warning] * bool(warning)
 
 
 def _files(submission: Path, parts: Iterable[str]) -> Iterator[unpacking.Item]:
@@ -112,11 +121,14 @@ def _write(files: Iterable[unpacking.Item], archive: Path) -> list[str]:
     warnings = []
     with zipfile.ZipFile(archive, "w") as zipped:
         for item in files:
+            if stat.S_ISDIR(item.mode):
+                zipped.mkdir(item.name)
+                continue
             content = item.open() if stat.S_ISREG(item.mode) else None
             if content is None:
                 warnings.append(f"{item.name} is left out, because it is a link or a device. Replace it by a copy.")
                 continue
-            info = zipfile.ZipInfo(item.name, time.localtime()[:6])
+            info = zipfile.ZipInfo(item.name, time.localtime(min(max(item.time, sources.EPOCH), time.time()))[:6])
             info.external_attr = item.mode << 16
             with content:  # one byte too many is enough for `_check` to refuse the archive
                 zipped.writestr(info, content.read(unpacking.MOST_BYTES + 1), zipfile.ZIP_DEFLATED)

@@ -4,6 +4,7 @@ Submissions are not trusted. Only regular files are written, always inside the t
 safe to print. Links and devices are left out.
 """
 
+import calendar
 import hashlib
 import itertools
 import os
@@ -13,7 +14,7 @@ import tarfile
 import zipfile
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from shutil import rmtree
@@ -22,7 +23,7 @@ from typing import IO, Final, NamedTuple, NoReturn
 from common import platforms
 from labs.archives.apart import SubmissionRefused, is_fault_of_machine
 from labs.course import Course, go
-from labs.course.submission import FILE
+from labs.course.submission import FILE, LEFT_OUT
 from labs.starter.update import HARNESS, LIST
 from labs.support.text import readable, shown_part
 
@@ -40,24 +41,21 @@ MOST_SHOWN: Final = 3
 ENDINGS: Final = (".zip", ".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
 OTHER_ENDINGS: Final = (".rar", ".7z", ".tar.zst")
 """Archives that cannot be unpacked here. They are recognised so that students get a clear message."""
-LEFT_OUT: Final = re.compile(
-    r"(^|/)(\.git|\.hg|\.venv|venv|__pycache__|\.mypy_cache|\.idea|__MACOSX|\.DS_Store|\._[^/]*"
-    r"|\.builds|runs/(latest|\d{8}-\d{6}-\w{4}))(/|$)"
-)
-"""Paths that are not part of a student's work."""
 EVERY_PART: Final = ("",)
 """With this value for `only`, `items` returns the files of all students in the download of a class."""
 _IMPORT: Final = re.compile(r"^[ \t]*(?:from|import) (\w+)", re.MULTILINE)
 
 
 class Item(NamedTuple):
-    """A file in an archive or a folder."""
+    """A file or a folder, in an archive or in another folder."""
 
     name: str
     """The path of the file in the target folder. It cannot lead out of this folder, and is safe to print."""
     mode: int
     """Its type and permissions, as in `os.stat`."""
     open: Callable[[], IO[bytes] | None]
+    time: float = 0.0
+    """When it was last changed. Builds depend on the order of these times."""
 
 
 def is_archive(file: Path) -> bool:
@@ -80,7 +78,7 @@ def take(course: Course, source: Path, target: Path, only: tuple[str, ...] = (),
     """
     with _opened(source, source if only else trusted or source.parent) as opened:
         tree = _Tree(target.with_name(f"{target.name}.tree"))
-        tree.add(items(opened, only))
+        tree.add(entries(opened, only))
     for _ in range(MOST_NESTED):
         archives = [file for file in tree.folder.rglob("*") if is_archive(file)]
         if not archives or _labs_in(course, tree.folder):
@@ -111,7 +109,7 @@ def extract(archive: Path, target: Path) -> None:
 
     Backslashes stay in the names, so that the files are exactly those that were packed.
     """
-    _Tree(target).add(items(archive, EVERY_PART))
+    _Tree(target).add(entries(archive, EVERY_PART))
 
 
 def digest(folder: Path) -> str:
@@ -151,7 +149,12 @@ def _opened(source: Path, trusted: Path) -> Iterator[Path]:
 
 
 def items(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
-    """Return the files in a folder or an archive. If `only` is not empty, return only files in these parts.
+    """Like `entries`, but without folders."""
+    return (item for item in entries(source, only) if not stat.S_ISDIR(item.mode))
+
+
+def entries(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
+    """Return the files and folders in a folder or an archive. If `only` is not empty, return only those in these parts.
 
     Some programs on Windows write backslashes for slashes into an archive. The download of a class is not read in
     this way, because a student with a backslash in the name could then put files into the part of another student.
@@ -207,11 +210,10 @@ def _in_folder(path: str, only: tuple[str, ...], above: str = "", parent: int | 
             name = above + readable(entry)
             if not _is_wanted(name, only):
                 continue
-            mode = os.lstat(entry, dir_fd=folder).st_mode
-            if stat.S_ISDIR(mode) and not _is_too_long(name):
+            status = os.lstat(entry, dir_fd=folder)
+            if stat.S_ISDIR(status.st_mode) and not _is_too_long(name):
                 yield from _in_folder(entry, only, f"{name}/", folder)
-            else:
-                yield Item(name, mode, partial(_read, entry, folder))
+            yield Item(name, status.st_mode, partial(_read, entry, folder), status.st_mtime)
     finally:
         os.close(folder)
 
@@ -237,12 +239,11 @@ def _in_tar(file: Path, separator: str) -> Iterator[Item]:
         for member in archive:
             if member.isfile():
                 files.add(member.name)
-            if not member.isdir():
-                # A hard link to a file counts as a file. One to a symbolic link could lead to another student's work.
-                is_file = member.isfile() or (member.islnk() and member.linkname in files)
-                kind = stat.S_IFREG if is_file else stat.S_IFLNK
-                name = _safe_name(member.name.replace(separator, "/"))
-                yield Item(name, kind | member.mode & 0o777, partial(archive.extractfile, member))
+            # A hard link to a file counts as a file. One to a symbolic link could lead to another student's work.
+            is_file = member.isfile() or (member.islnk() and member.linkname in files)
+            kind = stat.S_IFREG if is_file else stat.S_IFDIR if member.isdir() else stat.S_IFLNK
+            name = _safe_name(member.name.replace(separator, "/"))
+            yield Item(name, kind | member.mode & 0o777, partial(archive.extractfile, member), member.mtime)
         while archive.fileobj and archive.fileobj.read(2**20):  # the checksum is only checked at the end
             pass
 
@@ -293,9 +294,11 @@ def _in_zip(file: Path, separator: str, only: tuple[str, ...]) -> Iterator[Item]
             if info.flag_bits & 1:
                 raise SubmissionRefused("the archive needs a password: hand in one without")
             name = _name_of(info).replace(separator, "/")
-            if not name.endswith("/"):
-                mode = info.external_attr >> 16 or 0o755  # archives made on Windows have no mode
-                yield Item(_safe_name(name), mode, partial(archive.open, info))
+            mode = info.external_attr >> 16 or 0o755  # archives made on Windows have no mode
+            time = calendar.timegm(info.date_time) if 1 <= info.date_time[1] <= 12 else 0
+            yield Item(
+                _safe_name(name), stat.S_IFDIR if name.endswith("/") else mode, partial(archive.open, info), time
+            )
 
 
 def _name_of(info: zipfile.ZipInfo) -> str:
@@ -319,7 +322,8 @@ class _Tree:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self._left_out: list[str] = []
-        self._files = 0
+        self._folders: list[str] = []
+        self._files = self._empty = 0
         self._bytes = 0
         discard(folder)
         folder.mkdir(parents=True)
@@ -339,6 +343,17 @@ class _Tree:
                 reason = error.strerror or str(error)
             if reason:
                 self.leave_out(name, reason)
+        self._add_empty_folders()
+
+    def _add_empty_folders(self) -> None:
+        """A build may need them. They come last, so that they never take the place or the room of a file."""
+        while self._folders:
+            path = self.folder / self._folders.pop()
+            with suppress(OSError):
+                missing = sum(not folder.exists() for folder in (path, *path.parents))
+                if self._empty + missing <= MOST_FILES:
+                    path.mkdir(parents=True)
+                    self._empty += missing
 
     def leave_out(self, name: str, reason: str, first: bool = False) -> None:
         """Note that a file is not used. Only the first few notes are shown."""
@@ -350,6 +365,9 @@ class _Tree:
             return "its name is too long"
         if name.startswith("/") or ".." in name.split("/"):  # `_safe_name` prevents this, but a mistake would be fatal
             return "its name leads out of the submission"
+        if stat.S_ISDIR(item.mode):
+            self._folders += [name] * (len(self._folders) < MOST_FILES)
+            return None
         content = item.open() if stat.S_IFMT(item.mode) in (0, stat.S_IFREG) else None
         if content is None:
             return "a link or a device"
@@ -365,13 +383,15 @@ class _Tree:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(data)
         path.chmod(0o755 if item.mode & stat.S_IXUSR else 0o644)
+        with suppress(OverflowError, ValueError):
+            os.utime(path, (item.time, item.time))
         return None
 
     def unpack(self, archive: Path) -> None:
         """Replace an archive by a folder with the same name and the archive's files."""
         packed = archive.rename(self.folder.with_suffix(".packed"))
         self._bytes -= packed.stat().st_size
-        self.add(items(packed), f"{archive.relative_to(self.folder)}/")
+        self.add(entries(packed), f"{archive.relative_to(self.folder)}/")
         packed.unlink()
 
     def remark(self) -> str:
@@ -391,7 +411,7 @@ def _labs_in(course: Course, tree: Path) -> list[tuple[Path, str]]:
     roles = [file for file in tree.rglob("roles.py") if file.is_file()]
     found = {file.parent: name for file in roles if (name := _own_package(course, file))}
     found |= {file.parents[1]: "" for file in roles if file.parent.name in course.packages}
-    found |= {file.parent: "" for file in tree.rglob(FILE)}
+    found |= {file.parent: "" for file in tree.rglob(FILE) if file.is_file()}
     above = {folder for file in tree.rglob("*.go") for folder in file.parents if folder.is_relative_to(tree)}
     found |= {folder: "" for folder in above if go.is_root(folder)}
     found = {folder: name for folder, name in found.items() if not (folder / LIST).is_file()}  # official solutions

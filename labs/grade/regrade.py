@@ -194,7 +194,7 @@ def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions, o
 def _load_error(old: Grade, new: Results) -> str:
     """Return why a submission, or one of its labs, no longer loads. Return "" if it loads, or never earned a point."""
     passed = {test.suite for test in old.tests if test.status == "passed"}
-    if passed and new.outcome == "refused":
+    if passed and new.outcome in ("refused", "not built"):
         return new.note
     failed = (test for test in new.tests if test.cause == "not loaded" and test.suite in passed)
     return next(("\n".join([test.message, *test.logs.values()]) for test in failed), "")

@@ -30,8 +30,10 @@ GITHUB_SECONDS: Final = 3000.0
 SETUP_GO: Final = """\
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.22" # as on Gradescope
+          go-version: stable # it builds each module in the version that its go.mod names
           cache: false
+      - name: Compile Go's library
+        run: ./lab --version && .venv/bin/python -m labs.sandbox.toolchains
 """
 ZIP: Final = "autograder.zip"
 

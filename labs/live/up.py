@@ -12,6 +12,7 @@ from string import Template
 from typing import TYPE_CHECKING, Final
 
 from common.main import new_event_loop
+from labs.building import built
 from labs.course import Course
 from labs.course.submission import check_offered, commands, module_path
 from labs.live import key_value, network_commands, scripts, server_commands
@@ -24,7 +25,6 @@ from labs.live.scripts import ScriptFailed
 from labs.live.session_commands import experiments, help_, until_answered, wait
 from labs.live.terminal import ask
 from labs.processes import leftovers
-from labs.processes.building import built
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import Keepers
 from labs.prompt.loop import show

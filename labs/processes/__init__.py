@@ -2,7 +2,6 @@
 
 * `launcher`: The interface through which the runner starts servers, plain or confined.
 * `process_cluster`: The cluster of a graded test, made of processes.
-* `building`: Builds a submission in a compiled language.
 * `forkserver`: The keeper: a process that starts the servers of one lab, and kills them.
 * `servers`: The harness's connection to the keeper: starts and kills servers.
 * `taps`: A tap sits on one link. It counts, delays, loses, duplicates, reorders or holds the messages.

@@ -4,13 +4,10 @@ For example, a symbolic link can lead to the harness's own files, opening a pipe
 endless.
 """
 
-import contextlib
 import errno
 import os
 import secrets
-import shutil
 import stat
-import subprocess
 from pathlib import Path
 from typing import Final
 
@@ -66,15 +63,6 @@ def remove(path: Path) -> None:
         path.unlink(missing_ok=True)
     except OSError as error:
         raise TamperedFile(f"cannot delete {path}, in a folder that a server can change: {error}") from None
-
-
-def remove_tree(folder: Path) -> None:
-    """Delete a folder with all its contents, however deeply they are nested, and even if we may not read them."""
-    with contextlib.suppress(RecursionError):
-        shutil.rmtree(folder, ignore_errors=True)
-    if folder.exists():
-        for command in (["chmod", "-R", "u+rwX"], ["rm", "-rf"]):
-            subprocess.run([*command, "--", str(folder)], stderr=subprocess.DEVNULL, check=False)
 
 
 def find(folder: Path, pattern: str) -> list[Path]:

@@ -47,7 +47,7 @@ from labs.course import inherited_course
 from labs.course.submission import WITHHELD
 from labs.course.tracebacks import own_traceback
 from labs.processes import system
-from labs.processes.files import remove_tree
+from labs.support.files import remove_tree
 from labs.support.paths import packages_folder
 from labs.traces.shapes import Shape, shapes_of_solution
 

@@ -1,12 +1,12 @@
 """The interface through which the runner starts servers. `labs.sandbox` has the other implementation."""
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
+from labs.building import Announce, built
 from labs.course import Course
 from labs.course.submission import SubmissionCommand, lent_labs
-from labs.processes.building import execute_plainly
 from labs.processes.busyness import Watch
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import Keepers, ServerStarter
@@ -50,9 +50,15 @@ class Launcher:
     def recover(self) -> None:
         """Before a test is repeated, wait for resources that another submission may still hold."""
 
-    def execute_build(self, words: Sequence[str], folder: Path, environment: Mapping[str, str]) -> tuple[int, str]:
-        """Run the build of a submission, as `building.Execute` describes."""
-        return execute_plainly(words, folder, environment)
+    def build(
+        self, command: SubmissionCommand, builds: Path | None = None, race: bool = False, announce: Announce = str
+    ) -> SubmissionCommand:
+        """Build a submission, as `labs.building.built` describes."""
+        return built(command, builds, race, announce)
+
+    def close(self) -> None:
+        """Stop all processes that were started."""
+        self.keepers.close()
 
     def original_paths(self, text: str) -> str:
         """If servers run copies of the user's files, replace the paths of these copies in `text`."""

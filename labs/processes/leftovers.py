@@ -11,7 +11,8 @@ from typing import Final
 import psutil
 
 from labs.processes import system
-from labs.processes.files import find, remove_tree
+from labs.processes.files import find
+from labs.support.files import remove_tree
 from labs.support.text import counted
 
 KEEPERS: Final = frozenset({"labs.processes.forkserver", "labs.sandbox.confined_forkserver"})

@@ -33,6 +33,7 @@ from labs.processes.harness_client import ELEMENT, MAX_REPLIES, HarnessClient, c
 from labs.processes.measuring import Processors, memory_of
 from labs.processes.servers import PackageNotImported, ServerProcess, ServerStarter
 from labs.processes.taps import Tap
+from labs.support.files import remove_tree
 from labs.traces import saved_calls
 from labs.traces.recorder import Recorder
 from labs.traces.shapes import loaded_shapes
@@ -195,7 +196,7 @@ class ProcessCluster(Cluster):
                     await server.disk.close()
                 server.disconnect()
             await asyncio.sleep(0)  # closed connections disappear in the next iteration of the event loop
-            files.remove_tree(self.net)
+            remove_tree(self.net)
             if self._is_temporary:
                 shutil.rmtree(self._root, ignore_errors=True)
         for task in caring:
@@ -260,7 +261,7 @@ class ProcessCluster(Cluster):
     def _empty_folder(self, name: str, deaths: int) -> None:
         """Delete all files of a dead server, except the number of its lives. Its data survives only on a disk."""
         folder = self.net / name
-        files.remove_tree(folder)
+        remove_tree(folder)
         folder.mkdir(0o700)  # until the keeper gives it to the server, servers of others must not get in
         (folder / links.LIVES).write_text(f"{deaths}\n")
         (folder / links.LIVES).chmod(0o666)  # the server may run as another user

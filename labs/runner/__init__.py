@@ -4,6 +4,7 @@
 * `discovery`: Decides what a graded test is, and checks the files of tests before anything runs.
 * `names`: The names of tests. `course_tests` applies those in `course.toml`, and `selection` those of a command.
 * `suites_run`: Starts pytest on the selected tests, and writes the results.
+* `programs`: The built servers of a submission. `build_ahead` builds them before the first test.
 * `variants`: The runs of a test in each world. `order` lets the long ones begin first.
 * `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
 * `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.

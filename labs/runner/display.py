@@ -101,6 +101,8 @@ class Reporter:
         """The result of each finished pytest item, by its id."""
         self.problems: list[str] = []
         """Errors outside of the tests, as text."""
+        self.unbuilt: set[str] = set()
+        """The suites whose build has failed. The user has seen that, so their tests are not shown."""
         self.interrupted = False
         """Whether the user stopped the run early."""
         self._left = ""
@@ -139,7 +141,7 @@ class Reporter:
         """Show the results, unless the run was refused."""
         if self._live is not None:
             self._live.stop()
-        if RUN in config.stash:
+        if RUN in config.stash and any(each.suite not in self.unbuilt for each in self._expected.values()):
             self._show_results()
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
@@ -184,6 +186,8 @@ class Reporter:
         self._finished += 1
         if nodeid in self._attempts:
             jsonlines.append(self.folder / ATTEMPTS, self._attempts[nodeid])
+            if self._attempts[nodeid].suite in self.unbuilt:
+                return
             written = output.read(self.folder / folder_name(nodeid))
             if self._live is None or written:
                 self._line(self._attempts[nodeid])
@@ -286,6 +290,7 @@ class Reporter:
         for remark in remarks(self.attempts()):
             self.console.print(Text(f"* {remark}", "yellow"), soft_wrap=True)
         failed = [attempt for attempts in tests if (attempt := _failed(attempts)) is not None]
+        failed = [attempt for attempt in failed if attempt.suite not in self.unbuilt]
         shown = self._failures(failed) if failed else None
         for problem in self.problems:
             self.console.print(

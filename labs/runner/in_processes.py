@@ -9,8 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from common.main import STAMP_OUTPUT
-from labs.course.submission import SubmissionCommand, commands, module_path
-from labs.processes.building import BuildFailed, NotBuilt, built
+from labs.course.submission import module_path
 from labs.processes.busyness import wait_for_ports
 from labs.processes.interruption import run
 from labs.processes.launcher import Launcher
@@ -19,6 +18,7 @@ from labs.runner.failures import header_of, verdict_of
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.options import TestOptions
 from labs.runner.process_run import ProcessRun
+from labs.runner.programs import Programs
 from labs.runner.progress import noting
 from labs.scoring.confidence import MOST_RUNS, RunCounts, decide
 from labs.scoring.results import REMARK, Failure, Status
@@ -55,9 +55,7 @@ class ProcessRunner:
         """How many more bytes of files this runner may keep."""
         self._turns = turns
         self._launcher = launcher
-        self._programs: dict[str, SubmissionCommand | None] = {}
-        """The command of each lab so far, or None if the lab is in Python."""
-        self._not_built: NotBuilt | None = None
+        self.programs = Programs(launcher, options)
         self._learned: list[str] = []
         """The episodes that the latest run has learned."""
         self._arose = False
@@ -67,23 +65,25 @@ class ProcessRunner:
 
     def close(self) -> None:
         """Stop all processes that were started."""
-        self._launcher.keepers.close()
+        self._launcher.close()
 
     def _turn(self, alone: bool = False) -> AbstractContextManager[None]:
         return nullcontext() if self._turns is None else self._turns.taken(alone)
 
     def run(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
         """Run the test once. With `--until-confident`, repeat it until it is clear whether it passes reliably."""
-        try:
-            self._build(item.suite.package)
-        except (BuildFailed, NotBuilt) as error:
-            failure = Failure(str(error), seed, item.replay(self.options, "process", seed), str(folder))
-            if isinstance(error, NotBuilt):
+        program = self.programs.get(item.suite.package)
+        if program.error:
+            failure = Failure(program.error, seed, item.replay(self.options, "process", seed), str(folder))
+            if not program.has_verdict:
+                failure.cause = "not built"
                 return WorldReport("inconclusive", 1, [], failure, undecided=1)
             failure.cause = "not loaded"
             return WorldReport("failed", 1, [seed], failure)
         once = self._sweep if item.grade.episodes else self._conclusively
         report = once(item, seed, folder)
+        if report.failure and program.warning and self.options.sandbox:
+            report.failure.message = f"{program.warning}\n{report.failure.message}"
         if not self.options.until_confident:
             return report
         with noting(folder / "progress", MOST_RUNS) as progress:
@@ -104,21 +104,6 @@ class ProcessRunner:
             return self._conclusively(item, seed, folder, explains=False).status
         finally:
             shutil.rmtree(folder, ignore_errors=True)
-
-    def _build(self, package: str) -> None:
-        """Find the command of a lab, and build it if necessary. Raises `BuildFailed` and `NotBuilt`."""
-        if self._not_built:
-            raise self._not_built
-        options, launcher = self.options, self._launcher
-        if package not in self._programs:
-            command = commands(options.course, options.submission).get(package) if options.submission else None
-            try:
-                self._programs[package] = command and built(
-                    command, options.builds, options.race, launcher.execute_build, launcher.keepers.run
-                )
-            except NotBuilt as error:  # it may have taken long
-                self._not_built = error
-                raise
 
     def _sweep(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
         """Learn the steps of a sweep, and play its first episodes until one fails. Keep only the last run's files."""
@@ -211,7 +196,7 @@ class ProcessRunner:
     async def _live(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
         """Run the test in a new cluster, and record it. If it does not pass, write the reason into `failure`."""
         package = item.suite.package
-        program = self._programs[package]
+        program = self.programs.get(package).command
         keeper = self._launcher.keepers.get(
             package, module_path(self.options.course, self.options.submission, package), program
         )

@@ -11,6 +11,7 @@ even if the run was interrupted.
 
 import gc
 import os
+import pickle
 import signal
 import sys
 import threading
@@ -127,6 +128,8 @@ def pytest_configure(config: pytest.Config) -> None:
     config.stash[SANDBOX] = confined.sandbox if confined else None
     config.stash[ASKED] = options
     config.stash[RUNNER] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), confined)
+    if handed and "lab_programs" in handed:  # see `build_ahead`
+        config.stash[RUNNER].processes.programs.known = pickle.loads(handed["lab_programs"])
     if confined and not config.getoption("collectonly"):
         config.pluginmanager.register(_CrashWithoutMemory())
     if terminal := config.getoption("prompt_on"):

@@ -2,7 +2,6 @@
 
 import os
 import sys
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -16,7 +15,7 @@ from labs.course.manifest import Suite
 from labs.course.submission import FILE as LAB_TOML
 from labs.course.submission import check_offered, commands, module_path, packages
 from labs.processes import quota
-from labs.processes.building import BuildFailed, built
+from labs.runner.build_ahead import BuildAhead
 from labs.runner.course_tests import course_tests, load_course
 from labs.runner.discovery import graded_items, read_tests
 from labs.runner.display import Reporter, Simplify, Terminal
@@ -28,7 +27,7 @@ from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, RunResult, TestResult
 from labs.simulation.guard import in_editor
 from labs.support.paths import command, packages_folder, root, runs_folder
-from labs.support.usage import FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
+from labs.support.usage import BAD_USAGE, FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
 
 WIDTH: Final = 100
 """If the output does not go to a terminal, it is this many characters wide."""
@@ -40,7 +39,7 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     _check_outputs(options)
     suites = list(dict.fromkeys(item.suite for item in items))
     expected = blank_attempts(options, items)
-    _build_ahead(options, suites)
+    _check_race(options, suites)
     workers = _workers(options, len(expected))
     prompt = _prompt(options, len(expected))
     if in_editor():  # it would stop at its breakpoints in each run of the search
@@ -65,7 +64,8 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
         )
         reporter.animated &= not prompt
         os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # an installed plugin could skip, repeat or stop tests
-        code = pytest.main([*_arguments(options, items, workers), *prompt], plugins=[reporter])
+        plugins = [reporter, BuildAhead(suites, reporter)]
+        code = pytest.main([*_arguments(options, items, workers), *prompt], plugins=plugins)
         if options.coverage:
             reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)
     results = reporter.results()
@@ -74,18 +74,17 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
         file.write_bytes(msgspec.json.format(msgspec.json.encode(found), indent=2) + b"\n")
     if reporter.interrupted:
         return INTERRUPTED
+    if not options.sandbox and any(result.cause == "not built" for result in results):
+        return BAD_USAGE  # the user has to install something
     return FAILED if reporter.problems else _status(results, code)
 
 
-def _build_ahead(options: TestOptions, suites: list[Suite]) -> None:
-    """Build what the tests need, and tell the user. Each test reports a build that fails. Raises `BadUsage`."""
+def _check_race(options: TestOptions, suites: list[Suite]) -> None:
+    """Raise `BadUsage` if `--race` would have no effect."""
     offered = commands(options.course, options.submission) if options.submission else {}
     needed = [offered[package] for package in dict.fromkeys(suite.package for suite in suites) if package in offered]
     if options.race and not any(each.kit for each in needed):
         raise BadUsage(f"--race is for solutions with the Go kit. Otherwise, add it to `build` in {LAB_TOML}")
-    for each in [] if options.sandbox else needed:
-        with suppress(BuildFailed):
-            built(each, options.builds, options.race, announce=partial(print, file=sys.stderr))
 
 
 def _are_whole_files(options: TestOptions, items: list[GradedItem]) -> bool:
@@ -147,7 +146,7 @@ def _report(options: TestOptions, lab: str, reporter: Reporter) -> Path | None:
     Return None if nothing failed, or if the report cannot be written.
     """
     attempts = reporter.attempts()
-    if not any(attempt.failure for attempt in attempts):
+    if not any(attempt.failure and attempt.suite not in reporter.unbuilt for attempt in attempts):
         return None
     from labs.report.gathering import run_of
     from labs.report.showing import FILE, write

@@ -5,8 +5,8 @@
 * `confined_launcher`: The interface to the runner. Each `confined_` module extends a class of `labs.processes`.
 * `confined_cluster`: Enforces cut links and limits, and stops a server that breaks a rule.
 * `confined_forkserver`, `confined_starter`: The keeper, which confines each server, and the harness's connection to it.
-* `confined_build`: Builds a submission in a compiled language.
-* `go_toolchain`: Finds Go, and compiles its library once for all builds.
+* `confined_build`, `build_filter`: Builds a submission in a compiled language, and limits what the build can reach.
+* `toolchains`: Finds the compilers of a build, wherever they are installed.
 * `layers`, `probing`: The layers, and the trial that finds which of them this machine supports.
 * `plan`: The sandbox of one run: the active layers, and the files that servers may read.
 * `cell`: What all servers of a submission share: a group of users, and a compiled copy of the code.

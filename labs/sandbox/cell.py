@@ -14,12 +14,12 @@ import msgspec
 
 from common import main as common_main
 from labs.course.loading import load_module
-from labs.processes.files import remove_tree
 from labs.processes.leftovers import cell_prefix, group_of
 from labs.sandbox import confine, users
 from labs.sandbox.compiled import CompiledModules
 from labs.sandbox.confine import Place, SandboxSettings, Started
 from labs.sandbox.users import User
+from labs.support.files import remove_tree
 
 PRELOADED: Final = (
     *("asyncio", "bisect", "collections", "contextlib", "copy", "dataclasses", "enum", "functools", "hashlib", "heapq"),
@@ -66,8 +66,8 @@ class Cell:
             importlib.import_module(name)
 
     def copy_of(self, folder: str) -> str:
-        """Return the copy of this folder of the submission."""
-        return self._copies[folder]
+        """Return the copy of this folder of the submission. The folder of a build needs no copy."""
+        return self._copies.get(folder, folder)
 
     def make_folder(self, folder: Path) -> Path:
         """Create a folder for one server. With the layer "user", it belongs to the new user who runs the server."""

@@ -18,7 +18,7 @@ from typing import Final, NamedTuple, NoReturn
 import msgspec
 
 from labs.processes import system
-from labs.sandbox import foreign, kernel, landlock, namespaces, seccomp, users
+from labs.sandbox import build_filter, foreign, kernel, landlock, namespaces, seccomp, users
 from labs.sandbox.layers import Name
 from labs.sandbox.limits import NO_CORE, Limits
 from labs.sandbox.users import User
@@ -94,9 +94,8 @@ def start(plan: SandboxSettings, place: Place, body: Callable[[], NoReturn]) -> 
 
     The child has its own session, and dies with this process. Raises `Unconfined`.
     """
-    if (
-        "calls" in plan.layers and not plan.builds
-    ):  # all children inherit the parsed table of calls, and those with the id 1 the filter
+    if "calls" in plan.layers and not plan.builds:
+        # All children inherit the parsed table of calls, and those with the id 1 the filter.
         seccomp.program("links" in plan.layers, 1)
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     keeper = os.getpid()
@@ -141,15 +140,18 @@ def _live(
         os.setsid()
         system.redirect(place.log)
         _die_first()
+        devices = (*DEVICES, "/dev/zero") if plan.builds else DEVICES
+        tmp = f"{place.folder}/tmp" if plan.builds and "processes" in plan.layers else ""
         if "processes" in plan.layers:
             namespaces.keep_user()
-            namespaces.enter_root(str(place.root), plan.readable, [str(place.folder), *DEVICES])
+            namespaces.enter_root(str(place.root), plan.readable, [str(place.folder), *devices], tmp)
         os.chdir(place.folder)
         kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)
         with contextlib.suppress(OSError):
             kernel.prctl(kernel.PR_SET_THP_DISABLE, 1)  # a part of a large page would keep all of it in memory
         if "landlock" in plan.layers:
-            landlock.restrict([*plan.readable, *PROC], [str(place.folder)], DEVICES, PACKAGES, plan.builds)
+            proc, own = (("/proc",), ["/tmp"]) if tmp else (PROC, [])  # these show nothing but the build itself
+            landlock.restrict([*plan.readable, *proc], [str(place.folder), *own], devices, PACKAGES, plan.builds)
         _limit(plan.limits, place.user)
         _become_nobody(plan, place.user)
         os.environ.update(HOME=str(place.folder), TMPDIR=str(place.folder))
@@ -180,7 +182,7 @@ def _live(
 def _filter_calls(plan: SandboxSettings) -> int | None:
     """Apply the layers "calls" and "links". Return the listener, if there is one."""
     if "calls" in plan.layers and plan.builds:
-        seccomp.load(seccomp.program_for_builds())
+        seccomp.load(build_filter.program(plan.layers))
     elif "calls" in plan.layers:
         return seccomp.install(ask="links" in plan.layers)
     return None

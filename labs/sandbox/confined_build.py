@@ -1,101 +1,195 @@
-"""Run the build of a submission in the sandbox: `python -m labs.sandbox.confined_build SETTINGS FOLDER WORD…`.
+"""Run the build of a submission in the sandbox, and keep its folder as long as servers run in it.
 
-The build is confined like a server, but it may start processes, and it has no network at all. It works on a copy of
-FOLDER, with a new home folder for its caches. So two builds share nothing that they can write. Afterwards the copy
-replaces FOLDER. This process prints the build's output, and ends with its exit status.
+    python -m labs.sandbox.confined_build
+
+The process reads a `BuildOrder` as one line of JSON, and prints a `BuildResult`. When its input ends, because the run
+is over or the harness has died, it deletes all files. Each build has a new home folder for its caches, so two builds
+share nothing that they can write.
 """
 
 import os
+import random
+import select
 import shutil
 import stat
+import subprocess
 import sys
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, NoReturn
+from typing import Final
 
 import msgspec
 import psutil
 
-from labs.processes import files, system
-from labs.processes.building import NOT_FOUND
+from labs.building import through_shell
+from labs.processes import system
 from labs.processes.forkserver import execute
+from labs.sandbox import namespaces
 from labs.sandbox.cell import Cell
 from labs.sandbox.confine import SandboxSettings, Unconfined
 from labs.sandbox.limits import Limits, show_size
+from labs.sandbox.toolchains import VARIABLE, Toolchains, is_of_system
+from labs.support.files import remove_tree
 
 SECONDS: Final = 300.0
 """The processor time of all its processes. Waiting does not count, because the machine may be busy."""
 WAIT: Final = 900.0
 """After this many seconds, we give up without a verdict."""
-NO_VERDICT: Final = 126
-"""The exit status if the machine could not carry out the build."""
+CORES: Final = 2
+"""Build tools start a compiler for each core that they see. On a large machine, these would exceed our limits."""
 DISK_FACTOR: Final = 4
 """A build may write this many times as much as the servers, because compilers keep large caches."""
-FIRST_HOME: Final = "LAB_FIRST_HOME"
-"""This variable may name a folder. The build's home then begins with a copy of its `.cache`."""
 LOOK_EVERY: Final = 0.2
-MOST_OUTPUT: Final = 9000
-"""How many bytes of the output are shown. The first errors matter most."""
+MOST_OUTPUT: Final = 2 * 2**20
+"""This many bytes are kept of the beginning of the output, and as many of its end."""
+_OWN_PATH: Final = os.pathsep.join(os.get_exec_path())
 
 
-def main() -> NoReturn:
+class BuildOrder(msgspec.Struct):
+    """What to build."""
+
+    run: str
+    settings: SandboxSettings
+    toolchains: Toolchains
+    source: str
+    words: tuple[str, ...]
+
+
+class BuildResult(msgspec.Struct):
+    """How a build has ended."""
+
+    status: int = 1
+    output: str = ""
+    code: str = ""
+    """The folder in which it ran."""
+    readable: tuple[str, ...] = ()
+    path: str = ""
+    """Its servers get these files and this PATH, so that they find the same libraries."""
+    problem: str = ""
+    """Why the machine could not carry out the build, or ""."""
+
+
+def main() -> None:
     """Run the command."""
-    settings, source, *words = sys.argv[1:]
+    order = msgspec.json.decode(sys.stdin.readline(), type=BuildOrder)
+    os.environ["LAB_RUN"] = order.run
     system.become_subreaper()
-    system.die_with_parent(os.getppid())
+    os.umask(0o022)
     os.nice(10)  # the tests of other submissions come first
-    cell = Cell(msgspec.json.decode(settings, type=SandboxSettings), [])
+    with suppress(OSError, ValueError):  # there are fewer
+        os.sched_setaffinity(0, random.sample(sorted(os.sched_getaffinity(0)), CORES))
+    cell = Cell(order.settings, [])
     try:
-        status = _build(cell, Path(source), words)
-    except (Unconfined, OSError) as error:
-        print(error)
-        status = NO_VERDICT
+        try:
+            result = _build(cell, order)
+        except (Unconfined, OSError) as error:
+            result = BuildResult(problem=str(error))
+        print(msgspec.json.encode(result).decode(), flush=True)
+        sys.stdin.read()
     finally:
-        system.kill_children(lambda _: True)
         cell.remove()
-    sys.exit(status)
 
 
-def _build(cell: Cell, source: Path, words: list[str]) -> int:
-    home, log = cell.make_folder(cell.home / "build"), cell.home / "log"
-    code, owner = shutil.copytree(source, home / "code"), home.stat()
-    if first := os.environ.pop(FIRST_HOME, ""):
+def _build(cell: Cell, order: BuildOrder) -> BuildResult:
+    if "network" in cell.plan.layers:
+        namespaces.enter()  # tests may be running in the harness's network
+    tools = _offer(cell, order.toolchains)
+    home = cell.make_folder(cell.home / "build")
+    code, owner = shutil.copytree(order.source, home / "code"), home.stat()
+    if order.toolchains.cache:
         with suppress(OSError):  # the compiler makes again what is missing
-            shutil.copytree(Path(first, ".cache"), home / ".cache")
+            shutil.copytree(order.toolchains.cache, home / ".cache")
     for path in home.rglob("*"):
         os.chown(path, owner.st_uid, owner.st_gid)
-    status, why = _watch(cell.start(home, log, lambda: _become(words, code)).pid, home, cell.plan.limits)
-    system.kill_children(lambda _: True)
-    with log.open("rb") as file:
-        output = file.read(MOST_OUTPUT).decode(errors="replace")
-    why = why or _disk_excess(home, cell.plan.limits)
-    print(output.replace(f"{code}/", ""), why and f"The build was stopped: {why}.")
-    if status == 0 and not why:
-        _take(code, source)
-    return status or bool(why)
+    _try_compiler(cell, code, order)
+    status, output = _run(cell, code, through_shell(order.words))
+    _seal(home)
+    # The build could replace `code` by a link to any folder, but it cannot replace `home`.
+    readable = (*order.toolchains.readable, str(tools), str(home))
+    return BuildResult(status, output, str(code), readable, os.environ["PATH"])
 
 
-def _become(words: list[str], code: Path) -> NoReturn:
+# --- toolchains ------------------------------------------------------------------------------------------------------
+
+
+def _offer(cell: Cell, toolchains: Toolchains) -> Path:
+    """Give the build a PATH that has only programs which it may run. Return a new folder with links to them."""
+    tools = cell.home / "tools"
+    (tools / "bin").mkdir(parents=True)
+    copies = tools / "copies"
+    if "user" in cell.plan.layers and "processes" not in cell.plan.layers:
+        for path in map(Path, toolchains.readable):  # for example, the build's user cannot enter /root
+            if not all(folder.stat().st_mode & stat.S_IXOTH for folder in path.parents):
+                _copy(path, copies / path.relative_to("/"))
+    for name, file in toolchains.programs.items():
+        copy = copies / file.lstrip("/")
+        (tools / "bin" / name).symlink_to(copy if copy.exists() else file)
+    usable = [each for each in os.get_exec_path() if is_of_system(Path(each)) or each in toolchains.readable]
+    os.environ["PATH"] = os.pathsep.join([str(tools / "bin"), *usable])
+    cell.plan.readable.append(str(tools))
+    return tools
+
+
+def _copy(source: Path, target: Path) -> None:
+    """Copy a file or folder, with hard links if the file system allows that."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    if subprocess.call(["cp", "-alT", source, target], stderr=subprocess.DEVNULL):
+        subprocess.call(["cp", "-anT", source, target], stderr=subprocess.DEVNULL)
+
+
+def _try_compiler(cell: Cell, code: Path, order: BuildOrder) -> None:
+    """Raise `OSError` if the build's program is installed in such a way that it cannot even print its version here."""
+    name = order.words[0]
+    if (file := order.toolchains.programs.get(name)) and not is_of_system(Path(file)):
+        script = 'cd; "$0" --version || "$0" version || "$0" -version'
+        status, output = _run(cell, code, ["/bin/sh", "-c", script, name])
+        if status:
+            raise OSError(f"{name} does not work in the sandbox. Staff can add its files to {VARIABLE}.\n{output}")
+
+
+# --- running ---------------------------------------------------------------------------------------------------------
+
+
+def _run(cell: Cell, code: Path, words: list[str]) -> tuple[int, str]:
+    """Run a confined command, and return its exit status and its output. None of its processes stays."""
+    os.environ["PWD"] = str(code)
+    tmp = code.parent / "tmp"
+    tmp.mkdir()
+    os.chown(tmp, code.parent.stat().st_uid, -1)
+    reading, writing = os.pipe()
+    os.fchmod(writing, 0o666)  # scripts open /dev/stderr
+    output = bytearray()
     try:
-        execute(words, str(code))
-    except SystemExit as error:
-        print(error.code, flush=True)
-        os._exit(1 if "/" in words[0] and not Path(words[0]).is_absolute() else NOT_FOUND)
+        pid = cell.start(code.parent, Path(f"/proc/self/fd/{writing}"), lambda: execute(words, str(code))).pid
+        status, why = _watch(pid, code.parent, cell.plan.limits, reading, output)
+    finally:
+        system.kill_children(lambda _: True)
+        os.close(writing)
+        remove_tree(tmp)
+    with os.fdopen(reading, "rb") as rest:
+        text = (output + rest.read()).decode(errors="replace")
+    return status, text + (why and f"\nThe build was stopped: {why}.")
 
 
-def _watch(pid: int, home: Path, limits: Limits) -> tuple[int, str]:
-    """Wait for the build. Return its exit status, and the limit that it has exceeded, if any."""
-    end = time.monotonic() + WAIT
-    while time.monotonic() < end:
-        time.sleep(LOOK_EVERY)
-        ended, status = os.waitpid(pid, os.WNOHANG)
-        if ended:
-            code = os.waitstatus_to_exitcode(status)
-            return (code if code in (0, NOT_FOUND) else 1), ""
-        if why := _excess(system.tree(os.getpid(), limits.processes + 1)[1:], limits) or _disk_excess(home, limits):
-            return 1, why
-    return NO_VERDICT, f"it was not finished after {WAIT:g} s"
+def _watch(pid: int, home: Path, limits: Limits, pipe: int, output: bytearray) -> tuple[int, str]:
+    """Collect the output until the build ends. Return its exit status, and the limit that it has exceeded, if any."""
+    began = looked = time.monotonic()
+    while not (ended := os.waitpid(pid, os.WNOHANG))[0]:
+        ready = select.select([pipe, sys.stdin.fileno()], [], [], 0.02)[0]
+        if sys.stdin.fileno() in ready:
+            sys.exit()
+        if pipe in ready:
+            output += os.read(pipe, 2**16)
+            del output[MOST_OUTPUT:-MOST_OUTPUT]
+        if time.monotonic() > looked + LOOK_EVERY:
+            pids = system.tree(os.getpid(), limits.processes + 1)[1:]
+            if why := _excess(pids, limits) or _disk_excess(home, limits):
+                return 1, why
+            if (looked := time.monotonic()) > began + WAIT:
+                raise TimeoutError(f"it was not finished after {WAIT:g} s")
+    why = _disk_excess(home, limits)
+    return 1 if why else os.waitstatus_to_exitcode(ended[1]), why
 
 
 def _excess(pids: list[int], limits: Limits) -> str:
@@ -122,17 +216,11 @@ def _disk_excess(home: Path, limits: Limits) -> str:
     return ""
 
 
-def _take(code: Path, target: Path) -> None:
-    """Replace `target` by the ordinary files in `code`. A link could lead to any file of this machine."""
-    files.remove_tree(target)
-    target.mkdir()
-    for parent, _, names in [] if code.is_symlink() else os.walk(code):
-        folder = target / Path(parent).relative_to(code)
-        folder.mkdir(exist_ok=True)
-        for file in (Path(parent, name) for name in names):
-            if stat.S_ISREG(mode := file.lstat().st_mode):
-                shutil.copyfile(file, folder / file.name)
-                (folder / file.name).chmod(0o755 if mode & stat.S_IXUSR else 0o644)
+def _seal(home: Path) -> None:
+    """Let the servers read the build's files, but not talk through them. This runs with the build's own rights."""
+    script = 'chmod -R u+w,a+rX,go-w,ug-s "$0" && find "$0" ! -type f ! -type d ! -type l -delete'
+    if subprocess.call(["/bin/sh", "-c", script, home], user=home.stat().st_uid, cwd="/", env={"PATH": _OWN_PATH}):
+        raise OSError("its files cannot be given to the servers")
 
 
 if __name__ == "__main__":

@@ -2,24 +2,30 @@
 
 import subprocess
 import sys
-from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from tempfile import gettempdir
+from tempfile import TemporaryDirectory, gettempdir
 
 import msgspec
 
+from labs.building import Announce, Build, NotBuilt
 from labs.course import Course
-from labs.processes.building import NOT_FOUND, NotBuilt
+from labs.course.submission import SubmissionCommand
 from labs.processes.busyness import wait_for_tcp_memory
 from labs.processes.launcher import Launcher
+from labs.processes.leftovers import cell_prefix
 from labs.processes.servers import Keepers
-from labs.sandbox import confined_build, go_toolchain
+from labs.sandbox import confined_build, toolchains
+from labs.sandbox.confined_build import BuildOrder, BuildResult
 from labs.sandbox.confined_cluster import ConfinedCluster
 from labs.sandbox.confined_starter import ConfinedStarter
 from labs.sandbox.plan import Sandbox, harmless, original_paths
 from labs.support.paths import python_path
-from labs.support.text import printable
+from labs.support.text import printable, shortened
+
+OFFLINE = {"GOTOOLCHAIN": "local", "GOPROXY": "off", "CARGO_NET_OFFLINE": "true"}
+"""Without these, tools would wait for the network, and then blame it."""
 
 
 class ConfinedLauncher(Launcher):
@@ -35,31 +41,52 @@ class ConfinedLauncher(Launcher):
         self.sandbox = sandbox
         self.shares_ports = not sandbox.has("network")
         self.shares_disk = sandbox.disk is None
+        self._builds = ExitStack()
+
+    def close(self) -> None:
+        super().close()
+        self._builds.close()
 
     def recover(self) -> None:
         wait_for_tcp_memory()  # the closed connections of an earlier submission can hold this memory
 
-    def execute_build(self, words: Sequence[str], folder: Path, environment: Mapping[str, str]) -> tuple[int, str]:
-        installation = None
-        if words[0] == "go":
-            installation = go_toolchain.installation()
-            words = [str(installation / "bin/go"), *words[1:]]
-            environment = {**environment, "GOROOT": str(installation)}
-            if home := go_toolchain.home_with_library(words, {**harmless(), **environment}):
-                environment = {**environment, confined_build.FIRST_HOME: str(home)}
-        settings = msgspec.json.encode(self.sandbox.plan_for_build(words[0], installation))
-        ours = {"LAB_RUN": self.keepers.run, "PYTHONPATH": python_path(), "TMPDIR": gettempdir()}
-        done = subprocess.run(
-            [sys.executable, "-P", "-m", confined_build.__name__, settings, folder, *words],
-            env={**harmless(), **environment, **ours, "PYTHONUTF8": "1"},
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            check=False,
+    def build(
+        self, command: SubmissionCommand, builds: Path | None = None, race: bool = False, announce: Announce = str
+    ) -> SubmissionCommand:
+        """Build in the sandbox. The result is kept only until `close`."""
+        build = Build.of(command, race)
+        announce(build.announcement)
+        try:
+            result = self._execute(build)
+        except OSError as error:
+            result = BuildResult(problem=str(error))
+        if result.problem:
+            raise NotBuilt(f"this machine could not carry out the build: {printable(shortened(result.problem))}")
+        build.check(Path(result.code), result.status, result.output)
+        return SubmissionCommand(command.words, Path(result.code), readable=result.readable, path=result.path)
+
+    def _execute(self, build: Build) -> BuildResult:
+        found = toolchains.find(build)
+        settings = self.sandbox.plan_for_build(found.readable)
+        found.readable = [each for each in settings.readable if any(map(Path(each).is_relative_to, found.readable))]
+        ours = {"PYTHONPATH": python_path(), "TMPDIR": gettempdir(), "PYTHONUTF8": "1"}
+        process = subprocess.Popen(
+            [sys.executable, "-P", "-m", confined_build.__name__],
+            env={**harmless(), **OFFLINE, **build.environment, **ours},
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            start_new_session=True,  # it has to clean up after Ctrl-C
         )
-        output = (done.stdout + done.stderr).decode(errors="replace")
-        if done.returncode not in (0, 1, NOT_FOUND) or done.stderr:
-            raise NotBuilt(f"this machine could not carry out the build:\n{printable(output.strip())}")
-        return done.returncode, output
+        self._builds.enter_context(process)
+        assert process.stdin
+        assert process.stdout
+        with TemporaryDirectory(prefix=cell_prefix(self.keepers.run, "source")) as scratch:
+            build.copy.write(source := Path(scratch, "code"))
+            order = BuildOrder(self.keepers.run, settings, found, str(source), build.words)
+            process.stdin.write(msgspec.json.encode(order) + b"\n")
+            process.stdin.flush()
+            line = process.stdout.readline()
+        return msgspec.json.decode(line, type=BuildResult) if line else BuildResult(problem="its process has ended")
 
     def original_paths(self, text: str) -> str:
         return original_paths(text)

@@ -23,6 +23,8 @@ class ConfinedStarter(ServerStarter):
         super().__init__(*arguments, **options)
         self._course = course
         self.sandbox = sandbox
+        if self.command and self.command.readable:  # a program may know the path at which it was built
+            self._folders = []
         self._checks = 0
         """How often the servers' resources were checked."""
         self._has_paused = False
@@ -42,7 +44,8 @@ class ConfinedStarter(ServerStarter):
 
     def _program(self) -> tuple[list[str], dict[str, str]]:
         settings = self.sandbox.plan(self._course, self.package, self._folders, self.command)
-        return ["labs.sandbox.confined_forkserver", msgspec.json.encode(settings).decode()], harmless()
+        path = {"PATH": self.command.path} if self.command and self.command.path else {}
+        return ["labs.sandbox.confined_forkserver", msgspec.json.encode(settings).decode()], harmless() | path
 
     def _never_ready(self, reason: str) -> NotConfined:
         return NotConfined(f"{reason}\n{self._output}")  # this keeper runs no code of the submission

@@ -18,6 +18,7 @@ CREATE_RULESET, ADD_RULE, RESTRICT_SELF = 444, 445, 446
 """The numbers of system calls. They are the same on every architecture that Landlock supports."""
 ASK_VERSION: Final = 1
 PATH_BENEATH: Final = 1
+TRUNCATE_SINCE: Final = 3
 SCOPED_SINCE: Final = 6
 
 EXECUTE, WRITE_FILE, READ_FILE, READ_DIR = 1 << 0, 1 << 1, 1 << 2, 1 << 3

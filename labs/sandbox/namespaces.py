@@ -87,15 +87,18 @@ def mount_own_disk(folder: Path, size: int) -> None:
     mount("tmpfs", str(folder), "tmpfs", MS_NOSUID | MS_NODEV, f"size={size},nr_inodes={size // 4096},mode=700")
 
 
-def enter_root(root: str, readable: Iterable[str], writable: Iterable[str]) -> None:
+def enter_root(root: str, readable: Iterable[str], writable: Iterable[str], tmp: str = "") -> None:
     """Replace the file system by one with only these files and folders, and a new /proc. All paths are absolute.
 
     The process must already have its own namespaces, see `fork_server`.
 
-    `root` is an empty folder, in which the new file system is built. Missing files are ignored.
+    `root` is an empty folder, in which the new file system is built. Missing files are ignored. With the folder `tmp`,
+    the file system gets what scripts expect: this folder as /tmp, and links such as /dev/stderr.
     """
     mount("none", "/", "none", MS_REC | MS_PRIVATE)  # so that the following mounts are not visible outside
     mount("tmpfs", root, "tmpfs", 0)
+    if tmp:
+        _add_usual_files(root, tmp)
     for path in readable:
         _show(path, root)
     try:  # a folder that is shown can contain more mounts
@@ -104,12 +107,22 @@ def enter_root(root: str, readable: Iterable[str], writable: Iterable[str]) -> N
         for point in _mounts_below(root):
             _make_read_only(point)
     mount("none", root, "none", MS_BIND | MS_REMOUNT)  # the root itself needs some more folders
+    if tmp:
+        mount("none", f"{root}/tmp", "none", MS_BIND | MS_REMOUNT | _as_mount_flags(os.statvfs(tmp).f_flag))
     for path in writable:
         _show(path, root)
     os.makedirs(f"{root}/proc", exist_ok=True)
     mount("proc", f"{root}/proc", "proc", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC)
     mount("none", root, "none", MS_BIND | MS_REMOUNT | MS_RDONLY)
     os.chroot(root)
+
+
+def _add_usual_files(root: str, tmp: str) -> None:
+    os.mkdir(f"{root}/tmp")
+    mount(tmp, f"{root}/tmp", "none", MS_BIND)
+    os.mkdir(f"{root}/dev")
+    for name, target in {"fd": "fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2"}.items():
+        os.symlink(f"/proc/self/{target}", f"{root}/dev/{name}")
 
 
 def _show(path: str, root: str) -> None:

@@ -50,7 +50,7 @@ LIBRARIES: Final = ("lib", "lib64", "libexec", "conf")
 HARMLESS: Final = ("PATH", "LANG", "LANGUAGE", "TZ", "TERM", "PYTHONIOENCODING", "PYTHONUTF8", "LAB_LOOP")
 
 
-_COPIED: Final = re.compile(r'/[^\s"]{0,300}-cell-[^/\s"]{1,40}/(?:code-\d+|borrowed)/')
+_COPIED: Final = re.compile(r'/[^\s"]{0,300}-cell-[^/\s"]{1,40}/(?:code-\d+|borrowed|build/code)/')
 """A path in one of the copies that labs/sandbox/cell.py makes."""
 
 
@@ -172,13 +172,12 @@ class Sandbox(msgspec.Struct, frozen=True):
         lent = [lab.solution / lab.package for lab in lent_labs(course, package, folders, self.lends)] if labs else []
         solutions = [str(folder) for folder in lent if folder.is_dir()]
         messages = [str(file) for lab in reversed(labs) if (file := lab.file(lab.messages))]
-        paths = self._readable(None if command is None else _program(command.words[0]))
+        paths = self._readable(command and [*_program(command.words[0]), *map(Path, command.readable)])
         return SandboxSettings(self._active, self.limits, paths, solutions, messages, course.borrows(package))
 
-    def plan_for_build(self, program: str, installation: Path | None) -> SandboxSettings:
-        """Return the settings for a build. It may read all of the compiler's `installation`, if that is known."""
-        needed = [installation] if installation else _program(program)
-        return SandboxSettings(self._active, self.limits, self._readable(needed), [], builds=True)
+    def plan_for_build(self, toolchains: Iterable[str]) -> SandboxSettings:
+        """Return the settings for a build that needs these files."""
+        return SandboxSettings(self._active, self.limits, self._readable([*map(Path, toolchains)]), [], builds=True)
 
     @property
     def _active(self) -> list[Name]:
@@ -188,7 +187,7 @@ class Sandbox(msgspec.Struct, frozen=True):
         """Return the files and folders that a process may read: a server in Python, or a program with these files."""
         paths = list(readable(self.other_labs))
         java = (folder for pattern in JAVA_SETTINGS for folder in Path("/etc").glob(pattern))
-        for path in [] if program is None else _without_ours([*program, *java], self.other_labs):
+        for path in [] if program is None else _without_ours(sorted([*program, *java]), self.other_labs):
             if not any(path.is_relative_to(each) for each in paths):
                 paths.append(path)
         return [*map(str, paths)]

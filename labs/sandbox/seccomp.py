@@ -70,10 +70,6 @@ NUMBER_AT, ARCHITECTURE_AT, ARGUMENTS_AT = 0, 4, 16
 NOT_FOR_THREADS: Final = 0xFE82F000
 """The flags of `clone` that no usual thread needs. They create namespaces, for example. With CLONE_VFORK, a thread
 could wait in the kernel for as long as it likes, and keep a signal that should pause the server."""
-FOR_PROCESSES: Final = 0x00004000
-"""The flag CLONE_VFORK, with which most programs start others."""
-LOCKS: Final = (6, 7, 37, 38)
-"""The commands of `fcntl` that lock a file."""
 THREAD: Final = 0x00010000 | 0x00000400
 """These flags of `clone` create a thread, not a process, and let it share the table of open files. With a table of its
 own, a thread could hide files from us."""
@@ -167,7 +163,7 @@ def begin() -> list[bytes]:
     ]
 
 
-def _only(index: int, values: Sequence[int], error: int = errno.EPERM, mask: int = 0xFFFFFFFF) -> list[bytes]:
+def only(index: int, values: Sequence[int], error: int = errno.EPERM, mask: int = 0xFFFFFFFF) -> list[bytes]:
     """Refuse the call unless the bits in `mask` of this argument have one of these values."""
     skips = [step(JUMP_IF_EQUAL, value, len(values) - number) for number, value in enumerate(values)]
     return [step(LOAD, ARGUMENTS_AT + 8 * index), step(AND, mask), *skips, refuse(error)]
@@ -178,7 +174,7 @@ def _refuse_if(index: int, comparison: int, value: int, error: int = errno.EPERM
     return [step(LOAD, ARGUMENTS_AT + 8 * index), step(comparison, value, 0, 1), refuse(error)]
 
 
-def _if_equal(index: int, value: int, steps: Sequence[bytes], mask: int = 0xFFFFFFFF) -> list[bytes]:
+def if_equal(index: int, value: int, steps: Sequence[bytes], mask: int = 0xFFFFFFFF) -> list[bytes]:
     """Run these steps only if the bits in `mask` of this argument have this value.
 
     Some commands of a call have fewer arguments than others. A filter sees random values in the place of the rest.
@@ -211,48 +207,48 @@ def _ignore_options() -> list[bytes]:
     ]
 
 
-def _conditions(process: int) -> dict[str, list[bytes]]:
+def conditions(process: int) -> dict[str, list[bytes]]:
     """Return the steps that check the arguments of some system calls. `process` is the id of the server."""
-    itself = _only(0, (0, process))
+    itself = only(0, (0, process))
     return {
         "fork": [refuse(errno.EPERM)],  # "not permitted" is clearer than "not implemented"
         "vfork": [refuse(errno.EPERM)],
-        "clone": [*without(0, NOT_FOR_THREADS), *_only(0, (THREAD,), mask=THREAD)],
-        "open": [*_only(1, WAYS_TO_OPEN, mask=WAY_TO_OPEN), *without(1, PAST_THE_CACHE, errno.EINVAL)],
-        "openat": [*_only(2, WAYS_TO_OPEN, mask=WAY_TO_OPEN), *without(2, PAST_THE_CACHE, errno.EINVAL)],
+        "clone": [*without(0, NOT_FOR_THREADS), *only(0, (THREAD,), mask=THREAD)],
+        "open": [*only(1, WAYS_TO_OPEN, mask=WAY_TO_OPEN), *without(1, PAST_THE_CACHE, errno.EINVAL)],
+        "openat": [*only(2, WAYS_TO_OPEN, mask=WAY_TO_OPEN), *without(2, PAST_THE_CACHE, errno.EINVAL)],
         "fsync": [NOTHING],
         "fdatasync": [NOTHING],
         "msync": [NOTHING],
         "close_range": without(2, OWN_FILES),
         "fallocate": [refuse(errno.EOPNOTSUPP)],  # programs then write the data, so that we can measure it
-        "fcntl": [*_only(1, FILE_COMMANDS), *_if_equal(1, fcntl.F_SETFL, without(2, DIRECT, errno.EINVAL))],
-        "ioctl": _only(1, DEVICE_REQUESTS, errno.ENOTTY),
-        "mmap": [*_only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN | HUGE_PAGES)],
-        "madvise": _only(2, ADVICE, errno.EINVAL),
+        "fcntl": [*only(1, FILE_COMMANDS), *if_equal(1, fcntl.F_SETFL, without(2, DIRECT, errno.EINVAL))],
+        "ioctl": only(1, DEVICE_REQUESTS, errno.ENOTTY),
+        "mmap": [*only(3, (0, 1, 0x20), mask=SHARED_WITHOUT_FILE), *without(3, POPULATE | GROWS_DOWN | HUGE_PAGES)],
+        "madvise": only(2, ADVICE, errno.EINVAL),
         "poll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
         "ppoll": _refuse_if(1, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
         "select": _refuse_if(0, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
         "pselect6": _refuse_if(0, JUMP_IF_GREATER, MOST_POLLED, errno.EINVAL),
-        "prctl": _only(0, PROCESS_OPTIONS, errno.EINVAL),
+        "prctl": only(0, PROCESS_OPTIONS, errno.EINVAL),
         "kill": [*itself, *_refuse_if(1, JUMP_IF_EQUAL, signal.SIGCONT)],
         "tgkill": [*itself, *_refuse_if(2, JUMP_IF_EQUAL, signal.SIGCONT)],
         "prlimit64": [*itself, *_refuse_if(1, JUMP_IF_EQUAL, resource.RLIMIT_CORE)],  # see `limits.NO_CORE`
         "setrlimit": _refuse_if(0, JUMP_IF_EQUAL, resource.RLIMIT_CORE),
         "socket": [
-            *_only(0, (socket.AF_INET, socket.AF_INET6), errno.EACCES),
-            *_only(1, (socket.SOCK_STREAM,), errno.EACCES, TYPE_OF_SOCKET),
-            *_only(2, (0, socket.IPPROTO_TCP), errno.EPROTONOSUPPORT),
-            *_only(0, (socket.AF_INET,), errno.EAFNOSUPPORT),  # programs then use IPv4
+            *only(0, (socket.AF_INET, socket.AF_INET6), errno.EACCES),
+            *only(1, (socket.SOCK_STREAM,), errno.EACCES, TYPE_OF_SOCKET),
+            *only(2, (0, socket.IPPROTO_TCP), errno.EPROTONOSUPPORT),
+            *only(0, (socket.AF_INET,), errno.EAFNOSUPPORT),  # programs then use IPv4
         ],
         "socketpair": [
-            *_only(0, (socket.AF_UNIX,), errno.EACCES),
-            *_only(1, (socket.SOCK_STREAM,), errno.EACCES, TYPE_OF_SOCKET),
+            *only(0, (socket.AF_UNIX,), errno.EACCES),
+            *only(1, (socket.SOCK_STREAM,), errno.EACCES, TYPE_OF_SOCKET),
         ],
         "setsockopt": [
             *_ignore_options(),
-            *_only(1, (socket.SOL_SOCKET, socket.IPPROTO_TCP), errno.ENOPROTOOPT),
-            *_if_equal(1, socket.SOL_SOCKET, _only(2, SOCKET_OPTIONS, errno.ENOPROTOOPT)),
-            *_if_equal(1, socket.IPPROTO_TCP, _only(2, TCP_OPTIONS, errno.ENOPROTOOPT)),
+            *only(1, (socket.SOL_SOCKET, socket.IPPROTO_TCP), errno.ENOPROTOOPT),
+            *if_equal(1, socket.SOL_SOCKET, only(2, SOCKET_OPTIONS, errno.ENOPROTOOPT)),
+            *if_equal(1, socket.IPPROTO_TCP, only(2, TCP_OPTIONS, errno.ENOPROTOOPT)),
         ],
         "sendto": without(3, MSG_FASTOPEN, errno.EOPNOTSUPP),
         "sendmsg": without(2, MSG_FASTOPEN, errno.EOPNOTSUPP),
@@ -264,26 +260,12 @@ def _conditions(process: int) -> dict[str, list[bytes]]:
 def program(ask: bool, process: int) -> bytes:
     """Return the filter for a server with this process id, as instructions for the kernel."""
     calls = system_calls.allowed()
-    conditions = _conditions(process)
+    checks = conditions(process)
     steps = begin()
     for name, number in calls.items():
         last = step(RETURN, ASK) if ask and name in ASKED else ALLOWED
-        steps.append(on(number, *conditions.get(name, ()), last))
+        steps.append(on(number, *checks.get(name, ()), last))
     return b"".join([*steps, refuse(errno.ENOSYS)])
-
-
-def program_for_builds() -> bytes:
-    """Return the filter for a build. It may start processes, but has no sockets. Its signals and locks do nothing."""
-    conditions = {
-        name: each for name, each in _conditions(0).items() if name not in ("fork", "vfork", "mmap", "madvise")
-    }
-    conditions |= {name: [NOTHING] for name in ("kill", "tgkill", "flock")}
-    conditions |= {"clone": without(0, NOT_FOR_THREADS & ~FOR_PROCESSES), "socket": [refuse(errno.EACCES)]}
-    conditions["fcntl"] = [*(each for lock in LOCKS for each in _if_equal(1, lock, [NOTHING])), *conditions["fcntl"]]
-    calls = (
-        on(number, *conditions.get(name, ()), ALLOWED) for name, number in system_calls.allowed_for_builds().items()
-    )
-    return b"".join([*begin(), *calls, refuse(errno.ENOSYS)])
 
 
 def load(code: bytes, flags: int = 0) -> int:

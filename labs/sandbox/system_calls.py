@@ -15,7 +15,7 @@ from functools import cache
 from typing import Final
 
 ALLOWED: Final = """
-only with some arguments, see `_conditions` in seccomp.py:
+only with some arguments, see `conditions` in seccomp.py:
     fork 57 -, vfork 58 -, open 2 -, openat 257 56, socket 41 198, socketpair 53 199, connect 42 203,
     sendto 44 206, sendmsg 46 211, sendmmsg 307 269, setsockopt 54 208, clone 56 220, fcntl 72 25, ioctl 16 29,
     mmap 9 222, madvise 28 233, fallocate 285 47, prctl 157 167, close_range 436 436, kill 62 129, tgkill 234 131,
@@ -53,12 +53,6 @@ the process itself:
     uname 63 160, getrandom 318 278
 """
 """The name of each call, and its numbers on x86_64 and on aarch64. Some calls exist only on x86_64."""
-FOR_BUILDS: Final = """
-    chmod 90 -, fchmod 91 52, fchmodat 268 53, umask 95 166, utimensat 280 88, flock 73 32, statfs 137 43,
-    fstatfs 138 44, truncate 76 45, symlink 88 -, symlinkat 266 36, link 86 -, linkat 265 37, mremap 25 216,
-    setpgid 109 154, getpriority 140 141
-"""
-"""The calls that a build may make in addition."""
 ONLY_OURS: Final = "capset 126 91, seccomp 317 277"
 """The harness needs these calls to confine a server. The server itself may not make them."""
 MACHINES: Final = ("x86_64", "aarch64")
@@ -66,21 +60,17 @@ MACHINES: Final = ("x86_64", "aarch64")
 
 def allowed() -> dict[str, int]:
     """Return the number of each allowed call on this machine. Raises `OSError` if we do not know its architecture."""
-    return _numbers(ALLOWED)
-
-
-def allowed_for_builds() -> dict[str, int]:
-    """Like `allowed`, for a build."""
-    return allowed() | _numbers(FOR_BUILDS)
+    return parse(ALLOWED)
 
 
 def number_of(name: str) -> int:
     """Return the number of a call on this machine. Raises `OSError` if we do not know its architecture."""
-    return (allowed() | _numbers(ONLY_OURS))[name]
+    return (allowed() | parse(ONLY_OURS))[name]
 
 
 @cache
-def _numbers(table: str) -> dict[str, int]:
+def parse(table: str) -> dict[str, int]:
+    """Return the numbers on this machine, from a table like `ALLOWED`."""
     machine = platform.machine()
     if machine not in MACHINES:
         raise OSError(f"this works only on {' and '.join(MACHINES)}, not on {machine}")

@@ -12,10 +12,11 @@ from labs.support import jsonlines
 from labs.support.text import LONGEST, printable, shortened
 
 Status = Literal["passed", "failed", "error", "skipped", "inconclusive"]
-Cause = Literal["", "not loaded", "no start", "crash"]
+Cause = Literal["", "not loaded", "not built", "no start", "crash"]
 """Why a test failed, as far as a program has to know it. Nothing may decide by the text of a message.
 
-- not loaded: the submission's package could not be imported.
+- not loaded: the submission's package could not be imported, or its build has failed.
+- not built: the machine could not carry out the build, for example because it lacks a compiler.
 - no start: a fixture could not reach the starting state, so the test's own scenario has not begun.
 - crash: the test itself or the harness raised an unexpected exception.
 """

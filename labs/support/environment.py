@@ -1,6 +1,6 @@
 """The user's environment must change no verdict.
 
-Python, pytest, Go and Node read dozens of variables, and each version adds more. With PYTHONOPTIMIZE, for example, no
+Python, pytest and compilers read dozens of variables, and each version adds more. With PYTHONOPTIMIZE, for example, no
 `assert` of a test runs. So we drop all variables of these tools, except the few that only say where files are.
 """
 
@@ -8,7 +8,10 @@ import os
 import re
 import sys
 
-_OF_TOOLS = re.compile(r"(PYTHON|PYTEST_|MSGPACK_|MALLOC_|CGO_)\w+|GO[A-Z0-9]+|NODE_OPTIONS")
+_OF_TOOLS = re.compile(
+    r"(PYTHON|PYTEST_|MSGPACK_|MALLOC_|CGO_)\w+|GO[A-Z0-9]+|NODE_OPTIONS"
+    r"|(GNU)?MAKE(FLAGS|LEVEL|FILES)|RUSTFLAGS|CARGO_(BUILD|TARGET|PROFILE)_\w+|\w*JAVA\w*_OPTIONS|CLASSPATH"
+)
 _KEPT = re.compile(
     r"PYTHON(PATH|HOME|EXECUTABLE|PLATLIBDIR|USERBASE|NOUSERSITE|SAFEPATH|PYCACHEPREFIX|DONTWRITEBYTECODE)"
     r"|GO(ROOT|PATH|CACHE|MODCACHE|TMPDIR|PROXY|NOPROXY|PRIVATE|SUMDB|NOSUMDB)"

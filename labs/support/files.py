@@ -1,6 +1,8 @@
-"""List and copy files."""
+"""List, copy and delete files."""
 
+import contextlib
 import shutil
+import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
@@ -26,6 +28,17 @@ def copy_all(files: dict[Path, Path], folder: Path) -> None:
     """Copy files to their paths in a folder."""
     for name, source in files.items():
         copy(source, folder / name)
+
+
+def remove_tree(folder: Path) -> None:
+    """Delete a folder with all its contents, however deeply they are nested, and even if we may not read them."""
+    if folder.is_symlink():  # `chmod` would follow it
+        folder.unlink()
+    with contextlib.suppress(RecursionError):
+        shutil.rmtree(folder, ignore_errors=True)
+    if folder.exists():
+        for command in (["chmod", "-R", "u+rwX"], ["rm", "-rf"]):
+            subprocess.run([*command, "--", str(folder)], stderr=subprocess.DEVNULL, check=False)
 
 
 def all_files(folder: Path) -> list[Path]:

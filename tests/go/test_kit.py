@@ -12,11 +12,11 @@ import pytest
 
 from common.host import CallFailed, CallRefused
 from common.protocol import Decided, DoneUpTo, GetView, Max, Start, Status
+from labs import building
 from labs.archives.pack import pack
+from labs.building import BuildFailed, built
 from labs.course import go, read_course
 from labs.course.submission import commands
-from labs.processes import building
-from labs.processes.building import BuildFailed, built
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
 from labs.testing import ServerStopped

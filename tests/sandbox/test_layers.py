@@ -46,6 +46,7 @@ from labs.sandbox import (
 from labs.sandbox.consumption import Usage, excess
 from labs.sandbox.limits import Limits, parse_size, show_size
 from labs.sandbox.plan import Sandbox, _without, harmless
+from labs.support.files import remove_tree
 from labs.support.text import printable
 from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab
@@ -553,7 +554,7 @@ def test_no_server_can_hide_files_in_a_folder_that_is_nested_too_deeply(tmp_path
     finally:
         os.chdir(here)
     assert "File name too long" in consumption.of_processes([], tmp_path, Limits()).hidden
-    files.remove_tree(tmp_path)
+    remove_tree(tmp_path)
     assert not tmp_path.exists()
 
 
@@ -566,7 +567,7 @@ def test_no_server_can_hide_files_in_a_folder_that_it_closes(mode: int) -> None:
         (folder / "closed" / "inner").mkdir(parents=True)
         (folder / "closed").chmod(mode)
         found = consumption.of_processes([], folder, Limits()).hidden
-        files.remove_tree(folder)
+        remove_tree(folder)
         assert "Permission denied" in found
         assert not folder.exists()
 

@@ -17,7 +17,9 @@ import posixpath
 import re
 import shutil
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from fnmatch import fnmatchcase
 from functools import cache, partial
 from pathlib import Path
 from typing import Final
@@ -27,6 +29,7 @@ from labs.course.manifest import Lab
 from labs.support.usage import BadUsage
 
 COMMAND: Final[tuple[str, ...]] = ("./lab-server",)
+TAGS: Final = "-tags=netgo,osusergo"
 BUILD_ENVIRONMENT: Final = {
     "GO111MODULE": "on",
     "GOENV": "off",
@@ -59,21 +62,60 @@ _STANDARD: Final = re.compile(
 
 def build_words(race: bool) -> tuple[str, ...]:
     """Return the command that builds `COMMAND`, in a folder with `sources`."""
-    return ("go", "build", *["-race"] * race, "-tags=netgo,osusergo", "-o", COMMAND[0], "./kit/main")
+    return ("go", "build", *["-race"] * race, TAGS, "-o", COMMAND[0], "./kit/main")
 
 
-def missing_compiler() -> str:
-    """Name the compiler that the kit needs, if this machine lacks it. Otherwise return ""."""
-    program = shutil.which("go")
-    return "" if program and _is_new_enough(program) else f"go 1.{OLDEST} or newer"
+def missing_compiler(folder: Path, oldest: int = OLDEST) -> str:
+    """Name the Go that a submission needs, if this machine lacks it. Otherwise return ""."""
+    program, wanted = shutil.which("go"), _wanted_version(_go_mod(folder))
+    installed = _installed_version(program) if program else -1
+    if wanted and int(wanted[2]) > max(installed, oldest):  # patch releases do not change the language
+        return f"Go {wanted[1]} or newer for its go.mod" + f" (the one in PATH is 1.{installed})" * (installed > 0)
+    return "" if installed >= oldest else f"Go 1.{OLDEST} or newer"
 
 
 @cache
-def _is_new_enough(program: str) -> bool:
+def _installed_version(program: str) -> int:
+    """Return the N of Go 1.N, or -1 if the program does not work."""
     environment = os.environ | BUILD_ENVIRONMENT
     said = subprocess.run([program, "version"], cwd="/", env=environment, capture_output=True, check=False).stdout
     found = re.search(rb"go1\.(\d+)", said)
-    return found is not None and int(found[1]) >= OLDEST
+    return int(found[1]) if found else -1
+
+
+def _go_mods(folder: Path) -> list[Path]:
+    return [
+        file
+        for file in (Path("src", _GO_MOD), _GO_MOD)
+        if file in _entries(folder, file.parent) and _is_file(folder, file)
+    ]
+
+
+def _go_mod(folder: Path) -> str:
+    """Return the submission's `go.mod` without its comments, or "" if it has none."""
+    for file in _go_mods(folder):
+        with suppress(OSError), (folder / file).open(encoding="utf-8-sig", errors="replace") as stream:
+            return re.sub("//.*", "", stream.read(2**16))
+    return ""
+
+
+def _wanted_version(go_mod: str) -> re.Match[str] | None:
+    """Find the line "go 1.22.9". The groups are "1.22.9" and "22"."""
+    return re.search(r"^[ \t]*go[ \t]+(1\.(\d{1,3})[\w.]{0,9})", go_mod, re.MULTILINE)
+
+
+def _go_mod_of_copy(own: str) -> bytes:
+    """Return a `go.mod` with the version and the `godebug` settings of the submission's own, but no other modules.
+
+    Go 1.19 changed the meaning of no older program. Without a `go.mod`, Go assumes 1.21, or its own older version.
+    """
+    if wanted := _wanted_version(own):
+        version = int(wanted[2])
+    else:
+        version = min(21, _installed_version(program) if (program := shutil.which("go")) else 21)
+    blocks = re.findall(r"^[ \t]*godebug\b[ \t]*(\([^()]*\)|.*)", own, re.MULTILINE)
+    settings = [f"godebug {each}\n" for each in " ".join(blocks).split() if re.fullmatch(r"\w+=[\w.]+", each)]
+    return f"module {_MODULE}\n\ngo 1.{max(version, OLDEST)}\n{''.join(settings)}".encode()
 
 
 def is_root(folder: Path) -> bool:
@@ -124,7 +166,10 @@ class _Copy:
         for package in self._packages:  # the list grows meanwhile
             for file in _go_files(folder, package):
                 self._add(file, self._read(file))
-        self.files[_GO_MOD] = f"module {_MODULE}\n\ngo 1.{self._language_version()}\n".encode()
+                self._add_embedded(file)
+        for file in _go_mods(folder):
+            self._read(file)
+        self.files[_GO_MOD] = _go_mod_of_copy(_go_mod(folder))
 
     def _add_kit(self) -> None:
         for file in sorted((_HERE / _KIT).rglob("*.go")):
@@ -181,15 +226,16 @@ class _Copy:
             return []
         return [top.joinpath(*parts[skipped:]) for skipped in range(len(parts)) for top in (self._base, Path())]
 
-    def _language_version(self) -> int:
-        """Return the N of "go 1.N" for the copy.
-
-        The submission's own number matters, because loop variables changed in 1.22. A higher one would only make an
-        older compiler refuse. Without a `go.mod`, Go itself assumes 1.21.
-        """
-        files = [file for file in dict.fromkeys((self._base / _GO_MOD, _GO_MOD)) if _is_file(self._folder, file)]
-        found = re.search(rb"^go[ \t]+1\.(\d{1,3})", b"\n".join(map(self._read, files)), re.MULTILINE)
-        return min(max(int(found[1]), OLDEST), 22) if found else 21
+    def _add_embedded(self, file: Path) -> None:
+        """Add the data files that the lines `//go:embed` of a file name."""
+        lines = re.findall(r"^[ \t]*//go:embed (.*)", self.own[file].decode(errors="replace"), re.MULTILINE)
+        patterns = {
+            each.strip('"`').removeprefix("all:") for each in re.findall(r'"[^"]+"|`[^`]+`|\S+', " ".join(lines))
+        }
+        for data in _files_below(self._folder, file.parent) if patterns else ():
+            inner = data.relative_to(file.parent)
+            if any(fnmatchcase(each.as_posix(), pattern) for each in (inner, *inner.parents) for pattern in patterns):
+                self.files.setdefault(data, self._read(data))
 
     def _read(self, file: Path) -> bytes:
         if file not in self.own:
@@ -218,6 +264,11 @@ def _go_files(folder: Path, package: Path) -> list[Path]:
     """Return the files of a package that `go build` looks at."""
     files = [file for file in _entries(folder, package) if re.fullmatch(r"[^._].*(?<!_test)\.go", file.name)]
     return [file for file in files if _is_file(folder, file)]
+
+
+def _files_below(folder: Path, inner: Path) -> Iterator[Path]:
+    for entry in _entries(folder, inner):
+        yield from [entry] if _is_file(folder, entry) else _files_below(folder, entry)
 
 
 def _entries(folder: Path, inner: Path) -> list[Path]:

@@ -125,7 +125,7 @@ def _lacks_verdicts(grade: Grade) -> bool:
 
 def _unreliable(grade: Grade) -> Kept | None:
     """Return why the results of the tests must not be exported, or None."""
-    never_began = grade.outcome == "timed out" and not _has_results(grade)
+    never_began = grade.outcome == "not built" or (grade.outcome == "timed out" and not _has_results(grade))
     if grade.harness_failed or never_began or not grade.max_points or (_lacks_verdicts(grade) and not grade.points):
         return Kept.NOT_GRADED
     return Kept.MAYBE_TOO_HIGH if any(test.essential for test in grade.unclear) else None

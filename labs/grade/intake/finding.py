@@ -19,7 +19,7 @@ from typing import Final
 from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused, apart
 from labs.course import Course, go
-from labs.course.submission import FILE
+from labs.course.submission import FILE, LEFT_OUT
 from labs.grade.intake import matching
 from labs.grade.intake.downloads import Download
 from labs.grade.intake.entry import StudentEntry
@@ -218,7 +218,7 @@ def _report(source: Path, kind: str, entries: list[StudentEntry]) -> None:
 
 
 def _is_ignored(name: str) -> bool:
-    return name.startswith(".") or unpacking.LEFT_OUT.search(name) is not None
+    return name.startswith(".") or LEFT_OUT.search(name) is not None
 
 
 def _files_in(source: Path) -> list[str]:

@@ -14,7 +14,7 @@ from labs.support.text import printable, shortened
 VERSION: Final = 1
 """The version of the format of `ClassResult`. Increase it when a field changes its meaning or is removed."""
 
-Outcome = Literal["graded", "timed out", "refused", "missing", "broken"]
+Outcome = Literal["graded", "timed out", "refused", "missing", "broken", "not built"]
 """How grading one submission ended.
 
 - graded: all tests have run.
@@ -23,7 +23,10 @@ Outcome = Literal["graded", "timed out", "refused", "missing", "broken"]
   `lab.toml` is invalid.
 - missing: the student is in the roster, but has not handed in anything.
 - broken: the harness itself failed twice. This does not judge the submission. Grade it again.
+- not built: the machine lacks something that the submission needs, such as its compiler. This does not judge it either.
 """
+UNJUDGED: Final = ("broken", "not built")
+"""After these outcomes, the next `lab grade` begins again."""
 OUTCOMES: Final[Sequence[Outcome]] = get_args(Outcome)
 BROKEN: Final = "the harness failed, so the submission must be graded again"
 """If the outcome is "broken", students see this text instead of the note."""
@@ -142,7 +145,7 @@ class Grade(msgspec.Struct, kw_only=True):
     @property
     def needs_attention(self) -> bool:
         """Whether the points may be wrong, for a reason that staff can remove."""
-        return bool(self.unclear) or self.harness_failed or self.unmatched
+        return bool(self.unclear) or self.harness_failed or self.unmatched or self.outcome in UNJUDGED
 
     @property
     def harness_failed(self) -> bool:
@@ -197,8 +200,9 @@ class ClassResult(msgspec.Struct):
 
     @property
     def handed_in_points(self) -> list[Points]:
-        """The points from which statistics are made. Missing and unmatched work is left out."""
-        return [grade.points for grade in self.submissions if grade.outcome != "missing" and not grade.unmatched]
+        """The points from which statistics are made. Missing, unbuilt and unmatched work is left out."""
+        judged = (grade for grade in self.submissions if grade.outcome not in ("missing", "not built"))
+        return [grade.points for grade in judged if not grade.unmatched]
 
 
 def is_hidden(test: str) -> bool:

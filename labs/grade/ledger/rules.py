@@ -35,7 +35,17 @@ from labs.grade.ledger.facts import (
     Work,
     by_team,
 )
-from labs.grade.ledger.grades import Correction, Grade, TestGrade, is_hidden, joined, on_scale, points, test_grades
+from labs.grade.ledger.grades import (
+    UNJUDGED,
+    Correction,
+    Grade,
+    TestGrade,
+    is_hidden,
+    joined,
+    on_scale,
+    points,
+    test_grades,
+)
 from labs.scoring.points import max_points
 from labs.scoring.results import Attempt, Points, rounded
 
@@ -125,7 +135,9 @@ class Ledger:
                 student.results = student.before = student.released = None
             student.work, student.replaced = work, _replaced_by(work, student)
         for team in _teams(self.students.values()):  # a new member gets the results of the team
-            shared = next((each.results for each in team if each.results and each.results.outcome != "broken"), None)
+            shared = next(
+                (each.results for each in team if each.results and each.results.outcome not in UNJUDGED), None
+            )
             for each in team if shared else ():
                 each.results = shared
 
@@ -206,15 +218,15 @@ class Run(NamedTuple):
 
 
 def to_run(ledger: Ledger, stage: Stage) -> list[Run]:
-    """Return the runs of a stage whose results are missing. Work on which the harness failed begins again."""
+    """Return the runs of a stage whose results are missing. Work that could not be judged begins again."""
     runs = []
     for team in _teams(ledger.students.values()):
         first, results = team[0], team[0].results
-        if results and results.outcome == "broken" and stage is Stage.PUBLIC:
+        if results and results.outcome in UNJUDGED and stage is Stage.PUBLIC:
             first, results = Student(first.work, wanted=first.wanted, must_prove=first.must_prove), None
         if stage is Stage.UNCLEAR:
             unclear = {test.id for test in _tests(results) if test.status == "inconclusive"}
-            is_due = results is not None and not results.repeated and results.outcome != "broken"
+            is_due = results is not None and not results.repeated and results.outcome not in UNJUDGED
             tests = [test for test in _chosen(ledger, first) if is_due and test.test in unclear]
         else:
             tests = [test for test in lacking(ledger, first) if is_hidden(test.test) == (stage is Stage.HIDDEN)]
@@ -308,7 +320,7 @@ def finished(ledger: Ledger, student: Student) -> Results:
 
 def _continued(old: Results | None, new: Results) -> Results:
     """Return the results of an earlier stage together with those of a later one."""
-    if old is None or old.outcome == "broken":
+    if old is None or old.outcome in UNJUDGED:
         return new
     seconds, version = round(old.seconds + new.seconds, 3), _versions(old, new)
     if new.repeated:  # a second chance that ends early takes nothing away

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
-from labs.grade.ledger.grades import Grade
+from labs.grade.ledger.grades import UNJUDGED, Grade
 from labs.grade.output import look
 from labs.scoring.points import by_suite
 from labs.scoring.results import Status
@@ -42,7 +42,7 @@ def write(grade: Grade, environment: Mapping[str, str] = os.environ) -> None:
     if "GITHUB_STEP_SUMMARY" in environment:
         with Path(environment["GITHUB_STEP_SUMMARY"]).open("a") as output:
             output.write(summary(grade))
-    if grade.outcome != "broken" and all(name in environment for name in IDENTITY.values()):
+    if grade.outcome not in UNJUDGED and all(name in environment for name in IDENTITY.values()):
         Path("result.json").write_text(json.dumps(classroom50(grade, environment), indent=2))
 
 

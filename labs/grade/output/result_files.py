@@ -95,7 +95,8 @@ def grade_book(result: ClassResult) -> str:
     for grade in result.submissions:
         share = f"{percent(grade.points, grade.max_points):.1f}" if grade.max_points else ""
         before = "" if grade.before is None else f"{grade.before:g}"
-        row = [grade.id, grade.name, f"{grade.points:g}", str(grade.max_points), share, grade.outcome]
+        points, share = ("", "") if grade.outcome == "not built" else (f"{grade.points:g}", share)
+        row = [grade.id, grade.name, points, str(grade.max_points), share, grade.outcome]
         row += [str(len(grade.unclear)), before, grade.version, " ".join(grade.remarks.split())]
         table.writerow([spreadsheet.as_text(value) for value in row])
     return text.getvalue()

@@ -1,6 +1,7 @@
 """The lines that `lab grade` and `lab regrade` print at the end."""
 
 import statistics
+from collections.abc import Iterator
 from pathlib import Path
 
 from rich.console import Console
@@ -57,6 +58,8 @@ def show(
             f"their results. To grade again: {command()} regrade {short(out)}"
         )
         console.print(Text(printable(told), "red"), soft_wrap=True)
+    for line in _not_built(result):
+        console.print(Text(printable(line), "yellow"), soft_wrap=True)
     if export:
         console.print(Text("\n".join(map(visible, export.lines)), "yellow" * export.needs_attention), soft_wrap=True)
     elif unmatched := [grade.id for grade in result.submissions if grade.unmatched]:
@@ -67,3 +70,15 @@ def show(
     for what, name in files.items():
         if (out / name).is_file():
             console.print(f"{what:<8}{short(out / name)}", soft_wrap=True)
+
+
+def _not_built(result: ClassResult) -> Iterator[str]:
+    """Yield a line for each thing that the machine lacks, and then what staff can do."""
+    students: dict[str, list[str]] = {}
+    for grade in result.submissions:
+        if grade.outcome == "not built":
+            students.setdefault(grade.note, []).append(grade.id)
+    for note, names in students.items():
+        yield f"No grade for {shortened(', '.join(names))}: {note}"
+    if students:
+        yield "Install what is missing, or correct the submission. Then run the same lab grade again."

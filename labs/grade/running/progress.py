@@ -23,7 +23,14 @@ ENOUGH: Final = 0.05
 """The remaining time is estimated only after this share of all tests has finished."""
 LINE_EVERY: Final = 15.0
 """Without a terminal, a line shows the progress after this many seconds."""
-COLOURS: Final = {"graded": "", "timed out": "yellow", "refused": "red", "missing": "dim", "broken": "red"}
+COLOURS: Final = {
+    "graded": "",
+    "timed out": "yellow",
+    "refused": "red",
+    "missing": "dim",
+    "broken": "red",
+    "not built": "yellow",
+}
 
 
 @dataclass(slots=True)

@@ -6,7 +6,7 @@ export DEBIAN_FRONTEND=noninteractive
 root=${AUTOGRADER_ROOT:-/autograder}
 
 apt-get update
-apt-get install -y python3 python3-venv ca-certificates curl
+apt-get install -y python3 python3-venv ca-certificates curl build-essential cmake
 # Ubuntu 22.04 has Python 3.10, and its package python3.11 is only a release candidate.
 if ! python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
     apt-get install -y software-properties-common gnupg
@@ -26,12 +26,17 @@ if ! node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)' 2>/de
     rm -f "$root/node.tar.gz"
 fi
 language=@LANGUAGE@
-if [ $language = go ]; then # the package golang-go of Ubuntu 22.04 is too old
-    if apt-get install -y golang-1.22-go; then
-        ln -sf /usr/lib/go-1.22/bin/go /usr/local/bin/go
-    else
-        apt-get install -y golang-go
-    fi
+if [ $language = go ]; then # the newest Go builds each module in the version that its go.mod names
+    version=$(curl -fsSL --retry 3 'https://go.dev/VERSION?m=text' | head -n 1) # or choose one, such as go1.25.3
+    url=https://dl.google.com/go/$version.linux-$(dpkg --print-architecture).tar.gz
+    curl -fsSL --retry 3 -o "$root/go.tar.gz" "$url"
+    echo "$(curl -fsSL --retry 3 "$url.sha256")  $root/go.tar.gz" | sha256sum -c -
+    tar -xzf "$root/go.tar.gz" -C /usr/local --one-top-level="$version" --strip-components=1 --no-same-owner
+    ln -sf "/usr/local/$version/bin/go" /usr/local/bin/go
+    rm -f "$root/go.tar.gz"
 fi
 chmod -R a+rX "$root/source"
 "$root/source/project/lab" doctor # makes .venv, so that no submission waits for it
+if [ $language = go ]; then
+    "$root/source/project/.venv/bin/python" -m labs.sandbox.toolchains # compiles Go's library, for the same reason
+fi

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from labs import building
 from labs.archives.pack import pack
+from labs.building import BuildFailed, NotBuilt, built, execute_plainly
 from labs.course import read_course
 from labs.course.submission import commands
 from labs.course.tracebacks import own_lines
-from labs.processes import building
-from labs.processes.building import BuildFailed, NotBuilt, built, execute_plainly
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox

@@ -1,0 +1,157 @@
+"""The copy of a submission with which a build begins.
+
+An old product must never take the place of its source, but a library that comes without source must stay. So we leave
+out only what is certainly a product. Other compiled files become older than all source, and a build that has a rule for
+them makes them again. The remaining files keep the order of their times, as `make` would see it in the submission.
+"""
+
+import hashlib
+import os
+import re
+import stat
+from collections.abc import Collection
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from labs.course import go
+from labs.course.submission import LEFT_OUT, SubmissionCommand
+from labs.support.files import remove_tree
+from labs.support.usage import BadUsage
+
+EPOCH: Final = 1_000_000_000
+"""The time of the oldest file in a copy. Each newer one has a few seconds more."""
+_MARKS: Final = frozenset({"CACHEDIR.TAG", "CMakeCache.txt", "meson-private", "maven-status"})
+"""Build tools put one of these into the folder of their products. See https://bford.info/cachedir."""
+_CMAKE_STATE: Final = frozenset({"CMakeCache.txt", "CMakeFiles"})
+_SOURCES: Final = frozenset({".c", ".cc", ".cpp", ".cxx", ".java", ".kt", ".scala", ".rs", ".hs", ".ml"})
+_COMPILED: Final = re.compile(rb"\x7fELF|\xcf\xfa\xed\xfe|\xca\xfe\xba\xbe|!<arch>\n|MZ\x90|\x64\x86|gpch|CPCH|BC\xc0")
+"""The first bytes of programs, libraries, objects, classes and compiled headers on Linux, macOS and Windows."""
+
+
+class SourceFile(NamedTuple):
+    """A file of the copy."""
+
+    content: bytes
+    is_executable: bool = False
+    time: int = 0
+
+    @property
+    def is_script(self) -> bool:
+        """Whether its first line names an interpreter."""
+        return self.content.startswith(b"#!")
+
+
+@dataclass
+class Copy:
+    """Files and folders, by their paths in the submission."""
+
+    files: dict[Path, SourceFile] = field(default_factory=dict)
+    folders: list[Path] = field(default_factory=list)
+    links: list[Path] = field(default_factory=list)
+    """These are not copied, because the grader takes no links."""
+
+    @property
+    def empty_folders(self) -> set[Path]:
+        """The folders that have nothing in them."""
+        return set(self.folders) - {name.parent for name in (*self.files, *self.folders)}
+
+    def without(self, paths: set[Path]) -> "Copy":
+        """Return a copy that lacks these files and folders."""
+        files = {name: file for name, file in self.files.items() if paths.isdisjoint((name, *name.parents))}
+        return Copy(files, [name for name in self.folders if paths.isdisjoint((name, *name.parents))], self.links)
+
+    def digest(self) -> str:
+        """Return a hash of everything that `write` writes."""
+        times = self.times()
+        facts = [
+            (name, hashlib.sha256(file.content).digest(), file.is_executable, times[name])
+            for name, file in self.files.items()
+        ]
+        return hashlib.sha256(ascii([sorted(facts), sorted(self.folders)]).encode()).hexdigest()
+
+    def times(self) -> dict[Path, int]:
+        """Return the time of each file in the copy. None is in the future, whatever the student's clock said."""
+        ranks = {time: rank for rank, time in enumerate(sorted({file.time for file in self.files.values()}))}
+        return {name: EPOCH + 10 * ranks[file.time] for name, file in self.files.items()}
+
+    def write(self, target: Path) -> None:
+        """Replace the folder `target` by this copy."""
+        remove_tree(target)
+        for folder in {Path(), *self.folders, *(name.parent for name in self.files)}:
+            (target / folder).mkdir(parents=True, exist_ok=True)
+        for name, time in self.times().items():
+            (target / name).write_bytes(self.files[name].content)
+            (target / name).chmod(0o755 if self.files[name].is_executable else 0o644)
+            os.utime(target / name, (time, time))
+
+    def scripts(self, words: Collection[str]) -> dict[Path, bytes]:
+        """Return the files with commands that a build may run: scripts, makefiles, and those named in `words`."""
+        named = {Path(each) for word in words for each in word.split()}
+        return {
+            name: file.content
+            for name, file in self.files.items()
+            if file.is_script
+            or re.search(r"(?i)(makefile|cmakelists\.txt|\.(mk|sh|cmake|ninja))$", name.name)
+            or (name in named and not name.suffix)
+        }
+
+
+def read(command: SubmissionCommand) -> Copy:
+    """Return the copy for the build of this command. Raises `BadUsage`."""
+    if command.kit:
+        return Copy({name: SourceFile(content) for name, content in go.sources(command.kit, command.folder).items()})
+    copy = Copy()
+    try:
+        _add_folder(copy, command.folder, Path())
+    except OSError as error:
+        raise BadUsage(f"cannot read {error.filename}: {error.strerror}") from None
+    for name in _products(copy.files, command.words[0]):
+        del copy.files[name]
+    return copy
+
+
+def is_compiled(name: Path, content: bytes) -> bool:
+    """Whether a compiler or a linker has made this file."""
+    return name.suffix == ".jar" or _COMPILED.match(content) is not None
+
+
+def _add_folder(copy: Copy, top: Path, folder: Path) -> None:
+    entries = set(os.listdir(top / folder))
+    if folder.parts and entries & _MARKS and "CMakeLists.txt" not in entries:
+        return
+    copy.folders += [folder] * bool(folder.parts)
+    for name in (folder / entry for entry in sorted(entries - _CMAKE_STATE)):
+        if LEFT_OUT.search(name.as_posix()):
+            continue
+        status = (top / name).lstat()
+        if stat.S_ISDIR(status.st_mode):
+            _add_folder(copy, top, name)
+        elif stat.S_ISLNK(status.st_mode):
+            copy.links.append(name)
+        elif stat.S_ISREG(status.st_mode):
+            content = (top / name).read_bytes()
+            runs = bool(status.st_mode & stat.S_IXUSR) or content.startswith(b"#!")  # uploads lose the mode
+            copy.files[name] = SourceFile(content, runs, -1 if is_compiled(name, content) else int(status.st_mtime))
+
+
+def _products(files: dict[Path, SourceFile], program: str) -> set[Path]:
+    """Return the servers' program, and the objects whose source is there, with their lists of headers."""
+    sealed = {name.parent for name in files if name.name == ".cargo-checksum.json"}  # Cargo would miss each file
+    stems = {_stem(name) for name in files if name.suffix in _SOURCES}
+    found = {
+        name
+        for name, file in files.items()
+        if is_compiled(name, file.content)
+        and (name.suffix in (".gch", ".pch") or (name.suffix in ("", ".o", ".obj", ".class") and _stem(name) in stems))
+        and sealed.isdisjoint(name.parents)
+    }
+    found |= {name for name, file in files.items() if name.suffix == ".d" and re.match(rb"\S+\.o\b.*:", file.content)}
+    if "/" in program and Path(program) in files and not files[Path(program)].is_script:
+        found.add(Path(program))
+    return found
+
+
+def _stem(name: Path) -> str:
+    """Return "main" for main.c, main.c.o and main$1.class."""
+    return re.split(r"[.$]", name.name)[0]

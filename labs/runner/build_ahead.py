@@ -1,0 +1,46 @@
+"""A pytest plugin of `lab test` that builds the submission before any test or worker starts."""
+
+import pickle
+from collections.abc import Sequence
+from typing import Any
+
+import pytest
+from rich.text import Text
+
+from labs.course.manifest import Suite
+from labs.runner.display import Reporter
+from labs.runner.pytest_plugin import RUNNER
+from labs.support.text import printable
+
+
+class BuildAhead:
+    """Shows a failed build once, and at once. The tests of its lab then get their results without a word."""
+
+    def __init__(self, suites: Sequence[Suite], reporter: Reporter) -> None:
+        self._suites = suites
+        self._reporter = reporter
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_configure(self, config: pytest.Config) -> None:
+        """Build each lab. This runs after the sandbox is prepared, and before pytest-xdist reads its options."""
+        programs = config.stash[RUNNER].processes.programs
+        for package, lab in {suite.package: suite.lab for suite in self._suites}.items():
+            program = programs.get(package, self._say)
+            if program.warning:
+                self._say(f"Warning: {program.warning}", "yellow")
+            if program.error:
+                first, _, rest = program.error.partition("\n")
+                self._say(f"No test of {lab} can run, because {first}", "bold red")
+                self._say(rest)
+                self._reporter.unbuilt |= {suite.name for suite in self._suites if suite.package == package}
+        if len(self._reporter.unbuilt) == len(self._suites):
+            config.option.dist = "no"
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_configure_node(self, node: Any) -> None:
+        """Give the programs to a worker."""
+        node.workerinput["lab_programs"] = pickle.dumps(node.config.stash[RUNNER].processes.programs.known)
+
+    def _say(self, text: str, style: str = "") -> None:
+        if text:
+            self._reporter.console.print(Text(printable(text), style), soft_wrap=True)
