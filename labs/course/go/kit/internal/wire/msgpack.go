@@ -47,17 +47,14 @@ func appendValue(out []byte, value any) []byte {
 		}
 		return append(out, 0xc2)
 	case int64:
-		if value >= 0 {
-			return appendValue(out, uint64(value))
-		} else if value >= -32 {
+		if value >= 0 && value <= math.MaxUint32 {
+			return uintCodes.append(out, uint64(value))
+		} else if value < 0 && value >= -32 {
 			return append(out, byte(value))
 		}
 		return binary.BigEndian.AppendUint64(append(out, 0xd3), uint64(value))
-	case uint64:
-		if value > math.MaxUint32 {
-			return binary.BigEndian.AppendUint64(append(out, 0xcf), value)
-		}
-		return uintCodes.append(out, value)
+	case uint64: // Only unsigned numbers get this code, so the receiver can tell a uint from an int.
+		return binary.BigEndian.AppendUint64(append(out, 0xcf), value)
 	case float64:
 		return binary.BigEndian.AppendUint64(append(out, 0xcb), math.Float64bits(value))
 	case string:
@@ -114,6 +111,11 @@ func ReadFrame(in *bufio.Reader) ([]any, error) {
 	if r.err == nil && !isArray {
 		return nil, errors.New("a frame must be an array")
 	}
+	for i := 0; i < 2 && i < len(frame)-1; i++ { // the kind and the msgid may come in any encoding
+		if number, isUnsigned := frame[i].(uint64); isUnsigned {
+			frame[i] = int64(number)
+		}
+	}
 	return frame, r.err
 }
 
@@ -147,12 +149,10 @@ func (r *reader) value(depth int) any {
 		return float64(math.Float32frombits(uint32(r.number(4))))
 	case code == 0xcb:
 		return math.Float64frombits(r.number(8))
-	case code >= 0xcc && code <= 0xcf:
-		number := r.number(1 << (code - 0xcc))
-		if number > math.MaxInt64 {
-			return number
-		}
-		return int64(number)
+	case code >= 0xcc && code <= 0xce:
+		return int64(r.number(1 << (code - 0xcc)))
+	case code == 0xcf:
+		return r.number(8)
 	case code >= 0xd0 && code <= 0xd3:
 		size := 1 << (code - 0xd0)
 		unused := 64 - 8*size
