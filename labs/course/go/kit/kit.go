@@ -6,7 +6,6 @@ package kit
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"time"
@@ -38,9 +37,12 @@ func CallWithin(timeout time.Duration, server, method string, args, reply any) b
 	defer cancel()
 	plain, err := wire.Flatten(args)
 	if err == nil {
-		err = node.Call(ctx, server, method, plain, reply)
+		plain, err = node.Call(ctx, server, method, plain)
 	}
-	if err != nil && !errors.Is(err, node.ErrNoReply) {
+	if err == nil {
+		err = wire.Fill(reply, plain)
+	}
+	if err != nil && !node.SoundsLost(err) {
 		panic(fmt.Sprintf("%s to %s: %v", method, server, err))
 	}
 	return err == nil
@@ -53,8 +55,9 @@ func CallWithin(timeout time.Duration, server, method string, args, reply any) b
 // Each request runs in a goroutine of its own. The reply is read after the method has returned and released its locks.
 // So put copies of your maps and slices into it.
 func Register(receiver any) {
-	if err := node.Register("", receiver); err != nil {
-		panic(err)
+	service := wire.Base(reflect.TypeOf(receiver)).Name()
+	if !node.Register(service, receiver, node.Handlers(receiver, wire.Rules{})) {
+		panic(fmt.Errorf("a %s is registered already", service))
 	}
 }
 

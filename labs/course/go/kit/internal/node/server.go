@@ -4,11 +4,12 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"net"
+	"io"
 	"reflect"
 	"sort"
 	"strings"
 	"sync"
+	"unicode"
 
 	"labs/kit/internal/wire"
 )
@@ -28,6 +29,9 @@ var (
 	receivers sync.Map // the name of a service → the value that was registered
 )
 
+// Unknown, if set, returns the error for a request "Service.Method" that has no handler.
+var Unknown func(method string) error
+
 // Handle sets the handler of a method.
 func Handle(method string, handler Handler) {
 	handlers.Store(method, handler)
@@ -39,22 +43,33 @@ func Receiver(service string) any {
 	return receiver
 }
 
-// Register offers the methods of receiver as "service.Method", by the rules of net/rpc. If service is empty, it is the
-// name of the receiver's type.
-func Register(service string, receiver any) error {
-	value := reflect.ValueOf(receiver)
-	if service == "" {
-		service = reflect.Indirect(value).Type().Name()
-	}
+// Register offers handlers as "service.Method". It returns false, and changes nothing, if the name is taken.
+func Register(service string, receiver any, methods map[string]Handler) bool {
 	if _, taken := receivers.LoadOrStore(service, receiver); taken {
-		return fmt.Errorf("a %s is registered already", service)
+		return false
 	}
+	for name, handler := range methods {
+		Handle(service+"."+name, handler)
+	}
+	return true
+}
+
+// Handlers returns, by name, those methods of receiver that have the form that net/rpc asks for.
+func Handlers(receiver any, rules wire.Rules) map[string]Handler {
+	value, found := reflect.ValueOf(receiver), map[string]Handler{}
 	for i := 0; i < value.NumMethod(); i++ {
-		if method := value.Method(i); isHandler(method.Type()) {
-			Handle(service+"."+value.Type().Method(i).Name, handlerOf(method))
+		t := value.Method(i).Type()
+		if isHandler(t) && (!rules.Strict || IsPublic(t.In(0)) && IsPublic(t.In(1))) {
+			found[value.Type().Method(i).Name] = handlerOf(value.Method(i), rules)
 		}
 	}
-	return nil
+	return found
+}
+
+// IsPublic reports whether other packages can name this type.
+func IsPublic(t reflect.Type) bool {
+	t = wire.Base(t)
+	return t.PkgPath() == "" || unicode.IsUpper([]rune(t.Name())[0])
 }
 
 func isHandler(t reflect.Type) bool {
@@ -62,44 +77,52 @@ func isHandler(t reflect.Type) bool {
 		t.NumOut() == 1 && t.Out(0) == reflect.TypeOf((*error)(nil)).Elem()
 }
 
-func handlerOf(method reflect.Value) Handler {
+func handlerOf(method reflect.Value, rules wire.Rules) Handler {
 	return func(params []any) (any, error) {
 		if len(params) != 1 {
 			return nil, fmt.Errorf("this method takes one value, not %d", len(params))
 		}
 		args, reply := reflect.New(method.Type().In(0)), reflect.New(method.Type().In(1).Elem())
-		if err := wire.Fill(args.Interface(), params[0]); err != nil {
+		if err := rules.Fill(args.Interface(), params[0]); err != nil {
 			return nil, err
 		}
-		if reply.Elem().Kind() == reflect.Map {
-			reply.Elem().Set(reflect.MakeMap(reply.Elem().Type()))
+		if t := reply.Elem().Type(); t.Kind() == reflect.Map {
+			reply.Elem().Set(reflect.MakeMap(t))
+		} else if t.Kind() == reflect.Slice && rules.Strict {
+			reply.Elem().Set(reflect.MakeSlice(t, 0, 0))
 		}
-		if err, failed := method.Call([]reflect.Value{args.Elem(), reply})[0].Interface().(error); failed {
-			return nil, err
+		err, failed := method.Call([]reflect.Value{args.Elem(), reply})[0].Interface().(error)
+		if !failed {
+			return rules.Flatten(reply.Interface())
+		} else if SoundsLost(err) {
+			err = errors.New(" " + err.Error())
 		}
-		return wire.Flatten(reply.Interface())
+		return nil, err
 	}
 }
 
-// serveConnection answers requests until the connection ends, or brings something else.
-func serveConnection(socket net.Conn) {
+// A Dispatcher answers requests for any method.
+type Dispatcher func(method string, params []any) (any, error)
+
+// ServeConnection answers requests until the connection ends, or brings something else.
+func ServeConnection(socket io.ReadWriteCloser, d Dispatcher) {
 	defer socket.Close()
 	in := bufio.NewReader(socket)
 	for {
 		switch frame, err := wire.ReadFrame(in); {
 		case err == nil && len(frame) == 4 && frame[0] == request:
-			go answer(socket, frame[1], frame[2], frame[3])
+			go d.answer(socket, frame[1], frame[2], frame[3])
 		case err == nil && len(frame) == 3 && frame[0] == notification:
-			go run(frame[1], frame[2])
+			go d.run(frame[1], frame[2])
 		default:
 			return
 		}
 	}
 }
 
-func answer(socket net.Conn, id, method, params any) {
+func (d Dispatcher) answer(socket io.Writer, id, method, params any) {
 	var frame []byte
-	result, err := run(method, params)
+	result, err := d.run(method, params)
 	if err == nil {
 		frame, err = wire.Encode(response, id, nil, result)
 	}
@@ -109,17 +132,21 @@ func answer(socket net.Conn, id, method, params any) {
 	socket.Write(frame) // Writes of several goroutines do not mix. If this one fails, the caller gets no reply.
 }
 
-func run(method, params any) (any, error) {
-	name := fmt.Sprintf("%.200s", method) // some clients send the name as bytes
-	handler, known := handlers.Load(name)
-	if !known {
-		return nil, fmt.Errorf("%s has no method %s, only %s", Name, name, strings.Join(methods(), ", "))
-	}
+func (d Dispatcher) run(method, params any) (any, error) {
 	list, isArray := params.([]any)
 	if !isArray {
 		return nil, errors.New("the parameters must be an array")
 	}
-	return handler.(Handler)(list)
+	return d(fmt.Sprintf("%.200s", method), list) // some clients send the name as bytes
+}
+
+func dispatch(method string, params []any) (any, error) {
+	if handler, known := handlers.Load(method); known {
+		return handler.(Handler)(params)
+	} else if Unknown != nil && strings.Contains(method, ".") {
+		return nil, Unknown(method)
+	}
+	return nil, fmt.Errorf("%s has no method %s, only %s", Name, method, strings.Join(methods(), ", "))
 }
 
 func methods() (names []string) {

@@ -261,7 +261,7 @@ func (r Rules) fill(v reflect.Value, plain any) {
 		r.fillInterface(v, plain)
 	default:
 		if !r.fillConcrete(v, plain) {
-			fail("type mismatch: a %v cannot hold %.100s", v.Type(), fmt.Sprint(plain))
+			fail("type mismatch: a %v cannot hold the %T %.100s", v.Type(), plain, fmt.Sprint(plain))
 		}
 	}
 }
