@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"reflect"
 	"sort"
 	"strings"
@@ -93,12 +94,24 @@ func handlerOf(method reflect.Value, rules wire.Rules) Handler {
 		}
 		err, failed := method.Call([]reflect.Value{args.Elem(), reply})[0].Interface().(error)
 		if !failed {
-			return rules.Flatten(reply.Interface())
+			return flattenReply(reply.Interface(), rules)
 		} else if SoundsLost(err) {
 			err = errors.New(" " + err.Error())
 		}
 		return nil, err
 	}
+}
+
+// BadReply begins the error of a request that was executed, but whose reply cannot be sent.
+const BadReply = "rpc: cannot send the reply: "
+
+func flattenReply(reply any, rules wire.Rules) (any, error) {
+	plain, err := rules.Flatten(reply)
+	if err != nil {
+		err = errors.New(BadReply + err.Error())
+		log.Print(err) // many callers just try again
+	}
+	return plain, err
 }
 
 // A Dispatcher answers requests for any method.

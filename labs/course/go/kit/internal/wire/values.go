@@ -170,7 +170,7 @@ func (r Rules) flattenStruct(v reflect.Value, depth int) Map {
 		field, value := v.Type().Field(i), v.Field(i)
 		switch kind := Base(field.Type).Kind(); {
 		case !field.IsExported() || kind == reflect.Chan || kind == reflect.Func:
-		case isAbsent(value):
+		case r.isAbsent(value):
 			fields = append(fields, Entry{field.Name, nil})
 		default:
 			fields = append(fields, Entry{field.Name, r.flatten(value, depth+1)})
@@ -183,11 +183,15 @@ func (r Rules) flattenStruct(v reflect.Value, depth int) Map {
 }
 
 // isAbsent reports whether a field is sent as nil.
-func isAbsent(v reflect.Value) bool {
+func (r Rules) isAbsent(v reflect.Value) bool {
 	if v.Kind() == reflect.Pointer {
-		return v.IsNil() || v.Elem().Kind() != reflect.Struct && isAbsent(v.Elem())
+		return v.IsNil() || v.Elem().Kind() != reflect.Struct && r.isAbsent(v.Elem())
 	}
 	marshal, _ := ownEncoding(v)
+	if marshal != nil && r.Strict {
+		// Gob sends even a zero value if it needs the address to call the method, as for a big.Int.
+		return v.IsZero() && (v.MethodByName("GobEncode").IsValid() || v.MethodByName("MarshalBinary").IsValid())
+	}
 	return (marshal != nil || v.Kind() == reflect.Map) && v.IsZero()
 }
 
@@ -221,8 +225,10 @@ func ownEncoding(v reflect.Value) (marshal func() ([]byte, error), unmarshal fun
 func (r Rules) Fill(pointer, plain any) (err error) {
 	defer catch(&err)
 	v := reflect.ValueOf(pointer)
-	if v.Kind() != reflect.Pointer || v.IsNil() {
-		fail("cannot store a message in a %T: it needs a pointer", pointer)
+	if v.Kind() != reflect.Pointer {
+		fail("gob: attempt to decode into a non-pointer")
+	} else if v.IsNil() {
+		fail("cannot store a message in a nil %T", pointer)
 	}
 	if fields, _ := plain.(Map); len(fields) > 0 && matchesNone(Base(v.Type()), fields) {
 		fail("type mismatch: no fields matched, so a %v cannot hold %.100s", Base(v.Type()), fmt.Sprint(plain))

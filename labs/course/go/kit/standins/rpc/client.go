@@ -141,10 +141,7 @@ func (c *Client) finish(id uint32, result any, err error) {
 		return
 	}
 	if text, refused := err.(node.Refusal); refused {
-		if node.SoundsLost(text) {
-			text = text[1:] // the server has added a space
-		}
-		err = ServerError(text)
+		err = errorOf(text)
 	} else if err == nil && call.Reply != nil {
 		if err = rules.Fill(call.Reply, result); err != nil {
 			c.shutDown(err)
@@ -152,6 +149,19 @@ func (c *Client) finish(id uint32, result any, err error) {
 		}
 	}
 	call.end(err)
+}
+
+// errorOf returns the kind of error that net/rpc has in place of this refusal.
+func errorOf(text node.Refusal) error {
+	switch {
+	case text == "": // net/rpc takes an error without a text for success
+		return nil
+	case strings.HasPrefix(string(text), node.BadReply):
+		return errors.New(string(text))
+	case node.SoundsLost(text):
+		return ServerError(text[1:]) // the server has added a space
+	}
+	return ServerError(text)
 }
 
 func (c *Client) shutDown(err error) {
