@@ -81,6 +81,19 @@ def test_values_arrive_as_with_gob(mine):
     assert run(mine, "go", "test", "-vet=off", "./kit/internal/wire").startswith("ok")
 
 
+def test_the_stand_ins_behave_like_the_standard_packages(mine):
+    shutil.copytree(Path(go.__file__).parent / "kit", mine / "kit", dirs_exist_ok=True)
+    folder = shutil.copytree(HERE / "probes", mine / "kit/probes")
+    words = ("go", "run", "-tags=netgo,osusergo", "probes.go")
+    expected = run(folder, *words, "real.go").splitlines()
+    assert expected[-1] == "end: []"
+    source = (folder / "probes.go").read_text()
+    for package, stand_in in {"net": "sockets", "net/rpc": "rpc", "encoding/gob": "gob"}.items():
+        source = source.replace(f'"{package}"', f'"labs/kit/standins/{stand_in}"')
+    (folder / "probes.go").write_text(source)
+    assert run(folder, *words, "kit.go").splitlines() == expected
+
+
 def test_the_skeleton_is_an_ordinary_module(mine):
     assert not run(mine, "gofmt", "-l", ".", HERE, Path(go.__file__).parent, *(HERE.parent / "graded").glob("*/go"))
     run(mine, "go", "vet", "-tags=netgo", "./...")
