@@ -213,7 +213,10 @@ def _in_folder(path: str, only: tuple[str, ...], above: str = "", parent: int | 
             status = os.lstat(entry, dir_fd=folder)
             if stat.S_ISDIR(status.st_mode) and not _is_too_long(name):
                 yield from _in_folder(entry, only, f"{name}/", folder)
-            yield Item(name, status.st_mode, partial(_read, entry, folder), status.st_mtime)
+            else:
+                yield Item(name, status.st_mode, partial(_read, entry, folder), status.st_mtime)
+        if above:
+            yield Item(above.removesuffix("/"), stat.S_IFDIR, lambda: None)
     finally:
         os.close(folder)
 

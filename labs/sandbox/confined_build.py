@@ -219,7 +219,8 @@ def _disk_excess(home: Path, limits: Limits) -> str:
 def _seal(home: Path) -> None:
     """Let the servers read the build's files, but not talk through them. This runs with the build's own rights."""
     script = 'chmod -R u+w,a+rX,go-w,ug-s "$0" && find "$0" ! -type f ! -type d ! -type l -delete'
-    if subprocess.call(["/bin/sh", "-c", script, home], user=home.stat().st_uid, cwd="/", env={"PATH": _OWN_PATH}):
+    user, group = (home.stat().st_uid, home.stat().st_gid) if os.geteuid() == 0 else (None, None)
+    if subprocess.call(["/bin/sh", "-c", script, home], user=user, group=group, cwd="/", env={"PATH": _OWN_PATH}):
         raise OSError("its files cannot be given to the servers")
 
 

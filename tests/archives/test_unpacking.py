@@ -391,14 +391,14 @@ def test_a_student_cannot_replace_the_submission_by_a_link_after_it_was_checked(
     for name in ("ann", "eve"):
         (tmp_path / name / "mine").mkdir(parents=True)
         (tmp_path / name / "mine" / f"{name}.txt").touch()
-    items = unpacking.items
+    items = unpacking.entries
 
     def swap_first(source: Path, only: tuple[str, ...]) -> Iterator[unpacking.Item]:
         (tmp_path / part).rename(tmp_path / "old")
         (tmp_path / part).symlink_to(tmp_path / part.replace("eve", "ann"))
         return items(source, only)
 
-    monkeypatch.setattr(unpacking, "items", swap_first)
+    monkeypatch.setattr(unpacking, "entries", swap_first)
     unpacking.take(inherited_course(), tmp_path / "eve/mine", tmp_path / "out", trusted=tmp_path)
     assert [file.name for file in (tmp_path / "out").iterdir()] == ["eve.txt"]
     with pytest.raises(SubmissionRefused, match="is a symbolic link"):

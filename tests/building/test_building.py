@@ -1,103 +1,145 @@
-"""The build step of `lab.toml`, with the rights of the user and in the sandbox. The "compiler" is a shell."""
+"""The build step of `lab.toml`, with the rights of the user and in the sandbox. The "compiler" is mostly a shell."""
 
-import json
+import os
+import secrets
+import shlex
 import shutil
-import zipfile
+import socket
+import subprocess
+from contextlib import ExitStack, closing
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
-from labs import building
-from labs.archives.pack import pack
-from labs.building import BuildFailed, NotBuilt, built, execute_plainly
+from labs.archives import unpacking
+from labs.building import BuildFailed, NotBuilt, built, sources
 from labs.course import read_course
 from labs.course.submission import commands
 from labs.course.tracebacks import own_lines
 from labs.sandbox.confined_launcher import ConfinedLauncher
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
-from tests.commands import lab
+from tests.building.projects import need, write
 
 COURSE = read_course("")
 MAKES = "cat source > server && chmod +x server"
+ELF = "\x7fELF"
 
 
-@pytest.fixture(autouse=True)
-def folder(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(building, "runs_folder", lambda: tmp_path / "runs")
+@pytest.fixture
+def confined(tmp_path_factory):
+    def confined(limits=Limits(), without=()):  # noqa: B008
+        sandbox = Sandbox.prepare(COURSE, limits, tmp_path_factory.getbasetemp())
+        sandbox = replace(sandbox, layers=[layer for layer in sandbox.layers if layer.name not in without])
+        if without and not sandbox.has("landlock"):
+            pytest.skip("this machine has no Landlock")
+        return stack.enter_context(closing(ConfinedLauncher(COURSE, secrets.token_hex(8), sandbox))).build
 
-
-def confined(limits=Limits()):  # noqa: B008
-    return ConfinedLauncher(COURSE, "test-builds", Sandbox.prepare(COURSE, limits, Path.cwd())).execute_build
+    with ExitStack() as stack:
+        confined.close = stack.close
+        yield confined
 
 
 @pytest.fixture(params=["plain", "sandbox"])
-def execute(request):
-    return execute_plainly if request.param == "plain" else confined()
+def build(request, confined):
+    return built if request.param == "plain" else confined()
 
 
-def submission(script, compiler="sh", name="mine"):
-    Path(name).mkdir(parents=True, exist_ok=True)
-    Path(name, "source").write_text("#!/bin/sh\n")
-    Path(name, "lab.toml").write_text(
-        f'[counter]\nbuild = {json.dumps([compiler, "-c", script])}\ncommand = ["./server"]'
-    )
-    return commands(COURSE, Path(name))["counter"]
+def submission(script, files=(), shell="sh -c"):
+    folder = write("mine", f"{shell} {shlex.quote(script)}", "./server", {"source": "#!/bin/sh\n", **dict(files)})
+    return commands(COURSE, folder)["lab1_pbservice"]
 
 
-def test_each_version_is_built_once_and_the_submission_stays_as_it_is(execute):
+def test_each_version_is_built_once_and_the_submission_stays_as_it_is():
     command, builds = submission(MAKES), []
-    first = built(command, execute=execute, announce=builds.append)
-    assert built(command, execute=execute, announce=builds.append) == first
+    first = built(command, announce=builds.append)
+    assert built(command, announce=builds.append) == first
     Path("mine/source").write_text("#!/bin/sh\n# newer\n")
-    assert "newer" in (built(command, execute=execute, announce=builds.append).folder / "server").read_text()
+    assert "newer" in (built(command, announce=builds.append).folder / "server").read_text()
     assert len(builds) == 2
     assert {file.name for file in Path("mine").iterdir()} == {"source", "lab.toml"}
 
 
-def test_the_error_of_a_compiler_is_shown_and_a_run_does_not_repeat_it(execute):
-    command, builds = submission("echo 'source:3: undefined: x' >&2; exit 2"), []
-    for _ in range(2):
-        with pytest.raises(BuildFailed, match=r"^the build failed:\nsource:3: undefined: x$"):
-            built(command, execute=execute, run="one", announce=builds.append)
-    assert len(builds) == 1
+def test_servers_run_where_they_were_built(build):
+    code = build(submission(f"{MAKES}; printenv PWD > place; echo done > /dev/stderr")).folder
+    assert (code / "place").read_text() == f"{code}\n"
 
 
-def test_a_program_that_the_build_cannot_find_is_no_verdict(execute):
-    with pytest.raises(NotBuilt, match="no-such-compiler"):
-        built(submission("no-such-compiler source"), execute=execute)
+# --- the copy --------------------------------------------------------------------------------------------------------
 
 
-def test_an_old_binary_is_neither_run_nor_packed(capsys):
-    command = submission("true")
-    Path("mine/server").write_bytes(b"\x7fELF")
-    Path("mine/server").chmod(0o755)
+def test_the_copy_has_all_but_the_products():
+    kept = {
+        "a.c": "",
+        "B.java": "",
+        "runs/data.txt": "",
+        "given.o": ELF,
+        "liba.so": ELF,
+        "src/target/x.rs": "",
+        "x.d": "",
+    }
+    products = {"server": ELF, "obj/a.o": ELF, "obj/a.d": "obj/a.o: /old/a.c", "B$1.class": ELF, "a.h.gch": "gpch"}
+    products |= {"target/CACHEDIR.TAG": "", "target/x": "", "out/CMakeCache.txt": "", "CMakeFiles/x": ""}
+    copy = sources.read(submission("true", kept | products | {"empty": None}))
+    assert {*map(str, copy.files)} == {*kept, "source", "lab.toml"}
+    assert {*map(str, copy.empty_folders)} == {"empty", "obj"}
+
+
+@pytest.mark.parametrize("archive", ["", "zip", "gztar"])
+def test_the_grader_keeps_folders_and_sees_which_generated_file_is_old(archive):
+    command = submission("true", {"a.in": "", "z.out": "", "lib.a": "!<arch>\n", "empty": None})
+    os.utime("mine/z.out", (1.5e9, 1.5e9))
+    os.utime("mine/a.in", (4e9, 4e9))
+    source = Path(shutil.make_archive("sent", archive, "mine") if archive else "mine").absolute()
+    unpacking.take(COURSE, source, Path("taken"))
+    sources.read(command._replace(folder=Path("taken"))).write(Path("copy"))
+    times = [os.path.getmtime(name) for name in ("copy/lib.a", "copy/z.out", "copy/a.in", "copy/empty")]
+    assert times == sorted(set(times))
+
+
+# --- failures --------------------------------------------------------------------------------------------------------
+
+
+def test_an_error_among_pages_of_warnings_is_shown_with_the_students_path(build):
+    need("cc")
+    noise = [f"void f{number}(void) {{ int unused; }}\n" for number in range(400)]
+    files = {"src/a.c": "".join([*noise[:200], "int x = misspelt;\n", *noise[200:]])}
+    with pytest.raises(BuildFailed, match=r"\nmine/src/a.c:201:9: error: .*misspelt") as failure:
+        build(submission("cd src; cc -Wall -fdiagnostics-color=always a.c", files))
+    assert len(str(failure.value).splitlines()) < 20
+
+
+@pytest.mark.parametrize(
+    ("script", "files"),
+    [
+        ("absent source", {}),
+        ("absent source; true", {}),
+        ("make", {"Makefile": "server:\n\tabsent source\n"}),
+        ("cc a.c", {"a.c": "#include <absent.h>\n"}),
+    ],
+)
+def test_what_the_machine_lacks_is_no_verdict(script, files):
+    need("make", "cc")
+    with pytest.raises(NotBuilt, match=r"this machine lacks: .*absent"):
+        built(submission(script, files))
+
+
+def test_a_forgotten_header_is_a_verdict():
+    need("cc")
+    with pytest.raises(BuildFailed):
+        built(submission("cc a.c", {"a.c": '#include "absent.h"\n'}))
+
+
+@pytest.mark.parametrize("shell", ["", "sh"])
+def test_windows_line_ends_are_named(build, shell):
+    with pytest.raises(BuildFailed, match=r"build\.sh has Windows line ends"):
+        build(submission("./build.sh", {"build.sh": f"#!/bin/sh\r\n{MAKES}\r\n"}, shell))
+
+
+def test_an_old_program_does_not_hide_that_the_build_makes_none():
     with pytest.raises(BuildFailed, match=r"made no program \./server"):
-        built(command)
-    assert pack(COURSE, "counter", Path("mine"), None) == 1
-    assert "would get no points" in capsys.readouterr().out
-    with zipfile.ZipFile("counter.zip") as archive:
-        assert sorted(archive.namelist()) == ["lab.toml", "source"]
-
-
-def test_a_confined_build_has_a_home_of_its_own_and_cannot_read_other_files():
-    Path("secret").write_text("of another student")
-    for number in "12":
-        script = f'test ! -e "$HOME/cache" && touch "$HOME/cache" && ! cat {Path("secret").absolute()} && {MAKES} #'
-        built(submission(script + number), execute=confined())
-
-
-def test_a_confined_build_is_stopped_at_its_limits():
-    with pytest.raises(BuildFailed, match="The build was stopped: it had more than 3 processes"):
-        built(submission("sleep 60 | sleep 60 | sleep 60"), execute=confined(Limits(processes=3)))
-
-
-def test_a_missing_compiler_stops_the_grading():
-    submission(MAKES, "no-such-compiler", "class/ann")
-    done = lab("grade", "class", "--lab", "counter", "--out", "grades", folder=Path.cwd(), status=2)
-    assert "ann needs the program 'no-such-compiler', which this machine lacks" in done.stderr
-    assert not Path("grades/grades.csv").exists()
+        built(submission("true", {"server": ELF}))
 
 
 def test_a_go_panic_keeps_only_the_lines_of_the_submission():
@@ -107,18 +149,57 @@ def test_a_go_panic_keeps_only_the_lines_of_the_submission():
     assert own_lines(kit) == kit
 
 
-@pytest.mark.skipif(not shutil.which("go"), reason="Go is not installed")
-def test_a_go_skeleton_is_built_and_run_in_the_sandbox():
-    lab("new", "lab1", "mine", "--language", "go", folder=Path.cwd())
-    test = "viewservice::test_first_primary"
-    done = lab("test", test, "--submission", "mine", "--sandbox", "--no-trace", folder=Path.cwd(), status=1)
-    assert "is still to be written: viewservice/server.go" in done.stdout
+# --- what a confined build can reach ---------------------------------------------------------------------------------
+
+LAYERS = pytest.mark.parametrize("without", [(), ("processes", "network"), ("processes", "network", "user")])
 
 
-def test_source_in_folders_is_packed():
-    submission(MAKES)
-    Path("mine/src/deep").mkdir(parents=True)
-    Path("mine/src/deep/main.c").touch()
-    assert pack(COURSE, "counter", Path("mine"), None) == 0
-    with zipfile.ZipFile("counter.zip") as archive:
-        assert sorted(archive.namelist()) == ["lab.toml", "source", "src/deep/main.c"]
+@LAYERS
+def test_of_a_home_folder_a_build_reads_only_its_toolchain(confined, monkeypatch, without):
+    home = Path("home").absolute()
+    private = dict.fromkeys(
+        [".sdk/v1/credentials", ".sdk/settings", ".local/share/keys", ".local/bin/upload"], "secret"
+    )
+    compiler = '#!/bin/sh\ncat "$(dirname "$(readlink -f "$0")")/../lib/runtime"'
+    write(home, "", "", private | {".sdk/v1/bin/newc": compiler, ".sdk/v1/lib/runtime": "made"})
+    for program in home.rglob("bin/*"):
+        program.chmod(0o755)
+    (home / ".local/bin/newc").symlink_to(home / ".sdk/v1/bin/newc")
+    monkeypatch.setenv("HOME", str(home))
+    monkeypatch.setenv("PATH", f"{home}/.local/bin", os.pathsep)
+    script = f"newc > seen; cat {' '.join(str(home / name) for name in private)} >> seen; {MAKES}"
+    code = confined(without=without)(submission("./build.sh", {"build.sh": f"#!/bin/sh\n{script}"}, "")).folder
+    assert (code / "seen").read_text() == "made"
+
+
+def test_a_compiler_that_cannot_start_gives_no_verdict_until_staff_name_its_files(confined, monkeypatch):
+    home = write("home", "", "", {"parts/main": f'test "$1" = --version || {{ {MAKES}; }}'}).absolute()
+    (home / "oddc").write_text(f"#!/bin/sh\n. {home}/parts/main")
+    (home / "oddc").chmod(0o755)
+    monkeypatch.setenv("PATH", str(home), os.pathsep)
+    with pytest.raises(NotBuilt, match="oddc does not work in the sandbox"):
+        confined()(submission("source", shell="oddc"))
+    monkeypatch.setenv("LAB_TOOLCHAINS", str(home / "parts"))
+    assert (confined()(submission("source", shell="oddc")).folder / "server").exists()
+
+
+@LAYERS
+def test_a_build_reaches_no_other_program(confined, without):
+    with socket.create_server(("127.0.0.1", 0)) as server, subprocess.Popen(["cat"], stdin=subprocess.PIPE) as other:
+        script = f"kill {other.pid}; echo > /dev/tcp/127.0.0.1/{server.getsockname()[1]} || {{ {MAKES}; }}"
+        confined(without=without)(submission(script, shell="bash -c"))
+    assert other.returncode == 0
+
+
+def test_a_build_has_a_new_home_and_leaves_its_servers_nothing_to_write_to(confined):
+    script = f'test ! -e "$HOME/cache" && touch "$HOME/cache" && mkfifo pipe && {MAKES} && chmod 777 .'
+    folders = [confined()(submission(script)).folder for _ in range(2)]
+    assert not (folders[0] / "pipe").exists()
+    assert folders[0].stat().st_mode & 0o777 == 0o755
+    confined.close()
+    assert not any(map(Path.exists, folders))
+
+
+def test_a_build_is_stopped_at_its_limits(confined):
+    with pytest.raises(BuildFailed, match="The build was stopped: it had more than 5 processes"):
+        confined(Limits(processes=5))(submission("sleep 60 | sleep 60 | sleep 60 | sleep 60"))

@@ -115,7 +115,7 @@ def test_the_skeleton_says_what_to_write(mine, tmp_path, package, role, argument
 
 def test_a_compiler_error_names_the_students_line(mine, tmp_path):
     (mine / "paxos/more.go").write_text('package paxos\n\nimport "net/rpc"\n\nvar _ = rpc.NewServer(missing)\n')
-    with pytest.raises(BuildFailed, match=r"\npaxos/more.go:5:23: "):
+    with pytest.raises(BuildFailed, match=r"mine/paxos/more.go:5:23: "):
         built(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
 
 

@@ -59,7 +59,14 @@ def test_own_files_are_the_packages_that_the_lab_imports(tmp_path):
     assert b"func Call(" in go.sources(LAB2, tmp_path)[Path("kit/kit.go")]
 
 
-@pytest.mark.parametrize(("own", "built"), [("go 1.12", 19), ("go 1.99.1\ntoolchain go1.99.2", 22), ("", 21)])
+@pytest.mark.parametrize(
+    ("own", "built"),
+    [
+        ("go 1.12", 19),
+        ("go 1.99.1\ntoolchain go1.99.2", 99),
+        ("go 1.23\ngodebug (\npanicnil=1\n)", "23\ngodebug panicnil=1"),
+    ],
+)
 def test_a_foreign_go_mod_decides_only_the_version_of_the_language(tmp_path, own, built):
     submission(
         tmp_path, {"src/go.mod": f"module x\n{own}\nrequire example.org/y v1.0.0", "src/paxos/a.go": "package p"}

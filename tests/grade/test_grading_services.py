@@ -38,13 +38,13 @@ def run_autograder(folder, seconds):
         return archive.read("run_autograder").decode()
 
 
-def run_setup(tmp_path, old, *others):
+def run_setup(tmp_path, old, *others, language="python"):
     for name in ("apt-get", "add-apt-repository", "curl", "tar", *others):
         program(tmp_path / "bin" / name, f'echo {name} "$@"')
     for name in ("python3", "node"):
         program(tmp_path / "bin" / name, f"exit {int(name in old)}")
     program(tmp_path / "source/project/lab", 'echo lab "$@"')
-    return run_script((autograders.HERE / "gradescope/setup.sh").read_text(), tmp_path)
+    return run_script((autograders.HERE / "gradescope/setup.sh").read_text().replace("@LANGUAGE@", language), tmp_path)
 
 
 def test_setup_does_not_unpack_another_archive_than_nodes(tmp_path):
@@ -62,6 +62,13 @@ def test_setup_installs_python_and_node_only_if_needed(tmp_path, old):
     assert ("/bin/node" in done.stdout) == ("node" in old)
 
 
+def test_setup_installs_go_and_prepares_its_cache(tmp_path):
+    program(tmp_path / "source/project/.venv/bin/python", 'echo python "$@"')
+    done = run_setup(tmp_path, (), "sha256sum", "dpkg", "ln", language="go")
+    assert [line.split()[0] for line in done.stdout.splitlines()[-6:-1]] == ["curl", "sha256sum", "tar", "ln", "lab"]
+    assert done.stdout.endswith("python -m labs.sandbox.toolchains\n")
+
+
 def test_the_time_limit_fits_into_the_longest_timeout(tmp_path, capsys):
     script = run_autograder(tmp_path, 3000)
     assert "seconds=2340 " in script
@@ -74,6 +81,7 @@ def test_a_grader_that_hangs_is_stopped_and_its_results_count(tmp_path, monkeypa
     script = run_autograder(tmp_path, 1)
     program(tmp_path / "source/project/lab", "exec sleep 1000")
     assert run_script(script, tmp_path).returncode == 124
+    assert "no grade" in json.loads((tmp_path / "results/results.json").read_text())["output"]
     (tmp_path / "results/results.json").write_text('{"score": 2}')
     assert run_script(script, tmp_path).returncode == 0
 

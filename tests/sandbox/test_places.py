@@ -14,6 +14,7 @@ import pytest
 
 from labs.processes import quota
 from labs.sandbox.layers import FOUND, Findings, Layer
+from tests.building.projects import PROJECTS, TEST, project
 from tests.commands import LAB, ROOT, python
 from tests.sandbox.conftest import make_submission
 from tests.sandbox.places import PLACES
@@ -277,3 +278,16 @@ def test_a_lab_in_any_folder_is_graded_and_the_files_of_staff_stay_closed(place,
     )
     assert set(came.statuses("alice").values()) == {"passed"}, came.said
     assert folder.stat().st_mode & 0o777 == 0o777
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("place", ["docker", BAREST, "docker, another user", "new machine", "old machine"])
+def test_real_toolchains_build_everywhere(place, new_folder):
+    folder = new_folder()
+    # Another user cannot run a toolchain in root's home.
+    tools = [tool for tool in PROJECTS if not (PLACES[place].user and str(shutil.which(tool)).startswith("/root"))]
+    for tool in tools:
+        project(folder / "submissions" / tool, tool)
+    graded = grade_in(place, folder, "--lab", TEST)
+    assert {tool: graded.grade(tool)["tests"][0]["message"] for tool in tools} == dict.fromkeys(tools, "")
+    assert {graded.grade(tool)["points"] for tool in tools} == {2}

@@ -70,7 +70,7 @@ def missing_compiler(folder: Path, oldest: int = OLDEST) -> str:
     program, wanted = shutil.which("go"), _wanted_version(_go_mod(folder))
     installed = _installed_version(program) if program else -1
     if wanted and int(wanted[2]) > max(installed, oldest):  # patch releases do not change the language
-        return f"Go {wanted[1]} or newer for its go.mod" + f" (the one in PATH is 1.{installed})" * (installed > 0)
+        return f"Go {wanted[1]} or newer (see its go.mod)"
     return "" if installed >= oldest else f"Go 1.{OLDEST} or newer"
 
 
