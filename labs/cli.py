@@ -5,25 +5,35 @@ import io
 import os
 import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any, NoReturn
 
 import click
 
-from labs.course import VARIABLE, Course, choose, inherited_course
-from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, PATIENCE, TestOptions, with_options
+from labs.course import VARIABLE, Course, choose, editions, inherited_course
+from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, PATIENCE, C, TestOptions, with_options
 from labs.support.usage import BAD_USAGE, INTERRUPTED, NO_READER, PASSED, BadUsage, discard
 
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 hidden_patience = click.option("--patience", type=PATIENCE, default=1.0, metavar="F", hidden=True)
-course_option = click.option(
-    "--course",
-    type=FOLDER,
-    is_eager=True,
-    expose_value=False,
-    callback=lambda _context, _option, path: choose(path) if path else None,
-    help=f"For staff: a course.toml, or the folder of your own lab. You can also set {VARIABLE}.",
-)
+
+
+def _choose(context: click.Context, option: click.Parameter, value: Any) -> None:
+    if value:
+        if context.meta.setdefault("course from", option.name) != option.name:
+            raise BadUsage('choose either --course or --edition. Your course.toml can have a line edition = "NAME"')
+        choose(editions.file_of(value) if option.name == "edition" else value)
+
+
+def course_option(command: C) -> C:
+    """Add the options that choose the course."""
+    option = partial(click.option, is_eager=True, expose_value=False, callback=_choose)
+    own = f"For staff: a course.toml, or the folder of your own lab. You can also set {VARIABLE}."
+    command = option("--course", type=FOLDER, help=own)(command)
+    return option("--edition", metavar="NAME", help="For staff: the rules and tests of eecs491 or mit2015.")(command)
+
+
 language_option = click.option(
     "--language",
     type=click.Choice(["python", "go"]),
@@ -176,8 +186,10 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
     from labs.support.paths import command
 
     package = starter.new(course, name, folder, language)
+    pages = " and ".join(str(page) for name in ("README.md", editions.RULES) if (page := package / name).is_file())
     click.echo(
-        f"Created {package}. Start with {package / 'README.md'}. Then run {command()} test {name} --submission {folder}"
+        f"Created {package}. Start with {pages or 'your assignment'}. "
+        f"Then run {command()} test {name} --submission {folder}"
     )
     return PASSED
 

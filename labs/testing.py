@@ -24,6 +24,7 @@ from labs.cluster.grading import (
     NoStartInTime,
     check_appends,
     expect_equal,
+    fixture,
     graded,
     growth,
     live_memory,
@@ -52,6 +53,7 @@ __all__ = [  # noqa: RUF022  # the reference page has this order, and these head
     # Tests
     "graded",
     "reuse",
+    "fixture",
     "expect_equal",
     "shown",
     # The cluster

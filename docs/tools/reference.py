@@ -22,7 +22,8 @@ Servers use [`Host` and `Disk`](#common). Times are in seconds. For a first exam
 HARNESS_ONLY: Final = {
     "Attack": "draw_odds strike",
     "Clerk": "__init__",
-    "Cluster": "__init__ all_held episode episodes last_messages record recorded_until recorder rules stop_recording",
+    "Cluster": "__init__ all_held episode episodes fixtures last_messages record recorded_until recorder rules "
+    "stop_recording",
     "DiskFaults": "in_words",
     "Edit": "apply",
     "Faults": "as_dict draw in_words simplest",

@@ -24,6 +24,7 @@ from labs.testing import (
     Cluster,
     Faults,
     expect_equal,
+    fixture,
     graded,
     live_memory,
     random_text,
@@ -123,6 +124,7 @@ class Store(Service):
         await self.until_locks(self.servers(), lambda locks: not locks.keys, "all keys to be unlocked")
 
 
+@fixture
 async def start(cluster: Cluster, groups: int = 2) -> tuple[Store, list[str]]:
     """Start the groups, and Put one key in each. Return the service, and the keys a, b and so on."""
     store = await Store.start(cluster, groups, *(A, B, C)[:groups])

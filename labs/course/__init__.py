@@ -1,6 +1,7 @@
 """The course: its labs, and the settings in its optional `course.toml` (docs/staff/course.md).
 
 * `manifest`: A lab and its suites, as its `manifest.toml` describes them.
+* `editions`: Our labs under the rules of one course, such as EECS 491.
 * `loading`, `assertions`: Import a lab's files. In tests, `assert` shows the values that it has compared.
 * `helpers`: Finds the modules that lie beside a lab's tests.
 * `mistakes`: A lab's tables of mistakes.
@@ -14,8 +15,8 @@ Otherwise, the file beside the harness counts. We never search the current folde
 """
 
 import os
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from types import ModuleType
@@ -25,7 +26,7 @@ import msgspec
 
 from common import protocol
 from common.wire import Request
-from labs.course import helpers
+from labs.course import editions, helpers
 from labs.course.manifest import MANIFEST, Lab, Suite, course_hint, read_lab, read_toml, suggestion
 from labs.support import paths
 from labs.support.usage import BadUsage
@@ -45,6 +46,11 @@ class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
     checkpoints: dict[str, Annotated[tuple[str, ...], msgspec.Meta(min_length=1)]] = {}
     language: Literal["python", "go"] = "python"
     """That of the skeletons and autograders."""
+    edition: str = ""
+    without_rules: tuple[str, ...] = ()
+    """Rules that the course does not have. The added tests that need one of them are left out."""
+    parameters: dict[str, bool | int | float | str] = {}
+    """Values that tests read as `cluster.parameters`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +61,7 @@ class Rules:
     """The lab's own check of a history, or None if histories must be linearizable."""
     questions: Sequence[Request[Any]] = tuple(protocol.QUESTIONS)
     """The requests that ask the servers of a stuck test for their state."""
+    parameters: Mapping[str, Any] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, eq=False)
@@ -68,6 +75,8 @@ class Course:
     """The course's labs, optional parts and tutorials."""
     known: dict[str, Lab]
     """These and the other labs that come with the harness, by name. A lab can build on any of them."""
+    edition: CourseSettings = field(default_factory=CourseSettings)
+    """The settings of the edition. `settings` are applied after them."""
 
     @property
     def main_labs(self) -> tuple[Lab, ...]:
@@ -136,7 +145,7 @@ class Course:
         of the harness's tests are paths from `paths.root()`, and those of hidden tests are absolute paths.
         """
         for lab in self.labs:
-            if lab not in built_in() and any(file.resolve() in suite.files for suite in lab.suites):
+            if not is_built_in(lab) and any(file.resolve() in suite.files for suite in lab.suites):
                 return f"course/{lab.name}/{file.name}"
         roots = (paths.root(), paths.root().resolve())
         return str(next((file.relative_to(root) for root in roots if file.is_relative_to(root)), file))
@@ -169,7 +178,11 @@ class Course:
         if labs[0].history and check is None:
             raise BadUsage(f"{labs[0].history} of the lab {labs[0].name} needs a function check(history).")
         modules = dict.fromkeys(lab.load(lab.messages) for lab in labs)
-        return Rules(check, [question for module in modules for question in getattr(module, "QUESTIONS", ())])
+        return Rules(
+            check,
+            [question for module in modules for question in getattr(module, "QUESTIONS", ())],
+            self.edition.parameters | self.settings.parameters,
+        )
 
 
 def inherited_course() -> Course:
@@ -193,21 +206,36 @@ def built_in() -> tuple[Lab, ...]:
     return tuple(sorted(labs, key=lambda lab: (lab.tutorial, lab.optional, lab.name)))
 
 
+def is_built_in(lab: Lab) -> bool:
+    """Whether a lab comes with the harness."""
+    return lab.edition is not None or lab in built_in()
+
+
 @cache
 def read_course(path: str) -> Course:
     """Read a course's file, a lab's manifest, or a folder with one of them. "" means the default. Raises `BadUsage`."""
     file = _find(Path(path)) if path else next(paths.root().glob(COURSE), None)
-    if file is None:
-        settings, chosen = CourseSettings(), []
-    else:
-        settings = CourseSettings(labs=(".",)) if file.name == MANIFEST else read_toml(file, CourseSettings)
-        chosen = [_lab(name, file) for name in settings.labs]
+    settings = CourseSettings() if file is None else _settings(file)
+    base = editions.file_of(settings.edition) if settings.edition else None
+    edition = read_toml(base, CourseSettings) if base else CourseSettings()
+    chosen = [_lab(name, file) for name in settings.labs or edition.labs] if file else []
+    if base:
+        chosen = [
+            editions.adapt(lab, base.parent) if lab.name in edition.labs and lab in built_in() else lab
+            for lab in chosen
+        ]
     known = {lab.name: lab for lab in (*built_in(), *chosen)}
     usual = [lab for lab in built_in() if not chosen and not (lab.extra and file)]
     others = [known[lab.name] for lab in built_in() if lab.tutorial or lab in usual]
-    found = Course(file, settings, tuple(dict.fromkeys([*chosen, *others])), known)
+    found = Course(file, settings, tuple(dict.fromkeys([*chosen, *others])), known, edition)
     _check_names(found)
     return found
+
+
+def _settings(file: Path) -> CourseSettings:
+    if edition := paths.editions().get(file):
+        return CourseSettings(edition=edition)
+    return CourseSettings(labs=(".",)) if file.name == MANIFEST else read_toml(file, CourseSettings)
 
 
 def _find(path: Path) -> Path:

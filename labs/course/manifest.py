@@ -30,11 +30,18 @@ class Suite:
     """The package whose servers are tested."""
     title: str
     folder: Path
+    edition: Path | None = None
 
     @property
     def files(self) -> tuple[Path, ...]:
-        """The files with its tests: `test_SUITE.py`, and every `test_SUITE_TOPIC.py` beside it."""
-        return suite_files(self.folder, self.name)
+        """The files with its tests: `test_SUITE.py`, and every `test_SUITE_TOPIC.py` beside it or in the edition."""
+        first, *added = suite_files(self.folder, self.name)
+        return (first, *self.files_of_edition, *added)
+
+    @property
+    def files_of_edition(self) -> tuple[Path, ...]:
+        """The files with the tests that the course's edition adds or replaces."""
+        return suite_files(self.edition, self.name)[1:] if self.edition else ()
 
 
 class _SuiteTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -49,7 +56,9 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     folder: Path
-    """The folder of the manifest. This is the only field that is not in the file."""
+    """The folder of the manifest."""
+    edition: Path | None = None
+    """The folder of the edition that has adapted this lab. Neither of these two fields is in the file."""
     name: str
     title: str
     package: str
@@ -85,7 +94,10 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def suites(self) -> tuple[Suite, ...]:
         """The lab's suites, in the order in which students solve them."""
-        return tuple(Suite(table.name, self.name, self.package, table.title, self.tests) for table in self.suite_tables)
+        return tuple(
+            Suite(table.name, self.name, self.package, table.title, self.tests, self.edition)
+            for table in self.suite_tables
+        )
 
     @property
     def names(self) -> set[str]:
@@ -144,7 +156,7 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
 
     try:
         content = tomllib.loads(file.read_text(encoding="utf-8-sig"))
-        keys = [key for key in kind.__struct_encode_fields__ if key != "folder"]
+        keys = [key for key in kind.__struct_encode_fields__ if kind is not Lab or key not in ("folder", "edition")]
         for key in content.keys() - keys:
             raise ValueError(f"there is no setting {key!r}. {suggestion(key, keys)}")
         return msgspec.convert(defaults | content, kind, dec_hook=path)

@@ -3,7 +3,7 @@
 import hashlib
 from functools import cache
 
-from labs.course import Course, helpers
+from labs.course import Course, editions, helpers
 from labs.support.files import all_files
 from labs.support.paths import LABS, lab_folders, packages_folder
 
@@ -24,5 +24,7 @@ def version(course: Course) -> str:
             f"{lab.name}/{file.name}": file for file in helpers.needed_by(filter(None, code), course.helper_folders)
         }
         files |= {f"{lab.name}/{file.name}": file for file in lab.folder.glob("go/roles/*.go")}
+    if edition := course.settings.edition:
+        files[edition] = editions.file_of(edition)
     content = b"".join(f"{name}\0".encode() + files[name].read_bytes() for name in sorted(files))
     return hashlib.sha256(content).hexdigest()[:8]

@@ -13,7 +13,7 @@ import msgspec
 import tomli_w
 
 from labs import starter
-from labs.course import COURSE, Course, built_in, helpers
+from labs.course import COURSE, Course, built_in, editions, helpers
 from labs.course.manifest import MANIFEST, Lab
 from labs.handout.guides import for_handout
 from labs.runner.course_tests import course_tests
@@ -56,6 +56,8 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
         page.write_bytes(
             for_handout(page.read_bytes().decode(errors="surrogateescape")).encode(errors="surrogateescape")
         )
+    if edition := course.settings.edition:
+        copy(editions.file_of(edition), folder / "tests/graded" / edition / COURSE)
     if course.file:
         names = [lab.name for lab in course.labs]
         _write_toml(folder / COURSE, msgspec.to_builtins(course.settings) | {"labs": names})
@@ -76,7 +78,9 @@ def _state_points(course: Course, lab: Lab, packages: list[Path]) -> None:
         note.append(
             f"> - `{name}`: {rounded(sum(grade.points for grade in grades))} points. Essential tests: {essential}."
         )
-    for page in (page for package in packages for page in package.glob("*.md")):
+    if editions.rules(lab):
+        note[:0] = [f"> **Some rules differ in your course.** Read [{editions.RULES}]({editions.RULES}), too.", ">"]
+    for page in (page for package in packages for page in package.glob("*.md") if page.name != editions.RULES):
         text = page.read_bytes()
         start = text.find(b"\n") + 1 if text.startswith(b"#") else 0
         page.write_bytes(text[:start] + "\n".join(["", *note, "", ""]).encode() + text[start:].lstrip(b"\r\n"))
@@ -90,7 +94,7 @@ def place(lab: Lab) -> str:
 def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
     """Add a lab's manifest and the code that it names. A lab that the course only builds on gets no tests."""
     manifest, target = msgspec.to_builtins(lab, enc_hook=str), folder / place(lab)
-    for key in ("folder", "tests", "solution", "skeleton", "mistakes"):
+    for key in ("folder", "edition", "tests", "solution", "skeleton", "mistakes"):
         del manifest[key]
     if not lab.tutorial:
         manifest |= {"solution": "{project}", "assignment": []}
@@ -104,7 +108,7 @@ def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
     _write_toml(target / MANIFEST, manifest)
     modules = (manifest[key] for key in ("messages", "layout", "history"))
     for file in helpers.needed_by([*files, *helpers.files_of(modules, course.helper_folders)], course.helper_folders):
-        copied = (target if file in files else folder / _home(course, file)) / file.name
+        copied = (target if file in files and file.parent != lab.edition else folder / _home(course, file)) / file.name
         if copied.exists() and copied.read_bytes() != file.read_bytes():
             raise BadUsage(f"{lab.name} needs two files called {file.name}. Rename {file}")
         copy(file, copied)

@@ -7,6 +7,7 @@ from pathlib import Path
 import msgspec
 
 from labs.cluster import stuck
+from labs.cluster.grading import NO_START
 from labs.scoring.results import (
     ATTEMPTS,
     RESULT,
@@ -142,6 +143,6 @@ def _of_trace(file: Path, folder: Path) -> FailedTest:
         if scene.status != "passed":
             where = str(body.get("where", ""))
             scene.failure = Failure(last.text, header.seed, header.replay, str(file.parent), where=where)
-            scene.failure.catches = header.catches
+            scene.failure.catches = "" if NO_START in last.text else header.catches
             scene.stuck = _read_text(file.parent / stuck.FILE)
     return scene

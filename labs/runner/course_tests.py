@@ -1,11 +1,12 @@
 """Apply `course.toml` to the graded tests: which are left out, their points, and checkpoints (docs/staff/course.md)."""
 
+from collections.abc import Iterable
 from dataclasses import replace
 from functools import cache
 from itertools import accumulate, pairwise
 
 from labs.cluster.grading import GradingInfo
-from labs.course import Course
+from labs.course import Course, CourseSettings
 from labs.course.manifest import MANIFEST, Lab, suggestion
 from labs.runner.graded_item import GradedItem
 from labs.runner.names import named
@@ -19,14 +20,24 @@ class CourseTests:
     def __init__(self, chosen: Course) -> None:
         self._course = chosen
         settings = chosen.settings
-        self._left_out = {item.id for name in settings.leave_out for item in self._named(name)}
+        self._left_out: set[str] = set()
+        self._points: dict[str, float] = {}
+        self._apply(_for_labs_of(chosen))
+        self._apply(settings)
         self.checkpoints = {
             checkpoint: [item for name in names for item in self._kept(name)]
             for checkpoint, names in settings.checkpoints.items()
         }
-        self._points: dict[str, float] = {}
+
+    def _apply(self, settings: CourseSettings) -> None:
+        """Leave out tests, and then share the points in proportion to those that the tests have had until now."""
+        self._left_out |= {item.id for name in settings.leave_out for item in self._named(name)}
+        needing = (item for name in settings.without_rules for item in self._named(name))
+        self._left_out |= {item.id for item in needing if not item.grade.is_original}
+        points: dict[str, float] = {}
         for name in sorted(settings.points, key=lambda name: len(self._kept(name))):
-            self._share(name, settings.points[name])
+            self._share(name, settings.points[name], points)
+        self._points |= points
 
     def is_left_out(self, item: GradedItem) -> bool:
         """Whether the course does not use this test."""
@@ -52,19 +63,19 @@ class CourseTests:
             policy="all",
         )
 
-    def _share(self, name: str, total: float) -> None:
+    def _share(self, name: str, total: float, points: dict[str, float]) -> None:
         """Give these tests `total` points together. Points that a narrower name has set stay as they are."""
         items = self._kept(name)
-        free = [item for item in items if item.id not in self._points]
-        fixed = rounded(sum(self._points.get(item.id, 0) for item in items))
+        free = [item for item in items if item.id not in points]
+        fixed = rounded(sum(points.get(item.id, 0) for item in items))
         if fixed > total or (not free and fixed != total):
             raise self._error(f"{name!r} cannot have {total:g} points, because other lines give its tests {fixed:g}.")
-        weights = [item.grade.points for item in free]
+        weights = [self.grade(item).points for item in free]
         weights = weights if any(weights) else [1] * len(free)
         # Rounding the running sum keeps the total exact.
         sums = [rounded((total - fixed) * each / sum(weights)) for each in accumulate(weights)]
         for item, (before, after) in zip(free, pairwise([0, *sums]), strict=True):
-            self._points[item.id] = rounded(after - before)
+            points[item.id] = rounded(after - before)
 
     def _kept(self, name: str) -> list[GradedItem]:
         kept = [item for item in self._named(name) if not self.is_left_out(item)]
@@ -83,6 +94,18 @@ class CourseTests:
 
     def _error(self, text: str) -> BadUsage:
         return BadUsage(f"{self._course.file}: {text}")
+
+
+def _for_labs_of(course: Course) -> CourseSettings:
+    """Return the edition's settings about tests, without those for labs that the course lacks or has replaced."""
+    scopes = tuple(f"{name}::" for lab in course.labs if lab.edition for name in lab.names)
+
+    def kept(names: Iterable[str]) -> tuple[str, ...]:
+        return tuple(name for name in names if f"{name}::".startswith(scopes))
+
+    edition = course.edition
+    points = {name: edition.points[name] for name in kept(edition.points)}
+    return CourseSettings(leave_out=kept(edition.leave_out), without_rules=kept(edition.without_rules), points=points)
 
 
 @cache

@@ -55,7 +55,10 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
     """Like `read_tests`, for a file that is imported already."""
     found = GradedFile(Path(str(module.__file__)), _suite_of(course, module))
     file = course.id_of_file(found.path)
+    replaced = _replaced(course, found)
     for name, value in vars(module).items():
+        if name in replaced:
+            continue
         if (grade := grade_of(value)) is None:
             if _looks_like_a_test(name, value):
                 found.unusable[name] = "is not a function with @graded. Mark it, rename it, or run it with pytest"
@@ -70,6 +73,12 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
         else:
             found.items[name] = GradedItem(name, found.path, value, grade, found.suite, f"{file}::{name}", marks)
     return found
+
+
+def _replaced(course: Course, file: GradedFile) -> set[str]:
+    """Return the names of the edition's tests, if this is one of the lab's own files."""
+    is_own = file.path.parent.resolve() == file.suite.folder
+    return {name for other in file.suite.files_of_edition if is_own for name in read_tests(course, other).items}
 
 
 def _looks_like_a_test(name: str, value: object) -> bool:
@@ -111,7 +120,7 @@ def _suite_of(course: Course, module: ModuleType) -> Suite:
 def _owner(course: Course, file: Path) -> Suite | None:
     """Return the suite to which a manifest assigns this file. Hidden tests and students' tests have none."""
     folder = file.parent.resolve()
-    suites = (suite for lab in course.known.values() if lab.tests == folder for suite in lab.suites)
+    suites = (suite for lab in course.known.values() if folder in (lab.tests, lab.edition) for suite in lab.suites)
     return next((suite for suite in suites if folder / file.name in suite.files), None)
 
 

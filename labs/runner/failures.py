@@ -9,7 +9,7 @@ from typing import Final
 
 from labs import linearizability
 from labs.cluster import stuck
-from labs.cluster.grading import NoStart, NoStartInTime
+from labs.cluster.grading import NoStart, NoStartInTime, no_start
 from labs.cluster.verdicts import HARNESS_FAILED
 from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Cause, Failure, Status
@@ -30,7 +30,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
         message, frames = outcome.message.strip(), []
     stopped = "\nTraceback (most recent call last):" in message  # then the server's own traceback is enough
     return Failure(
-        message=item.with_episode(message),
+        message=item.with_episode(no_start(message) if cause == "no start" else message),
         seed=outcome.seed,
         replay=replay,
         folder=folder,
@@ -52,6 +52,8 @@ def cause_of(outcome: Outcome) -> Cause:
         return "not loaded"
     if outcome.status == "error" and outcome.message.startswith(HARNESS_FAILED):
         return "crash"
+    if outcome.status == "failed" and outcome.in_fixture:
+        return "no start"
     last = _CHAIN.split(outcome.message)[-1]
     printed = _TRACEBACK.search(last)
     raised = last[printed.end() :].partition(":")[0] if printed else ""

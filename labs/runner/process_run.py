@@ -9,7 +9,7 @@ from common.host import CallFailed, CallRefused
 from common.snapshot import Snapshot
 from labs import linearizability
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, stuck
-from labs.cluster.grading import Inconclusive, NoStart, in_episode, play
+from labs.cluster.grading import Inconclusive, NoStart, in_episode, no_start, play
 from labs.cluster.verdicts import HARNESS_FAILED, NotLinearizable, judge, status_of
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
@@ -110,7 +110,8 @@ class ProcessRun:
             failure.message = str(error) or "an assertion of the test does not hold"
         else:
             failure.message = f"{type(error).__name__}: {error}"
-        failure.cause = "no start" if isinstance(error, NoStart) else ""
+        if isinstance(error, NoStart) or (cluster.fixtures and not cluster.not_loaded):
+            failure.cause, failure.message = "no start", no_start(failure.message)
         complaint = "" if _always_counts(error) else self._watch.complaint()
         # A lab's own check may depend on times, or expect a finished test. So it counts like any assertion of the test.
         if complaint and not cluster.rules.check and (verdict := linearizability.check(cluster.history)).ok is False:

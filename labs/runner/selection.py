@@ -41,7 +41,9 @@ def select(
         items = called(course, items, keyword) or _matching(course, items, keyword)
     if not items:
         wanted = [f"matches -k {keyword!r}"] * bool(keyword) + ["is from 2015"] * original
-        wanted += ["is in this course"] * bool(course.settings.leave_out)
+        wanted += ["is in this course"] * bool(
+            course.settings.leave_out or course.settings.without_rules or course.settings.edition
+        )
         raise BadUsage(f"no test of {' '.join(targets) or 'any lab'} {' and '.join(wanted) or 'was found'}")
     return items
 

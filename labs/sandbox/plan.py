@@ -13,7 +13,7 @@ from typing import Final, Self
 
 import msgspec
 
-from labs.course import Course, built_in
+from labs.course import Course, is_built_in
 from labs.course.submission import SubmissionCommand, lent_labs
 from labs.processes import system
 from labs.sandbox import layers, namespaces, permissions
@@ -238,7 +238,7 @@ def readable(other_labs: Iterable[str] = ()) -> Iterator[Path]:
 
 
 def _of_other_labs(course: Course) -> tuple[str, ...]:
-    labs = [lab for lab in course.labs if lab not in built_in()]
+    labs = [lab for lab in course.labs if not is_built_in(lab)]
     return tuple(
         str(path.resolve())
         for lab in labs

@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, Literal
 
-from labs.course import Course, go
+from labs.course import Course, editions, go
 from labs.course.manifest import MANIFEST, Lab
 from labs.course.submission import commands
 from labs.support.files import copy_all, matching
@@ -180,7 +180,7 @@ def assignment(course: Course, lab: Lab) -> dict[Path, Path]:
         if part.package == lab.package and part != lab
         for name, file in matching(part.folder, part.assignment).items()
     }
-    return texts | matching(lab.folder, lab.assignment)
+    return texts | matching(lab.folder, lab.assignment) | editions.rules(lab)
 
 
 def _check_no_solution(lab: Lab, files: Iterable[Path]) -> None:

@@ -43,6 +43,17 @@ def lab_folders() -> list[Path]:
     return sorted([*root().glob("graded/*/"), *(file.parent for file in root().glob("*/manifest.toml"))])
 
 
+def editions() -> dict[Path, str]:
+    """Return the name of each edition, by its `course.toml`."""
+    files = (file for folder in lab_folders() for file in folder.glob("course.toml"))
+    # Staff may keep a course of their own among our labs. An edition names itself.
+    return {
+        file.resolve(): name
+        for file in files
+        if f'edition = "{(name := file.parent.name)}"'.encode() in file.read_bytes()
+    }
+
+
 def runs_folder() -> Path:
     """Return the default folder for the files of runs."""
     return root() / "runs" if is_checkout() else Path("runs").absolute()
@@ -53,6 +64,8 @@ def command() -> str:
     script = os.path.relpath(root() / "lab")
     program = "lab" if not is_checkout() else script if os.sep in script else f"./{script}"
     course = os.environ.get(COURSE_VARIABLE)
+    if course and (edition := editions().get(Path(course))):
+        return shlex.join([program, "--edition", edition])
     return shlex.join([program, "--course", short(Path(course))] if course else [program])
 
 

@@ -8,11 +8,12 @@ import asyncio
 
 from durability_helpers import A_MOMENT, DurableService, Notebook
 
-from labs.testing import UNRELIABLE, Clerk, Cluster, check_appends, graded, token
+from labs.testing import UNRELIABLE, Clerk, Cluster, check_appends, fixture, graded, token
 
 SUITE = "durability"
 
 
+@fixture
 async def start(cluster: Cluster, count: int) -> tuple[DurableService, Notebook]:
     """Start the servers, and the clerk ck-1."""
     service = await DurableService.start_with_disks(cluster, count)

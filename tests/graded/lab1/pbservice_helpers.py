@@ -16,6 +16,7 @@ from labs.testing import (
     NotInTime,
     check_appends,
     expect_equal,
+    fixture,
     random_text,
     token,
 )
@@ -40,6 +41,7 @@ class Service(Asking):
         """The last view that the test has waited for until its servers were ready."""
 
     @classmethod
+    @fixture
     async def start(
         cls,
         cluster: Cluster,

@@ -5,7 +5,7 @@ from typing import Final, Self
 from pbservice_helpers import VIEW_WITHIN, Service
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL, GetView, Ping, View
-from labs.testing import ANSWER_WITHIN, Clerk, Cluster, Episode, NoStartInTime, NotInTime, Routine, StoreStage
+from labs.testing import ANSWER_WITHIN, Clerk, Cluster, Episode, NoStartInTime, NotInTime, Routine, StoreStage, fixture
 
 KEY: Final = "k"
 OTHER_KEY: Final = "other"
@@ -30,6 +30,7 @@ class Pair(StoreStage):
         self._settled: View | None = None
 
     @classmethod
+    @fixture
     async def start(cls, cluster: Cluster, backup: bool = True) -> Self:
         """Start pb-1, by default with pb-2 as its backup, and write both keys. Only `writer` knows no primary yet."""
         stage = cls(cluster)

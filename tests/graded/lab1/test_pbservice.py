@@ -11,7 +11,7 @@ from typing import Final
 from pbservice_helpers import A_WHILE, Service, concurrent_appends, not_stale, two_clerks
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL
-from labs.testing import Clerk, Cluster, check_appends, expect_equal, graded, token
+from labs.testing import Clerk, Cluster, check_appends, expect_equal, fixture, graded, token
 
 SUITE = "pbservice"
 
@@ -21,6 +21,7 @@ LONG: Final = 3 * DEAD_PINGS
 """The ping intervals for a change of the view in the other tests."""
 
 
+@fixture
 async def start(cluster: Cluster, servers: int, unreliable: bool = False) -> Service:
     """Start a service, and give its servers half a second to get ready."""
     service = await Service.start(cluster, servers, unreliable=unreliable)

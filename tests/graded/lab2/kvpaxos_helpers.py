@@ -7,7 +7,7 @@ from typing import Final, Self
 
 from majority_scenarios import Scenarios, store_scenarios
 
-from labs.testing import Asking, Clerk, Cluster, Faults
+from labs.testing import Asking, Clerk, Cluster, Faults, fixture
 
 MEGABYTE: Final = 1_000_000
 
@@ -21,6 +21,7 @@ class Service(Asking):
         self._at: list[Clerk] = []
 
     @classmethod
+    @fixture
     async def start(cls, cluster: Cluster, count: int, disks: bool = False) -> Self:
         """Start `count` servers, each with a disk if `disks` is true."""
         service = cls(cluster, count)

@@ -12,7 +12,7 @@ from typing import Final
 from majority_scenarios import Scenarios
 
 from common.protocol import Decided, DoneUpTo, Forgotten, Max, Min, Pending, Start, Status
-from labs.testing import Cluster, NotInTime, expect_equal, live_memory, shown
+from labs.testing import Cluster, NotInTime, expect_equal, fixture, live_memory, shown
 
 DECIDE_WITHIN: Final = 30.0
 """Seconds within which peers that reach a majority must agree. The original tests allowed the same time."""
@@ -50,6 +50,7 @@ class Peers:
         self._highest = dict.fromkeys(names, -1)
 
     @classmethod
+    @fixture
     async def start(
         cls, cluster: Cluster, count: int, absent: Sequence[int] = (), disks: bool = False, prefix: str = "px"
     ) -> "Peers":

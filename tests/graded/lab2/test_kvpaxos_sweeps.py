@@ -11,7 +11,7 @@ from typing import Self
 from kvpaxos_helpers import Service
 from replica_stage import CLERK, Operation, Replicas
 
-from labs.testing import Clerk, Cluster, graded
+from labs.testing import Clerk, Cluster, fixture, graded
 
 SUITE = "kvpaxos"
 
@@ -20,6 +20,7 @@ class Store(Replicas):
     """Three servers. A change is an Append to the only key."""
 
     @classmethod
+    @fixture
     async def start(cls, cluster: Cluster, last: int = 0) -> Self:
         """Start the servers and their clerks. The server with the number `last` has answered last."""
         stage = cls(cluster, (await Service.start(cluster, 3)).servers)

@@ -12,7 +12,7 @@ from typing import Final, Self
 
 from paxos_helpers import Peers
 
-from labs.testing import Cluster, Faults, Routine, Stage, Trap, graded
+from labs.testing import Cluster, Faults, Routine, Stage, Trap, fixture, graded
 
 SUITE = "paxos"
 SEQ: Final = 1
@@ -30,6 +30,7 @@ class Agreement(Stage):
         self.names = peers.names
 
     @classmethod
+    @fixture
     async def start(cls, cluster: Cluster, count: int, first: int) -> Self:
         """Start the peers, and let the peer with the number `first` get instance 0 decided."""
         peers = await Peers.start(cluster, count)

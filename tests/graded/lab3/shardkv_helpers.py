@@ -18,7 +18,18 @@ from majority_scenarios import Scenarios, store_scenarios
 
 from common.host import CallRefused
 from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Get, GetShards, Join, Leave, Move, Query, Shards, shard_of
-from labs.testing import A_WHILE, ANSWER_WITHIN, Asking, CallFailed, Clerk, Cluster, Faults, NotInTime, expect_equal
+from labs.testing import (
+    A_WHILE,
+    ANSWER_WITHIN,
+    Asking,
+    CallFailed,
+    Clerk,
+    Cluster,
+    Faults,
+    NotInTime,
+    expect_equal,
+    fixture,
+)
 
 SETTLE_WITHIN: Final = 15.0
 """If there are no faults, a new configuration must be carried out within this many seconds."""
@@ -77,6 +88,7 @@ class Service(Asking):
         """If a server has refused GetShards: its name and the reason."""
 
     @classmethod
+    @fixture
     async def start(cls, cluster: Cluster, groups: int, *joined: int, asleep: tuple[int, ...] = ()) -> Self:
         """Start the masters and `groups` groups, except those in `asleep`. Then let the groups in `joined` join."""
         service = cls(cluster, groups)

@@ -6,7 +6,7 @@ from typing import Final, Self
 from shardkv_helpers import KEYS, A, B, Service, has_state, shards_of
 
 from common.protocol import Move
-from labs.testing import Clerk, Cluster, Episode, Routine, StoreStage
+from labs.testing import Clerk, Cluster, Episode, Routine, StoreStage, fixture
 
 SOON: Final = 0.5
 """Seconds to wait for an answer that needs a move, which the stopped step may prevent."""
@@ -44,6 +44,7 @@ class Groups(StoreStage):
         """Further keys in the swept shard."""
 
     @classmethod
+    @fixture
     async def start(cls, cluster: Cluster, replicated: int, large: bool = False) -> Self:
         """Start the service. ck-1 writes to both groups, and `reader` learns the configuration.
 

@@ -27,6 +27,7 @@ from labs.testing import (
     NotInTime,
     Waiting,
     expect_equal,
+    fixture,
 )
 
 MEGABYTE: Final = 1_000_000
@@ -288,6 +289,7 @@ class Masters(Waiting):
         self._scenario_groups: list[int] = []
 
     @classmethod
+    @fixture
     async def start(cls, cluster: Cluster, count: int = 3, shards: int | None = None, prefix: str = "sm") -> "Masters":
         """Start `count` masters. `shards` is the number of shards, or None for the default."""
         masters = cls(cluster, count, prefix)

@@ -13,7 +13,7 @@ from replica_stage import CLERK, Operation, Replicas
 from shardmaster_helpers import NEWEST, Change, Clerk, Masters, check_order, said
 
 from common.protocol import Join, Leave, Move, Query
-from labs.testing import Cluster, graded
+from labs.testing import Cluster, fixture, graded
 
 SUITE = "shardmaster"
 
@@ -30,6 +30,7 @@ class Configurations(Replicas):
         self._undo: list[Change] = []
 
     @classmethod
+    @fixture
     async def start(cls, cluster: Cluster, last: int = 0) -> Self:
         """Start the masters and their clerks, and let the groups 1 and 2 join. The master `last` has answered last."""
         stage = cls(await Masters.start(cluster))
