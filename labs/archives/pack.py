@@ -14,7 +14,8 @@ from labs.archives import rehearsal, unpacking
 from labs.archives.apart import SubmissionRefused, apart
 from labs.building import BuildFailed, built, diagnosis, sources
 from labs.course import Course, go
-from labs.course.submission import LEFT_OUT, SubmissionCommand, check_offered, commands, packages
+from labs.course.submission import SubmissionCommand, check_offered, code_of, commands, packages, unused_changes
+from labs.support.files import LEFT_OUT
 from labs.support.paths import short
 from labs.support.text import readable
 from labs.support.usage import FAILED, PASSED, BadUsage
@@ -29,11 +30,14 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
     if out.suffix.lower() != ".zip":
         raise BadUsage(f"the name of the archive must end in .zip, and {out} does not")
     check_offered(course, submission, suite.package, "process")
+    named, unused_work = submission, unused_changes(course, submission, suite.package)
+    submission = code_of(course, submission, suite.package) or submission
     names = {
         path.name for path in submission.iterdir() if not LEFT_OUT.search(path.name) and path.resolve() != out.resolve()
     }
     command = commands(course, submission).get(suite.package)
     parts, warnings = _parts(command, suite.package, names) if command else _needed(course, submission, suite.package)
+    warnings += [unused_work] * bool(unused_work)
     has_own_build = bool(command and command.build and not command.kit)
     with TemporaryDirectory() as scratch:
         archive = Path(scratch, out.name)
@@ -53,7 +57,7 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
         out.parent.mkdir(parents=True, exist_ok=True)
         Path(shutil.copyfile(archive, out.with_name(f".{out.name}.new"))).replace(out)
     shown = {part.partition("/")[0] if has_own_build else os.path.dirname(part) or part for part in parts}
-    print(f"Packed from {submission}: {', '.join(sorted(shown))}")
+    print(f"Packed from {named}: {', '.join(sorted(shown))}")
     unused = names - {part.partition("/")[0] for part in parts}
     if go.is_root(submission):  # the grader has its own kit, and the package's folder has only the assignment
         unused -= {"kit", *course.packages}

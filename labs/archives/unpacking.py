@@ -23,8 +23,9 @@ from typing import IO, Final, NamedTuple, NoReturn
 from common import platforms
 from labs.archives.apart import SubmissionRefused, is_fault_of_machine
 from labs.course import Course, go
-from labs.course.submission import FILE, LEFT_OUT
+from labs.course.submission import FILE
 from labs.starter.update import HARNESS, LIST
+from labs.support.files import LEFT_OUT
 from labs.support.text import readable, shown_part
 
 MOST_BYTES: Final = 100 * 2**20
@@ -421,6 +422,8 @@ def _labs_in(course: Course, tree: Path) -> list[tuple[Path, str]]:
     ranked = sorted((len(folder.parts), name != "", folder, name) for folder, name in found.items())
     nearest = [each[2:] for each in ranked if each[:2] == ranked[0][:2]]
     if len({name for _, name in nearest}) < len(nearest):
+        if len(course.given) > 1:  # each skeleton has a folder of its own, and `given` finds them
+            return [(Path(os.path.commonpath([folder for folder, _ in nearest])), "")]
         told = ", ".join(shown_part(str(folder.relative_to(tree))) for folder, _ in nearest[:MOST_SHOWN])
         raise SubmissionRefused(f"it has labs in several folders ({told}): hand in one of them")
     return nearest

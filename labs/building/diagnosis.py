@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from labs.building.sources import Copy
+from labs.course import given
 from labs.course.submission import SubmissionCommand
 from labs.support.paths import short
 from labs.support.text import counted, printable, shortened, visible
@@ -55,7 +56,7 @@ def with_own_paths(output: str, code: Path, copy: Copy, submission: Path) -> str
         return short(submission / names[0]) if len(names) == 1 else found[0]
 
     text = _COLOURS.sub("", output).replace(f"{code}/", "").replace(str(code), ".").replace("\r\n", "\n")
-    text = re.sub(r"(?<![\w./+-])[\w./+-]++(?=:\[?\d|: In )", replaced, text)
+    text = given.original_paths(re.sub(r"(?<![\w./+-])[\w./+-]++(?=:\[?\d|: In )", replaced, text))
     lines = (line[:LONGEST_LINE] + "…" * (len(line) > LONGEST_LINE) for line in text.strip().split("\n"))
     return printable("\n".join(line for line in lines if not re.fullmatch(r"# labs/\S+", line)))
 

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from labs.course import go
-from labs.course.submission import LEFT_OUT, SubmissionCommand
-from labs.support.files import remove_tree
+from labs.course.submission import SubmissionCommand
+from labs.support.files import LEFT_OUT, remove_tree
 from labs.support.usage import BadUsage
 
 EPOCH: Final = 1_000_000_000

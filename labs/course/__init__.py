@@ -6,6 +6,7 @@
 * `helpers`: Finds the modules that lie beside a lab's tests.
 * `mistakes`: A lab's tables of mistakes.
 * `submission`: The labs in a student's folder.
+* `given`: The staff's own skeleton, over which the editable files of a submission are laid.
 * `go`: The kit for solutions in Go.
 * `tracebacks`: Tells the code of labs and students from that of the harness.
 * `version`: The version of the tests, for handouts and grades.
@@ -27,6 +28,7 @@ import msgspec
 from common import protocol
 from common.wire import Request
 from labs.course import editions, helpers
+from labs.course.given import Given
 from labs.course.manifest import MANIFEST, Lab, Suite, course_hint, read_lab, read_toml, suggestion
 from labs.support import paths
 from labs.support.usage import BadUsage
@@ -51,6 +53,7 @@ class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
     """Rules that the course does not have. The added tests that need one of them are left out."""
     parameters: dict[str, bool | int | float | str] = {}
     """Values that tests read as `cluster.parameters`."""
+    given: dict[str, Given] = {}
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,6 +105,11 @@ class Course:
     def packages(self) -> tuple[str, ...]:
         """The packages that a submission can have."""
         return tuple(dict.fromkeys(lab.package for lab in self.known.values()))
+
+    @property
+    def given(self) -> dict[str, Given]:
+        """The staff's own skeletons, by package."""
+        return {lab.package: self.settings.given[lab.name] for lab in self.labs if lab.name in self.settings.given}
 
     def lab_of(self, package: str) -> Lab | None:
         """Return the lab with this package, rather than an optional part of it."""
@@ -229,6 +237,7 @@ def read_course(path: str) -> Course:
     others = [known[lab.name] for lab in built_in() if lab.tutorial or lab in usual]
     found = Course(file, settings, tuple(dict.fromkeys([*chosen, *others])), known, edition)
     _check_names(found)
+    _check_given(found)
     return found
 
 
@@ -254,6 +263,23 @@ def _lab(name: str, file: Path) -> Lab:
         return ours[name]
     beside = [each.parent.name for each in file.parent.glob(f"*/{MANIFEST}")]
     raise BadUsage(f"{file}: {name!r} is no lab, and no folder with a {MANIFEST}. {suggestion(name, [*ours, *beside])}")
+
+
+def _check_given(found: Course) -> None:
+    """Raise `BadUsage` unless each skeleton belongs to a lab, and has something for students to write."""
+    names = [lab.name for lab in found.labs]
+    for name, given in found.settings.given.items():
+        where = f"{found.file}, [given.{name}]"
+        if name not in names:
+            raise BadUsage(f"{where}: this is no lab of the course. {suggestion(name, names)}")
+        if not given.skeleton.is_dir() or (found.file and found.file.is_relative_to(given.skeleton)):
+            raise BadUsage(f"{where}: {given.skeleton} must be a folder that has only the files for students.")
+        try:
+            stubs = given.stubs
+        except ValueError as error:
+            raise BadUsage(f"{where}: {error}") from None
+        if not stubs:
+            raise BadUsage(f"{where}: no file of the skeleton matches `editable`. Correct it, or add empty files.")
 
 
 def _check_names(found: Course) -> None:

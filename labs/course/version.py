@@ -26,5 +26,7 @@ def version(course: Course) -> str:
         files |= {f"{lab.name}/{file.name}": file for file in lab.folder.glob("go/roles/*.go")}
     if edition := course.settings.edition:
         files[edition] = editions.file_of(edition)
+    for package, given in course.given.items():
+        files |= {f"{package}/{name}": file for name, file in given.files.items()}
     content = b"".join(f"{name}\0".encode() + files[name].read_bytes() for name in sorted(files))
     return hashlib.sha256(content).hexdigest()[:8]

@@ -60,7 +60,14 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
         copy(editions.file_of(edition), folder / "tests/graded" / edition / COURSE)
     if course.file:
         names = [lab.name for lab in course.labs]
-        _write_toml(folder / COURSE, msgspec.to_builtins(course.settings) | {"labs": names})
+        settings = msgspec.to_builtins(course.settings, enc_hook=str) | {"labs": names}
+        places: dict[Path, str] = {}
+        for name, given in course.settings.given.items():
+            settings["given"][name]["skeleton"] = places.setdefault(given.skeleton, f"tests/given/{name}")
+            copy_all(given.files, folder / places[given.skeleton])
+            if name not in references:  # these files must stay as they are, so they come last
+                copy_all(starter.files_for(course, course.known[name], language), folder / "mine")
+        _write_toml(folder / COURSE, settings)
 
 
 def _state_points(course: Course, lab: Lab, packages: list[Path]) -> None:

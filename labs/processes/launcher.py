@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from labs.building import Announce, built
-from labs.course import Course
+from labs.course import Course, given
 from labs.course.submission import SubmissionCommand, lent_labs
 from labs.processes.busyness import Watch
 from labs.processes.process_cluster import ProcessCluster
@@ -62,4 +62,4 @@ class Launcher:
 
     def original_paths(self, text: str) -> str:
         """If servers run copies of the user's files, replace the paths of these copies in `text`."""
-        return text
+        return given.original_paths(text)

@@ -11,6 +11,7 @@ from labs import linearizability
 from labs.cluster import stuck
 from labs.cluster.grading import NoStart, NoStartInTime, no_start
 from labs.cluster.verdicts import HARNESS_FAILED
+from labs.course import given
 from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Cause, Failure, Status
 from labs.simulation.one_run import NOT_IMPORTED, Outcome
@@ -28,6 +29,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
     cause = cause_of(outcome)
     if cause in ("not loaded", "crash"):  # the message already names the line
         message, frames = outcome.message.strip(), []
+    message = given.original_paths(message)
     stopped = "\nTraceback (most recent call last):" in message  # then the server's own traceback is enough
     return Failure(
         message=item.with_episode(no_start(message) if cause == "no start" else message),

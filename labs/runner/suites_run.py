@@ -13,11 +13,11 @@ import pytest
 from labs.course import Course
 from labs.course.manifest import Suite
 from labs.course.submission import FILE as LAB_TOML
-from labs.course.submission import check_offered, commands, module_path, packages
+from labs.course.submission import check_offered, commands, module_path, packages, unused_changes
 from labs.processes import quota
 from labs.runner.build_ahead import BuildAhead
 from labs.runner.course_tests import course_tests, load_course
-from labs.runner.discovery import graded_items, read_tests
+from labs.runner.discovery import graded_items, read_tests, remark
 from labs.runner.display import Reporter, Simplify, Terminal
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
@@ -206,6 +206,8 @@ def selected(options: TestOptions) -> list[GradedItem]:
             )
         assert submission
         check_offered(course, submission, suite.package, options.world)
+        if unused := unused_changes(course, submission, suite.package):
+            remark(unused)
     options.check()
     load_course(course)
     return items

@@ -137,7 +137,7 @@ def watched(course: Course, submission: Path | None, packages: Iterable[str]) ->
     programs = commands(course, submission) if submission else {}
     folders: list[Path] = []
     for package in packages:
-        if submission and package in programs:
+        if submission and package in (*programs, *course.given):
             return [submission]
         places = [*module_path(course, submission, package), packages_folder()]
         folders += [place / package for place in places if (place / package).is_dir()][:1]

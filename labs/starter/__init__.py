@@ -30,6 +30,8 @@ def new(course: Course, lab: str, folder: Path, language: Language | None = None
     found = course.lab_of(packages.get(lab, lab))
     if found is None:
         raise BadUsage(f"there is no lab {lab!r}. Choose one of {', '.join(packages)}")
+    if found.package in course.given:
+        return _new_given(course, found, folder)
     language = language or (usual_language(course, folder) if has_go(found) else "python")
     files = files_for(course, found, language)
     _check_not_begun(course, found, folder, language)
@@ -44,6 +46,19 @@ def new(course: Course, lab: str, folder: Path, language: Language | None = None
     if replaced and language == "python":
         _remove_unused_kit(folder)
     return folder / found.package
+
+
+def _new_given(course: Course, lab: Lab, folder: Path) -> Path:
+    """Add the files of the staff's skeleton that the folder lacks."""
+    files = files_for(course, lab, "python")
+    copy_all({name: file for name, file in files.items() if not (folder / name).exists()}, folder)
+    top = folder / _place_of_given(course, lab)
+    return top / lab.package if (top / lab.package).is_dir() else top
+
+
+def _place_of_given(course: Course, lab: Lab) -> Path:
+    """Return the folder of a skeleton in a submission. Several of them could each have a `go.mod` or a `Makefile`."""
+    return Path(lab.name if len({each.skeleton for each in course.given.values()}) > 1 else "")
 
 
 def _check_not_begun(course: Course, lab: Lab, folder: Path, language: Language) -> None:
@@ -117,6 +132,10 @@ def _remove(names: Iterable[Path], folder: Path) -> None:
 
 def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:
     """Return the source of each file from which a student starts, by its path in the submission. Raises `BadUsage`."""
+    if own := course.given.get(lab.package):
+        if not lab.tutorial:
+            _check_no_solution(lab, (own.skeleton / name for name in own.stubs))
+        return {_place_of_given(course, lab) / name: file for name, file in own.files.items()}
     if language == "python":
         return {lab.package / name: file for name, file in starting_files(course, lab).items()}
     if not has_go(lab):

@@ -1,6 +1,7 @@
 """List, copy and delete files."""
 
 import contextlib
+import re
 import shutil
 import subprocess
 from collections.abc import Iterable
@@ -9,6 +10,11 @@ from typing import Final
 
 from labs.support.usage import BadUsage
 
+LEFT_OUT: Final = re.compile(
+    r"(^|/)(\.git|\.hg|\.venv|venv|__pycache__|\.mypy_cache|\.idea|__MACOSX|\.DS_Store|\._[^/]*"
+    r"|\.builds|runs/(latest|\d{8}-\d{6}-\w{4}))(/|$)"
+)
+"""Paths that are not part of a student's work."""
 LEFTOVERS: Final = ("~", "#", ".bak", ".orig", ".pyc")
 """The ends of the names of backups and compiled files. These may contain a solution that was deleted from the file."""
 

@@ -19,11 +19,12 @@ from typing import Final
 from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused, apart
 from labs.course import Course, go
-from labs.course.submission import FILE, LEFT_OUT
+from labs.course.submission import FILE
 from labs.grade.intake import matching
 from labs.grade.intake.downloads import Download
 from labs.grade.intake.entry import StudentEntry
 from labs.starter.update import HARNESS, LIST
+from labs.support.files import LEFT_OUT
 from labs.support.paths import root
 from labs.support.text import readable, visible
 from labs.support.usage import BadUsage
@@ -152,6 +153,11 @@ def _is_submission(course: Course, folder: Path) -> bool:
     submission.
     """
     packages = course.packages
+    if course.given:
+        tops = {name.parts[0] for each in course.given.values() for name in each.files} | {*course.settings.given}
+        inside = {path.name for path in folder.iterdir() if isdir(path) or unpacking.is_archive(path)}
+        if inside & tops and all(map(_is_ignored, inside - tops)):
+            return True
     signs = (*SIGNS, *(f"{package}/roles.py" for package in packages))
     if not any(isfile(folder / sign) for sign in signs):
         others = (path for path in folder.iterdir() if path.name != "src" and not _is_ignored(path.name))

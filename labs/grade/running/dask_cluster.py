@@ -127,7 +127,8 @@ def own_identity() -> tuple[str, bytes]:
 
 def identity(course: Course) -> tuple[str, bytes]:
     """Return what must be the same on all machines: the version of the tests, and the course's settings."""
-    return version(course), msgspec.json.encode(msgspec.structs.replace(course.settings, labs=()), order="sorted")
+    settings = msgspec.structs.replace(course.settings, labs=())
+    return version(course), msgspec.json.encode(settings, order="sorted", enc_hook=lambda _path: None)
 
 
 def why_unsafe() -> str:

@@ -1,0 +1,168 @@
+"""Given files: the staff's own skeleton of a lab, in which students may change only some files.
+
+The tests then run on the skeleton with the student's editable files laid over it, at home as in grading.
+"""
+
+import atexit
+import os
+import shutil
+import tempfile
+from collections import Counter
+from collections.abc import Mapping
+from functools import cache
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Final
+
+import msgspec
+
+from labs.support.files import LEFT_OUT
+from labs.support.paths import short
+from labs.support.text import shown_part, visible
+from labs.support.usage import BadUsage
+
+if TYPE_CHECKING:
+    from pathspec import GitIgnoreSpec
+
+Files = dict[Path, Path]
+"""The place of each file, by its path in a submission."""
+_combined: Final[dict[object, Path]] = {}
+_origins: Final[dict[str, Path]] = {}
+"""The file that each copy was made from."""
+
+
+class Given(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A table `[given.LAB]` of `course.toml`."""
+
+    skeleton: Path
+    """A folder in the layout of a submission."""
+    editable: Annotated[tuple[str, ...], msgspec.Meta(min_length=1)]
+    """Patterns as in `.gitignore`."""
+
+    @property
+    def files(self) -> Files:
+        """The files of the skeleton."""
+        return _files(self.skeleton, follow_links=True)
+
+    @property
+    def stubs(self) -> set[Path]:
+        """The editable files of the skeleton."""
+        return set(filter(self.is_editable, self.files))
+
+    def is_editable(self, name: Path) -> bool:
+        """Whether students may change or add this file."""
+        return _patterns(self.editable).match_file(name)
+
+
+def own_files(given: Mapping[str, Given], submission: Path) -> dict[str, Files]:
+    """Return the files of each lab that a submission has, by package. Raises `BadUsage`.
+
+    Skeletons can share files, as labs 2 and 3 share Paxos. So a lab is recognised by the stubs that no other lab has.
+    """
+    files = _files(submission) if given else {}
+    owners = Counter(name for each in given.values() for name in each.stubs)
+    signs = {package: {name for name in each.stubs if owners[name] == 1} for package, each in given.items()}
+    found = {package: _find(each, signs[package] or each.stubs, files) for package, each in given.items()}
+    for package, each in given.items():
+        if not any(found.values()):
+            found[package] = _find(each, each.stubs, files)
+    for package, each in given.items():
+        if not any(found.values()):
+            found[package] = _loose(each, files)
+    return {package: own for package, own in found.items() if own}
+
+
+def _find(given: Given, signs: set[Path], files: Files) -> Files:
+    """Return the files of the folder that has the signs. It may lie at any depth."""
+    roots: dict[Path, list[bool]] = {}
+    for name, sign in (
+        (name, sign) for name in files for sign in signs if name.parts[-len(sign.parts) :] == sign.parts
+    ):
+        roots.setdefault(name.parents[len(sign.parts) - 1], []).append(_differ(files[name], given.skeleton / sign))
+    if not roots:
+        return {}
+    ranks = {root: (not any(changed), len(root.parts)) for root, changed in roots.items()}
+    first, *others = (root for root in sorted(roots) if ranks[root] == min(ranks.values()))
+    if others and any(roots[first]):
+        raise BadUsage(visible(f"both {first} and {others[0]} have this lab's files. Keep one of them"))
+    return {name.relative_to(first): file for name, file in files.items() if name.is_relative_to(first)}
+
+
+def _loose(given: Given, files: Files) -> Files:
+    """If all files lie in one folder, return those that have the name of a stub."""
+    stubs, found = given.stubs, {}
+    for name in files if len({name.parent for name in files}) == 1 else ():
+        fitting = sorted(stub for stub in stubs if stub.name == name.name)
+        if len(fitting) > 1:
+            raise BadUsage(f"{name.name} could be {fitting[0]} or {fitting[1]}. Hand in the files with their folders")
+        found |= dict.fromkeys(fitting, files[name])
+    return found
+
+
+def combined(given: Given, own: Files, submission: Path) -> Path:
+    """Return a folder with the skeleton and the editable files: the submission itself if it has exactly these."""
+    files = given.files | {name: file for name, file in own.items() if given.is_editable(name)}
+    if own == {name: submission / name for name in files} and not any(_differ(own[name], files[name]) for name in own):
+        return submission
+    key = tuple((name, file.absolute(), file.stat().st_ctime_ns) for name, file in files.items())
+    if key not in _combined:
+        folder = Path(tempfile.mkdtemp(prefix="lab-given-")).resolve()  # only this user can enter it
+        atexit.register(shutil.rmtree, folder, ignore_errors=True)
+        for empty in (each for each in given.skeleton.glob("**/") if not any(each.iterdir())):
+            (folder / "code" / empty.relative_to(given.skeleton)).mkdir(parents=True)
+        for name, file in files.items():
+            copy = folder / "code" / name
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy2(file, copy)
+            _origins[str(copy)] = _origins[short(copy)] = own.get(name, name)
+        _combined[key] = folder / "code"
+    return _combined[key]
+
+
+def original_paths(text: str) -> str:
+    """Replace the paths of copies in a message by those of the student's files."""
+    for copy in sorted(_origins, key=len, reverse=True) if "lab-given-" in text else ():
+        text = text.replace(copy, short(_origins[copy]))
+    return text
+
+
+def remark(given: Given, own: Files) -> str:
+    """Name the student's changes that the tests do not use, or return ""."""
+    files, kinds = given.files, {name.suffix for name in given.stubs}
+    unused = [
+        str(name)
+        for name, file in own.items()
+        if not given.is_editable(name)
+        and (_differ(file, files[name]) if name in files else name.suffix in kinds and name.parent in _folders(files))
+    ]
+    names = visible(shown_part(", ".join(unused)))
+    return names and f"Only your {', '.join(given.editable)} count. The tests do not use your version of {names}"
+
+
+def _folders(files: Files) -> set[Path]:
+    return {name.parent for name in files}
+
+
+def _differ(one: Path, other: Path) -> bool:
+    return one != other and one.read_bytes() != other.read_bytes()
+
+
+def _files(top: Path, follow_links: bool = False) -> Files:
+    found = {}
+    for parent, folders, names in os.walk(top, followlinks=follow_links):
+        folders[:] = sorted(set(folders) - _ignored(parent, folders))
+        paths = (Path(parent, name) for name in sorted(set(names) - _ignored(parent, names)))
+        found |= {
+            path.relative_to(top): path for path in paths if path.is_file() and (follow_links or not path.is_symlink())
+        }
+    return found
+
+
+def _ignored(parent: str, names: list[str]) -> set[str]:
+    return {name for name in names if LEFT_OUT.search(f"{os.path.basename(parent)}/{name}")}
+
+
+@cache
+def _patterns(lines: tuple[str, ...]) -> "GitIgnoreSpec":
+    from pathspec import GitIgnoreSpec  # most courses need not import it
+
+    return GitIgnoreSpec.from_lines(lines)
