@@ -89,7 +89,8 @@ def _find(given: Given, signs: set[Path], files: Files) -> Files:
 
 def _loose(given: Given, files: Files) -> Files:
     """If all files lie in one folder, return those that have the name of a stub."""
-    stubs, found = given.stubs, {}
+    stubs = given.stubs
+    found: Files = {}
     for name in files if len({name.parent for name in files}) == 1 else ():
         fitting = sorted(stub for stub in stubs if stub.name == name.name)
         if len(fitting) > 1:
@@ -147,7 +148,7 @@ def _differ(one: Path, other: Path) -> bool:
 
 
 def _files(top: Path, follow_links: bool = False) -> Files:
-    found = {}
+    found: Files = {}
     for parent, folders, names in os.walk(top, followlinks=follow_links):
         folders[:] = sorted(set(folders) - _ignored(parent, folders))
         paths = (Path(parent, name) for name in sorted(set(names) - _ignored(parent, names)))
