@@ -53,7 +53,7 @@ def pack(course: Course, lab: str, submission: Path | None, out: Path | None) ->
         except (SubmissionRefused, BadUsage) as error:
             raise BadUsage(" ".join([*warnings, f"Nothing was packed. The grader would say: {error}"])) from None
         if command and not command.kit and not warnings:
-            warnings += rehearsal.in_sandbox(course, suite, archive.with_name("unpacked"))
+            warnings += rehearsal.in_sandbox(course, suite, archive.with_name("unpacked"), named)
         out.parent.mkdir(parents=True, exist_ok=True)
         Path(shutil.copyfile(archive, out.with_name(f".{out.name}.new"))).replace(out)
     shown = {part.partition("/")[0] if has_own_build else os.path.dirname(part) or part for part in parts}

@@ -19,18 +19,20 @@ def without_products(command: SubmissionCommand, code: Path) -> sources.Copy:
     """Return the files to hand in, given the folder in which they were built.
 
     A path that is compiled or in `.gitignore` may still be needed, like a library. So it is left out only if the build
-    has written there, and makes it again when it is missing.
+    makes it again when it is missing.
     """
     copy = sources.read(command)
     times = copy.times()
     files = (file for file in code.rglob("*") if file.is_file())
     written = {name for file in files if file.stat().st_mtime != times.get(name := file.relative_to(code))}
-    touched = {each for name in written for each in (name, *name.parents)}
     compiled = {name for name, file in copy.files.items() if sources.is_compiled(name, file.content)}
-    ignored = _ignored(copy)
-    for products in ((compiled | ignored) & touched, (compiled | ignored) & written):
-        if not products or _makes(command, copy.without(products), products):
-            return copy.without(products)
+    suspects = compiled | _ignored(copy)
+    for products in (suspects, suspects & written):
+        if not products & {each for name in written for each in (name, *name.parents)}:
+            break
+        if (made := _made_from(command, copy.without(products))) is not None:
+            needed = {each for name in copy.files.keys() - (products & made) for each in (name, *name.parents)}
+            return copy.without((products & made) - needed)
     return copy
 
 
@@ -45,19 +47,20 @@ def _ignored(copy: sources.Copy) -> set[Path]:
     }
 
 
-def _makes(command: SubmissionCommand, copy: sources.Copy, products: set[Path]) -> bool:
+def _made_from(command: SubmissionCommand, copy: sources.Copy) -> set[Path] | None:
+    """Build a copy. Return all files and folders that are there afterwards, or None if the build fails."""
     print("Building once more, without old build products")
     with TemporaryDirectory() as scratch:
         copy.write(source := Path(scratch, "source"))
         try:
             code = built(command._replace(folder=source), Path(scratch, "builds")).folder
         except (BuildFailed, NotBuilt):
-            return False
-        return all((code / name).exists() for name in products)
+            return None
+        return {path.relative_to(code) for path in code.rglob("*")}
 
 
-def in_sandbox(course: Course, suite: Suite, unpacked: Path) -> list[str]:
-    """Run the suite's first test as the grader would. Return a warning if it fails only because of the sandbox."""
+def in_sandbox(course: Course, suite: Suite, unpacked: Path, original: Path) -> list[str]:
+    """Run the suite's first test as the grader would. Return a warning if it passes only in the `original` folder."""
     from labs.runner.selection import select  # students in Python need not wait for this import
 
     test = select(course, [suite.name])[0]
@@ -69,7 +72,7 @@ def in_sandbox(course: Course, suite: Suite, unpacked: Path) -> list[str]:
     if confined is None or confined.failure is None:
         return []
     is_built = confined.failure.cause not in ("not loaded", "not built")
-    if is_built and (confined.status == "inconclusive" or not (plain := _attempt(name, unpacked)) or plain.failure):
+    if is_built and (confined.status == "inconclusive" or not (plain := _attempt(name, original)) or plain.failure):
         return []
     message = confined.failure.message.replace(f"{unpacked}/", "")
     return [

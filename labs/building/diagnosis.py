@@ -4,6 +4,7 @@ A submission controls the output of its build. So that text never gives points. 
 for staff.
 """
 
+import os
 import re
 from collections.abc import Sequence
 from pathlib import Path
@@ -31,14 +32,17 @@ _LACK: Final = re.compile(
     # a library, or the network to get it from
     r"|cannot find -l|Could NOT find|Could not find a package configuration|error while loading shared libraries"
     r"|no matching package named|failed to (get|download) |module lookup disabled|could not be resolved"
+    r"|fatal error: .*(No such file or directory|file not found)"
     # a newer version
     r"|or higher is required|requires (rustc|[Gg]o) |is not supported by the following package|lock file version"
     r"|feature `edition\d+` is required|release version \d+ not supported|invalid (source|target) release"
-    r"|invalid go version|unrecognized command.line option"
-    # a resource
+    r"|invalid go version|unrecognized command.line option|preview feature|unstable library feature"
+    r"|is not in (GOROOT|std)"
+    # a resource, or something that the sandbox refuses
+    r"|Permission denied|Operation not permitted|Read-only file system|Network is unreachable|cannot find name for"
     r"|No space left on device|Function not implemented|Cannot allocate memory"
 )
-_SYSTEM_HEADER: Final = re.compile(r"fatal error: .*(No such file or directory|file not found)(?=\n.*include *<)")
+_BUILD_TOOLS: Final = ("cargo", "go", "make", "mvn", "gradle", "npm", "npx")
 _SANITIZER: Final = re.compile(rb"__(?:a|t|m|l|hwa)san_init\b")
 
 
@@ -82,8 +86,6 @@ def lack_of_machine(status: int, output: str) -> str:
     for number, line in enumerate(lines):
         if _LACK.search(line):
             return lines[number - 1] if line.endswith("Error 127") else line  # make names the program a line earlier
-    if header := _SYSTEM_HEADER.search(output):
-        return header[0]
     return (lines[-1] or "a program was not found") if status == NOT_FOUND and lines else ""
 
 
@@ -92,7 +94,7 @@ def windows_script(copy: Copy, words: Sequence[str], output: str) -> str:
     mentioned = " ".join([*words, output])
     for name, content in copy.scripts(words).items():
         is_fatal = content.startswith(b"#!") or name.suffix == ".sh"
-        if b"\r\n" in content and ((is_fatal and name.name in mentioned) or re.search(r"\\r(:|'|’)", output)):  # noqa: RUF001
+        if b"\r\n" in content and ((is_fatal and name.name in mentioned) or re.search(r"\w\\r\W", output)):
             return about_line_ends(name)
     return ""
 
@@ -102,25 +104,39 @@ def about_line_ends(script: Path) -> str:
     return f"{visible(str(script))} has Windows line ends (CRLF). Save it with Unix line ends (LF)."
 
 
-def about_links(copy: Copy) -> str:
-    """Name the links that the copy lacks, or return ""."""
-    names = visible(", ".join(map(str, copy.links[:3])))
-    return names and f"Links are not copied: {names}. If the build needs one, replace it by the file."
+def about_copy(copy: Copy, output: str) -> str:
+    """Name the files in the output that the student has but the copy lacks, or return ""."""
+    missed = " ".join(line for line in output.split("\n") if re.search(r"(?i)no such|no rule|can.?t|cannot", line))
+    words = set(re.findall(r"[\w.+-]+", missed))
+    names = visible(", ".join([str(name) for name in copy.left_out if name.name in words][:3]))
+    return names and f"The build runs in a copy without links and old products. So it lacks {names}."
 
 
 def warning(program: SubmissionCommand) -> str:
-    """Return why these servers cannot start in grading, as far as their program shows it. Otherwise return ""."""
-    name = Path(program.words[0])
-    file = program.folder / name
-    if "/" not in program.words[0] or not file.is_file() or not file.resolve().is_relative_to(program.folder):
-        return ""
-    with file.open("rb") as opened:
-        content = opened.read(64 * 2**20)
-    if re.match(rb"#![^\n]*\r\n", content):
-        return about_line_ends(name)
-    if b"san_init" in content and _SANITIZER.search(content):
+    """Return why these servers cannot start in grading, as far as their files show it. Otherwise return ""."""
+    if program.words[0] in _BUILD_TOOLS:
         return (
-            f"{visible(str(name))} is built with a sanitizer. It cannot start in the sandbox of the grader, and gets "
-            "no points there. Remove -fsanitize or -race from the build before you hand it in."
+            f"{program.words[0]} starts other processes, which a server cannot do in the sandbox of the grader. "
+            "Put it into `build`, and the program that it makes into `command`."
         )
+    names = [name for word in program.words for name in word.split()]
+    for name in names:  # the list grows by the files that a script mentions
+        content = _content(program.folder, name)
+        if name == program.words[0] and re.match(rb"#![^\n]*\r\n", content):
+            return about_line_ends(Path(name))
+        if content.startswith(b"#!") and name in program.words:
+            names += {*re.findall(r"\w[\w./-]*", content[:4096].decode("latin-1"))} - {*names}
+        elif b"san_init" in content and _SANITIZER.search(content):
+            return (
+                f"{visible(str(Path(name)))} is built with a sanitizer. It cannot start in the sandbox of the grader, "
+                "and gets no points there. Remove -fsanitize or -race from the build before you hand it in."
+            )
     return ""
+
+
+def _content(folder: Path, name: str) -> bytes:
+    file = folder / name
+    if not os.path.isfile(file) or not file.resolve().is_relative_to(folder):
+        return b""
+    with file.open("rb") as opened:
+        return opened.read(64 * 2**20)

@@ -48,8 +48,8 @@ class Copy:
 
     files: dict[Path, SourceFile] = field(default_factory=dict)
     folders: list[Path] = field(default_factory=list)
-    links: list[Path] = field(default_factory=list)
-    """These are not copied, because the grader takes no links."""
+    left_out: list[Path] = field(default_factory=list)
+    """Old products, and links, which the grader does not take."""
 
     @property
     def empty_folders(self) -> set[Path]:
@@ -59,7 +59,7 @@ class Copy:
     def without(self, paths: set[Path]) -> "Copy":
         """Return a copy that lacks these files and folders."""
         files = {name: file for name, file in self.files.items() if paths.isdisjoint((name, *name.parents))}
-        return Copy(files, [name for name in self.folders if paths.isdisjoint((name, *name.parents))], self.links)
+        return Copy(files, [name for name in self.folders if paths.isdisjoint((name, *name.parents))], self.left_out)
 
     def digest(self) -> str:
         """Return a hash of everything that `write` writes."""
@@ -108,6 +108,10 @@ def read(command: SubmissionCommand) -> Copy:
         raise BadUsage(f"cannot read {error.filename}: {error.strerror}") from None
     for name in _products(copy.files, command.words[0]):
         del copy.files[name]
+        copy.left_out.append(name)
+    commands = b" ".join([*map(str.encode, command.build), *copy.scripts(command.build).values()]).decode("latin-1")
+    entered, made = ({*map(Path, re.findall(rf"\b{verb} +([\w./-]+)", commands))} for verb in ("cd", "mkdir(?: -p)?"))
+    copy.folders += sorted((entered - made).intersection(copy.left_out))  # as in `cd build && cmake ..`
     return copy
 
 
@@ -119,6 +123,7 @@ def is_compiled(name: Path, content: bytes) -> bool:
 def _add_folder(copy: Copy, top: Path, folder: Path) -> None:
     entries = set(os.listdir(top / folder))
     if folder.parts and entries & _MARKS and "CMakeLists.txt" not in entries:
+        copy.left_out.append(folder)
         return
     copy.folders += [folder] * bool(folder.parts)
     for name in (folder / entry for entry in sorted(entries - _CMAKE_STATE)):
@@ -128,7 +133,7 @@ def _add_folder(copy: Copy, top: Path, folder: Path) -> None:
         if stat.S_ISDIR(status.st_mode):
             _add_folder(copy, top, name)
         elif stat.S_ISLNK(status.st_mode):
-            copy.links.append(name)
+            copy.left_out.append(name)
         elif stat.S_ISREG(status.st_mode):
             content = (top / name).read_bytes()
             runs = bool(status.st_mode & stat.S_IXUSR) or content.startswith(b"#!")  # uploads lose the mode
@@ -154,4 +159,4 @@ def _products(files: dict[Path, SourceFile], program: str) -> set[Path]:
 
 def _stem(name: Path) -> str:
     """Return "main" for main.c, main.c.o and main$1.class."""
-    return re.split(r"[.$]", name.name)[0]
+    return (Path(name.stem) if Path(name.stem).suffix in _SOURCES else name).stem.partition("$")[0]

@@ -82,7 +82,7 @@ class ConfinedLauncher(Launcher):
         assert process.stdout
         with TemporaryDirectory(prefix=cell_prefix(self.keepers.run, "source")) as scratch:
             build.copy.write(source := Path(scratch, "code"))
-            order = BuildOrder(self.keepers.run, settings, found, str(source), build.words)
+            order = BuildOrder(self.keepers.run, settings, found, str(source), toolchains.real_command(build))
             process.stdin.write(msgspec.json.encode(order) + b"\n")
             process.stdin.flush()
             line = process.stdout.readline()

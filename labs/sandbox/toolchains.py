@@ -11,6 +11,7 @@ import re
 import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -60,10 +61,16 @@ def find(build: Build) -> Toolchains:
     found.readable += map(os.path.realpath, filter(None, os.environ.get(VARIABLE, "").split(os.pathsep)))
     for name in sorted(mentioned & _names_in_path()):
         if file := shutil.which(name):
-            _add(found, name, Path(file).resolve(), name in named, build.copy)
+            _add(found, name, Path(file).resolve(), name in named, build)
     if "go" in found.programs:
         found.cache = go_cache(build.words, build.environment)
     return found
+
+
+def real_command(build: Build) -> tuple[str, ...]:
+    """Return the command for the real compiler. In `cargo +stable build`, the second word is for rustup's proxy."""
+    first, *rest = build.words
+    return (first, *rest[1:]) if first in ("cargo", "rustc") and "".join(rest).startswith("+") else build.words
 
 
 def is_of_system(path: Path) -> bool:
@@ -76,16 +83,22 @@ def _names_in_path() -> set[str]:
     return {file.name for folder in folders for file in folder.glob("*")}
 
 
-def _add(found: Toolchains, name: str, file: Path, is_named: bool, copy: sources.Copy) -> None:
-    parts = _managed(name, copy)
+def _add(found: Toolchains, name: str, file: Path, is_named: bool, build: Build) -> None:
+    parts = _managed(name, build)
     if parts:
         found.programs |= {each.name: str(each.resolve()) for each in parts[0].iterdir()}
     elif is_of_system(file):
         found.programs[name] = str(file)
-    elif (parts := _installation(file)) or is_named:  # a loose script of the user may contain a password
+    elif (parts := _installation(file)) or is_named or _is_compiled(file):  # a user's script may contain a password
         found.programs[name] = str(file)
         parts = parts or [file]
     found.readable += [str(each) for part in parts for each in (part, part.resolve())]
+
+
+def _is_compiled(file: Path) -> bool:
+    with suppress(OSError), file.open("rb") as opened:
+        return sources.is_compiled(file, opened.read(8))
+    return False
 
 
 def _installation(program: Path) -> list[Path]:
@@ -100,7 +113,7 @@ def _installation(program: Path) -> list[Path]:
     return [each for part in PARTS for each in prefix.glob(part)]
 
 
-def _managed(name: str, copy: sources.Copy) -> list[Path]:
+def _managed(name: str, build: Build) -> list[Path]:
     """Ask Go or Rust for their installation, beginning with its `bin`. Return [] for other programs.
 
     Their programs in PATH are often proxies, which would read the user's settings to find the real ones.
@@ -108,8 +121,9 @@ def _managed(name: str, copy: sources.Copy) -> list[Path]:
     if name in ("go", "gofmt") and (root := _ask("go", "env", "GOROOT")):
         return [Path(root, "bin").resolve(), Path(root).resolve()]
     if name in ("cargo", "rustc") and (root := _ask("rustc", "--print", "sysroot")) and Path(root) != Path("/usr"):
-        pinned = copy.files.get(Path("rust-toolchain.toml")) or copy.files.get(Path("rust-toolchain"))
-        channel = re.search(rb'(?:^|channel *= *")(stable|beta|nightly|1\.[\d.]+)', pinned.content if pinned else b"")
+        pinned = [file.content for each, file in build.copy.files.items() if str(each).startswith("rust-toolchain")]
+        wishes = b"\n".join([*map(str.encode, build.words[1:2]), *pinned])
+        channel = re.search(rb'(?m)(?:^\+?|channel *= *")(stable|beta|nightly|1\.[\d.]+)', wishes)
         others = sorted(Path(root).parent.glob(f"{channel[1].decode()}[-.]*-linux-*")) if channel else []
         chosen = (others[-1] if others else Path(root)).resolve()
         return [chosen / part for part in ("bin", "lib", "libexec")] if (chosen / "bin" / name).exists() else []

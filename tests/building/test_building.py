@@ -75,6 +75,7 @@ def test_the_copy_has_all_but_the_products():
         "B.java": "",
         "runs/data.txt": "",
         "given.o": ELF,
+        "given.test.c": "",
         "liba.so": ELF,
         "src/target/x.rs": "",
         "x.d": "",
@@ -121,14 +122,19 @@ def test_an_error_among_pages_of_warnings_is_shown_with_the_students_path(build)
 )
 def test_what_the_machine_lacks_is_no_verdict(script, files):
     need("make", "cc")
-    with pytest.raises(NotBuilt, match=r"this machine lacks: .*absent"):
+    with pytest.raises(NotBuilt, match=r"because of this machine: .*absent"):
         built(submission(script, files))
 
 
-def test_a_forgotten_header_is_a_verdict():
-    need("cc")
-    with pytest.raises(BuildFailed):
-        built(submission("cc a.c", {"a.c": '#include "absent.h"\n'}))
+@pytest.mark.parametrize("script", ["cd out", "mkdir out && cd out"])
+def test_an_output_folder_is_empty_when_the_build_enters_it(script):
+    code = built(submission(f"{MAKES} && {script}", {"out/CMakeCache.txt": ""})).folder
+    assert not any((code / "out").iterdir())
+
+
+def test_a_product_that_the_build_misses_is_explained():
+    with pytest.raises(BuildFailed, match=r"So it lacks a\.o"):
+        built(submission("cat a.o", {"a.o": ELF, "a.c": ""}))
 
 
 @pytest.mark.parametrize("shell", ["", "sh"])

@@ -47,9 +47,9 @@ def test_what_was_built_at_home_is_packed_without_products_and_gets_its_points(t
 
 
 def test_ignored_files_are_packed_unless_the_build_makes_them(no_trial):
-    files = {".gitignore": "gen/\r\n*.txt\r\n", "data.txt": "#!/bin/sh", "gen/server": "#!old", "gen/older": ""}
+    files = {".gitignore": "gen/\r\n*.txt\r\n", "data.txt": "#!/bin/sh", "gen/server": "#!old", "gen/settings": ""}
     write("mine", "sh -c 'mkdir -p gen; cp data.txt gen/server'", "gen/server", files)
-    assert packed() == {".gitignore", "data.txt"}
+    assert packed() == {".gitignore", "data.txt", "gen/settings"}
 
 
 def test_code_that_does_not_build_is_packed_with_a_warning(capsys):
@@ -60,7 +60,7 @@ def test_code_that_does_not_build_is_packed_with_a_warning(capsys):
 
 def test_the_student_learns_at_home_that_a_sanitizer_cannot_be_graded():
     need("cc")
-    write("mine", f"cc -fsanitize=address {COMPILES}", "./server", C)
+    write("mine", f"cc -fsanitize=address {COMPILES}", "./run", C | {"run": '#!/bin/sh\nexec ./server "$@"'})
     assert (
         "server is built with a sanitizer"
         in lab("test", TEST, "--submission", "mine", "--out", "run", folder=Path()).stdout

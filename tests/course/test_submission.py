@@ -80,7 +80,6 @@ def test_a_program_inside_the_submission_needs_to_be_executable(
         ('[lab1_pbservice]\ncommand = [""]', r"length >= 1"),
         ('[lab1_pbservice]\ncommand = ["sh", 3]', r"Expected `str`, got `int`"),
         ('[lab1_pbservice]\ncomand = ["sh"]', r"\[lab1_pbservice\]: Object contains unknown field `comand`"),
-        ('[lab1_pbservice]\ncommand = ["no-such-program"]', r"no program 'no-such-program' on this machine"),
         ('[lab2_kvpaxos]\ncommand = ["sh"]', r"there is a command, but also a lab2_kvpaxos/roles\.py"),
     ],
 )

@@ -153,6 +153,11 @@ class Grade(msgspec.Struct, kw_only=True):
         return self.outcome == "broken" or self.count("error") > 0
 
     @property
+    def not_loaded(self) -> list[TestGrade]:
+        """The tests that have failed because the work did not build or import."""
+        return [test for test in self.tests if test.cause == "not loaded"]
+
+    @property
     def unclear(self) -> list[TestGrade]:
         """The tests without a verdict."""
         return [test for test in self.tests if test.is_unclear]

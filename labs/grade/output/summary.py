@@ -73,7 +73,7 @@ def show(
 
 
 def _not_built(result: ClassResult) -> Iterator[str]:
-    """Yield a line for each thing that the machine lacks, and then what staff can do."""
+    """Name the work that was not built, with what staff can do."""
     students: dict[str, list[str]] = {}
     for grade in result.submissions:
         if grade.outcome == "not built":
@@ -82,3 +82,5 @@ def _not_built(result: ClassResult) -> Iterator[str]:
         yield f"No grade for {shortened(', '.join(names))}: {note}"
     if students:
         yield "Install what is missing, or correct the submission. Then run the same lab grade again."
+    if failed := [grade.id for grade in result.submissions if grade.not_loaded]:
+        yield f"Did not build or import: {shortened(', '.join(failed))}. If it works at home, compare the versions."
