@@ -16,6 +16,7 @@ from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, PATIENCE, 
 from labs.support.usage import BAD_USAGE, INTERRUPTED, NO_READER, PASSED, BadUsage, discard
 
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+EXISTING_FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 hidden_patience = click.option("--patience", type=PATIENCE, default=1.0, metavar="F", hidden=True)
 
 
@@ -220,6 +221,7 @@ def new_lab_(folder: Path) -> int:
 @click.option("--seconds", type=click.FloatRange(min=0, min_open=True), help="Their time limit in seconds.")
 @click.option("--reference", multiple=True, metavar="LAB", help="Include the solution of this lab, for the next one.")
 @click.option("--compiled", is_flag=True, help="Include it without its source code.")
+@click.option("--tests", type=EXISTING_FOLDER, metavar="DIR", help="Hidden tests for the autograder of Gradescope.")
 @language_option
 def handout_(
     course: Course,
@@ -230,6 +232,7 @@ def handout_(
     seconds: float | None,
     reference: tuple[str, ...],
     compiled: bool,
+    tests: Path | None,
     language: Any,
 ) -> int:
     """Make or update a repository for students.
@@ -254,10 +257,11 @@ def handout_(
         raise BadUsage("the reference solutions are in Python, so a lab in Go cannot build on them")
     if compiled and (gradescope or not reference):
         raise BadUsage("--compiled is for a --reference in a repository for students")
+    if tests and not gradescope:
+        raise BadUsage("--tests is for --gradescope. Students can read all that is in their repository")
     if gradescope:
-        click.echo(
-            f"{autograders.gradescope(course, folder, lab, seconds, reference, language)} is ready for Gradescope"
-        )
+        file = autograders.gradescope(course, folder, lab, seconds, reference, language, tests)
+        click.echo(f"{file} is ready for Gradescope")
         return PASSED
     if not github and (lab or seconds):
         raise BadUsage("--lab and --seconds need --gradescope or --github")
@@ -306,6 +310,10 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
             help="Do not use the sandbox.",
         ),
         click.option("--cluster", metavar="ADDRESS", help="Grade on the workers of this Dask scheduler."),
+        click.option("--due", metavar="TIME", help='The due date, as in "2026-03-02 23:59 America/Detroit", or none.'),
+        click.option("--late-penalty", metavar="POINTS", help="What each day late costs: 5, or 10% of the maximum."),
+        click.option("--late-days", metavar="N", help="Work that is more days late gives no points."),
+        click.option("--handed-in", metavar="TIME", help="When this work was handed in, if the download does not say."),
     )
     for option in reversed(options):
         command = option(command)
@@ -323,7 +331,7 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
 )
 @click.option(
     "--tests",
-    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    type=EXISTING_FOLDER,
     metavar="DIR",
     help="Also use the tests in DIR, which students do not have. They only see the titles.",
 )
@@ -347,8 +355,10 @@ def grade(**options: Any) -> int:
     docs/staff/grading.md describes the files.
     """
     from labs.grade import grading_run
+    from labs.grade.lateness import DeadlineOptions
     from labs.grade.running.grader import GradingResources
 
+    options["deadline"] = DeadlineOptions(*map(options.pop, ("due", "late_penalty", "late_days")))
     plan = GradingResources.taken_from(options)
     return grading_run.grade(grading_run.GradeOptions(plan=plan, **options))
 
@@ -380,6 +390,11 @@ def grade(**options: Any) -> int:
 @click.option(
     "--reason", metavar="TEXT", help="The reason for --add. Students see it. Use it again to replace these points."
 )
+@click.option("--hand-ins", is_flag=True, help="Only list the hand-ins of each student.")
+@click.option("--choose", type=click.IntRange(min=1), metavar="NUMBER", help="Let this hand-in of the student count.")
+@click.option("--extension", metavar="DAYS|TIME", help="Give the student or team a later due date. 0 removes it.")
+@click.option("--extensions", type=EXISTING_FILE, metavar="FILE", help="Extensions and times of hand-ins, as CSV.")
+@click.option("--tests", type=EXISTING_FOLDER, metavar="DIR", help="Add these hidden tests, or name their new place.")
 @by_these_means
 def regrade(**options: Any) -> int:
     """Grade some submissions or tests again.
@@ -392,11 +407,14 @@ def regrade(**options: Any) -> int:
     lab regrade grades -k test_primary_failure --dry-run    whose grade would change?
     lab regrade grades --only inconclusive
     lab regrade grades --points                             after a change of course.toml
-    lab regrade grades --student alice --add -10% --reason "two days late"
+    lab regrade grades --student alice --add -10% --reason "no report"
+    lab regrade grades --student alice --choose 1           her first hand-in counts
     """
     from labs.grade import regrade as again
+    from labs.grade.lateness import DeadlineOptions
     from labs.grade.running.grader import GradingResources
 
+    options["deadline"] = DeadlineOptions(*map(options.pop, ("due", "late_penalty", "late_days")))
     plan = GradingResources.taken_from(options)
     return again.regrade(again.RegradeOptions(plan=plan, **options))
 

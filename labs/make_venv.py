@@ -18,6 +18,8 @@ def main(root: Path, stamp: str) -> int:
     """Install `root`/.venv, unless it already has this `stamp` and this Python. Return an exit status."""
     folder = root / ".venv"
     try:
+        if folder.is_symlink() and not _is_free_or_ours(root, folder):
+            return _fail(f"{folder} is a link, and would have to be made anew. Remove the link, or empty its target")
         folder.mkdir(exist_ok=True)
         with open(folder / "lock", "a") as lock:
             _take(lock)
@@ -33,6 +35,12 @@ def main(root: Path, stamp: str) -> int:
     except KeyboardInterrupt:
         return _fail("interrupted while setting up .venv; the next ./lab starts again", status=130)
     return 0
+
+
+def _is_free_or_ours(root: Path, folder: Path) -> bool:
+    """Whether `_make` would delete nothing in this folder."""
+    is_empty = folder.is_dir() and all(entry.name == "lock" for entry in folder.iterdir())
+    return is_empty or (_read(folder / "stamp").startswith(f"{root} ") and _works(folder))
 
 
 def _take(lock: TextIO) -> None:

@@ -1,7 +1,8 @@
 """`lab grade`: grade many submissions, each with its own `lab test`.
 
-* `grading_run`: The command `lab grade`. `dry_run` only shows what it would do.
-* `regrade`: The command `lab regrade`. `corrections` reads its corrections by hand.
+* `grading_run`: The command `lab grade`. `receiving` turns its submissions into facts, and `dry_run` only shows them.
+* `regrade`: The command `lab regrade`. `corrections` reads its corrections by hand, `lateness` its times, and
+  `choosing` is for its hand-ins.
 
 Each folder imports only those above it:
 
@@ -16,7 +17,7 @@ How it works, and why:
   submission runs out of time, the finished tests still count.
 * The journal has facts, and no grades. Each command adds facts, and computes all files from them. A grader that was
   killed continues where the journal ends.
-* A submission is identified by the hash of its files. If they change, it is graded again.
+* A hand-in is identified by the hash of its files and by what the platform says of it. All hand-ins are kept.
 * Archives are not trusted: only plain files and folders are written, within limits, and links are left out.
 * Tests mostly wait, so many submissions are graded at the same time. Starting several test processes for a submission
   takes extra processor time, so this is only done if there are few submissions.

@@ -14,9 +14,10 @@ from labs.grade.ledger import scale
 from labs.grade.ledger.facts import JournalHeader, Work
 from labs.grade.ledger.grades import Grade, joined
 from labs.grade.ledger.rules import Ledger, Stage, to_run
+from labs.grade.output.result_files import HAND_INS
 from labs.grade.running import budget
 from labs.grade.running.grader import GradingResources
-from labs.grade.running.submissions import Submission, files_of, take_in
+from labs.grade.running.submissions import Submission, take_in
 from labs.processes.quota import TESTS_PER_CORE, tests_at_once
 from labs.support.paths import short
 from labs.support.text import readable, visible
@@ -31,7 +32,7 @@ def inspect(course: Course, entries: Iterable[StudentEntry]) -> list[Submission]
     with tempfile.TemporaryDirectory(prefix="lab-dry-run-") as folder:
         for entry in entries:
             found.append(take_in(course, entry, Path(folder)))
-            unpacking.discard(files_of(entry, Path(folder)))
+            unpacking.discard(Path(folder, HAND_INS))
     return found
 
 

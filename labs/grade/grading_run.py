@@ -1,32 +1,40 @@
 """`lab grade`: grade submissions, and write all results to an output folder."""
 
 import os
-import shutil
 import sys
 import time
-from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
 from rich.text import Text
 
-from labs.archives import unpacking
 from labs.course import VARIABLE, Course
 from labs.course.version import version
-from labs.grade import dry_run
+from labs.grade import dry_run, lateness, receiving
 from labs.grade.intake import export, finding, roster
 from labs.grade.intake.columns import is_blank
 from labs.grade.intake.entry import StudentEntry
+from labs.grade.lateness import DeadlineOptions
 from labs.grade.ledger import rules, scale
-from labs.grade.ledger.facts import HandedIn, JournalHeader, Results, Selection, Settings, Tested, Withdrawn, Work
+from labs.grade.ledger.facts import (
+    Dated,
+    Fact,
+    JournalHeader,
+    Results,
+    Selection,
+    Settings,
+    Tested,
+)
 from labs.grade.ledger.grades import Grade, test_grades
 from labs.grade.ledger.journal import FILE, ColumnChosen, Journal, locked, now, resume_course
 from labs.grade.output import classroom, result_files
 from labs.grade.output.publishing import class_result, publish
-from labs.grade.running import submissions
+from labs.grade.running import shelf
 from labs.grade.running.grader import Grader, GradingResources, terminal
-from labs.grade.running.submissions import Submission, files_of, take_in
+from labs.grade.running.submissions import Submission, take_in
 from labs.scoring.confidence import Policy
 from labs.scoring.results import Attempt
 from labs.support.paths import command, short
@@ -64,6 +72,9 @@ class GradeOptions:
     """The column of the class list that gets the points. None means the one of earlier calls, or else the lab's."""
     dry_run: bool = False
     original: bool = False
+    deadline: DeadlineOptions = field(default_factory=DeadlineOptions)
+    handed_in: str | None = None
+    """The time of the work in this call that has none yet."""
 
 
 def grade(request: GradeOptions) -> int:
@@ -81,40 +92,67 @@ def grade(request: GradeOptions) -> int:
         _check_folder(request.out, handed_in)
         return _preview(request, entries, has_labels)
     _make_folder(request.out, handed_in)
-    with locked(request.out):
-        journal = Journal(request.course, request.out)
-        if journal.opened:  # refuse wrong options before any file is replaced
+    with locked(request.out), unless_refused(journal := _journal(request), request.out):
+        if journal.opened:  # refuse wrong options before anything is unpacked
             _announce_column(journal, request, _header(journal, request, []))
-        teams = {entry.id: entry.team for entry in entries} if has_labels else {}
-        there = [take_in(request.course, entry, request.out, journal.ledger, teams) for entry in entries]
+        there = [take_in(request.course, entry, request.out) for entry in entries]
         if journal.opened is None:
             header = _header(journal, request, there)
             _announce_column(journal, request, header)
             journal.add(header)
+        facts = _facts(journal.ledger, request, there, has_labels)
         _remember_options(journal, request, [*handed_in, *finding.repositories(entries)])
-        works = _works(journal, request, there, has_labels)
-        changed = _hand_in(journal, request, works, has_labels)
-        _check_removed(journal.ledger, journal, request.out)
-        status = _run(journal, request, [work.id for work in changed if not work.digest])
+        known = journal.ledger.works
+        with shelf.switching(known, journal.ledger.after(*facts).works, request.out):
+            for fact in facts:
+                journal.add(fact)
+        works = journal.ledger.works
+        for name in known.keys() - works.keys():
+            result_files.remove_student(request.out, known[name].folder)
+        status = run_missing(
+            journal, request, [name for name, work in works.items() if not work.digest and work != known.get(name)]
+        )
     if request.github and (only := rules.grade(journal.ledger, entries[0].id)):
         classroom.write(only.for_student())
     return status
 
 
+def _journal(request: GradeOptions) -> Journal:
+    return Journal(request.course, request.out, request.tests)
+
+
+@contextmanager
+def unless_refused(journal: Journal, out: Path) -> Iterator[None]:
+    """If the body raises `BadUsage` before any test has begun, leave the folder's facts and options as they were."""
+    size, runs, class_list = (out / FILE).read_bytes().rfind(b"\n") + 1, dict(journal.runs), out / result_files.ROSTER
+    listed = class_list.read_bytes() if class_list.is_file() else None
+    try:
+        yield
+    except BadUsage:
+        if journal.runs == runs:
+            with shelf.switching(journal.ledger.works, journal.at_start.works, out):
+                os.truncate(out / FILE, size)
+            class_list.unlink(missing_ok=True) if listed is None else class_list.write_bytes(listed)
+        raise
+
+
 def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: bool) -> int:
     """Show what `grade` would do, and leave the output folder alone. Return the exit status."""
-    journal = Journal(request.course, request.out)
+    journal = _journal(request)
     there = dry_run.inspect(request.course, entries)
     header = _header(journal, request, there)
-    works = _works(journal, request, there, has_labels).values()
-    ledger = journal.ledger.after(header, HandedIn(list(works), now()))
+    ledger = journal.ledger.after(header)
+    ledger = ledger.after(*_facts(ledger, request, there, has_labels))
+    students = (ledger.students.get(entry.id) for entry in entries)
+    works = [each.work for each in students if each and not each.dropped]
     runs = dry_run.show(there, works, ledger)
     _check_removed(ledger, journal, request.out)
     has_column = _announce_column(journal, request, header)
     dry_run.show_effort(request.course, runs, header, journal.grades.values(), request.plan)
     known = journal.ledger.works
     is_unclear = any(work.unmatched or work.doubt or not (has_labels or work.id in known) for work in works)
-    return INCONCLUSIVE if is_unclear or not has_column else PASSED
+    has_questions = any(each.question for each in ledger.students.values())
+    return INCONCLUSIVE if is_unclear or has_questions or not has_column else PASSED
 
 
 # --- running ---------------------------------------------------------------------------------------------------------
@@ -150,8 +188,9 @@ class _Desk:
         return grades
 
 
-def _run(journal: Journal, request: GradeOptions, without_files: list[str]) -> int:
+def run_missing(journal: Journal, request: GradeOptions, without_files: list[str]) -> int:
     """Run the tests whose results are missing, and write all files. Return the exit status."""
+    _check_removed(journal.ledger, journal, request.out)
     console, earlier = terminal(), len(journal.efforts)
     grader = Grader(request.out, journal, request.plan.or_as_before(journal), _Desk(journal, request))
     interrupted = False
@@ -191,58 +230,24 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
     return entries, False
 
 
-def _works(journal: Journal, request: GradeOptions, there: list[Submission], has_labels: bool) -> dict[str, Work]:
-    """Return the work of the students of this call. Name each that replaces earlier work, or is no longer there.
-
-    Late work could have the name of another student.
-    """
-    found = {each.entry.id: each.work for each in there}
-    works = submissions.current(found, journal.ledger, request.sources, has_labels)
-    for name, old in journal.grades.items():
-        new = works.get(name)
-        if new is None or not old.digest:
-            continue
-        if new.digest == old.digest:
-            if found[name].digest not in ("", new.digest):
-                earlier = found[name].source
-                print(visible(f"{name}: the later work in {old.source} counts. To go back, grade a copy of {earlier}"))
-            elif found[name].is_missing and submissions.is_from(new, request.sources) and not new.team:
-                print(visible(f"{name}: {old.source} no longer has this work. It keeps its {old.points:g} points"))
-        elif new.source not in ("", old.source) and not new.unmatched:
-            print(visible(f"{name}: {new.source} replaces {old.source}, which got {old.points:g} points"))
-        else:
-            change = "the files have changed" if new.digest else "there are no files to grade any more"
-            print(visible(f"{name}: {change}. The earlier ones got {old.points:g} points"))
-    return works
-
-
-def _hand_in(journal: Journal, request: GradeOptions, works: dict[str, Work], has_labels: bool) -> list[Work]:
-    """Record this work, and drop unmatched work that is gone. Return the work that differs from the earlier."""
-    known, out = journal.ledger.works, request.out
-    for old in submissions.withdrawn(works, known, request.sources) if has_labels else ():
-        print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
-        journal.add(Withdrawn(old.id, now()))
-        (out / result_files.STUDENTS / f"{old.folder}.html").unlink(missing_ok=True)
-        (out / result_files.GRADESCOPE / f"{old.folder}.json").unlink(missing_ok=True)
-    changed = [work for name, work in works.items() if work != known.get(name)]
-    unchanged = [
-        work for name, work in {**known, **works}.items() if name in known and work.digest == known[name].digest
-    ]
-    for work in changed:
-        if work.team and work.digest and (work.id not in known or known[work.id].digest != work.digest):
-            _copy_from_team(work, unchanged, out)
-    if changed:
-        journal.add(HandedIn(changed, now()))
-    return changed
-
-
-def _copy_from_team(work: Work, unchanged: Iterable[Work], out: Path) -> None:
-    """Give a new member of a team the files that its results are from. Staff may have corrected them."""
-    for partner in unchanged:
-        if (partner.team, partner.digest) == (work.team, work.digest) and files_of(partner, out).is_dir():
-            unpacking.discard(files_of(work, out))
-            shutil.copytree(files_of(partner, out), files_of(work, out))
-            return
+def _facts(ledger: rules.Ledger, request: GradeOptions, there: list[Submission], has_labels: bool) -> list[Fact]:
+    """Return what this call adds to the folder before any test runs. Raises `BadUsage`."""
+    deadline = request.deadline.applied_to(ledger)
+    earlier_list = request.out / result_files.ROSTER if request.roster else None
+    facts = receiving.facts(request.course, ledger, there, request.sources, has_labels, earlier_list)
+    facts += [deadline] * (deadline != ledger.deadline)
+    if request.handed_in:
+        lateness.need_due_date(deadline)
+        facts.append(
+            Dated(
+                [],
+                dict.fromkeys(
+                    receiving.without_time(ledger, ledger.after(*facts), there), lateness.time(request.handed_in)
+                ),
+                now(),
+            )
+        )
+    return facts
 
 
 # --- preparation -----------------------------------------------------------------------------------------------------
@@ -282,6 +287,7 @@ def _remember_options(journal: Journal, request: GradeOptions, sources: list[Pat
         journal.add(ColumnChosen(request.column, now()))
     if (chosen := request.plan.or_as_before(journal).chosen) and chosen != journal.limits:
         journal.add(chosen)
+    journal.add_places()
     journal.add_sources(sources)
     if request.roster is not None:
         journal.add_sources([request.roster.resolve()])  # it may contain other grades

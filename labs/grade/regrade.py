@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from rich.table import Table
@@ -10,16 +10,19 @@ from rich.text import Text
 
 from labs.archives import unpacking
 from labs.course import Course
-from labs.grade import corrections
+from labs.grade import choosing, corrections, grading_run, lateness
 from labs.grade.corrections import Names, named
+from labs.grade.lateness import DeadlineOptions
 from labs.grade.ledger import rules, scale
-from labs.grade.ledger.facts import Corrected, Fact, JournalHeader, Regraded, Results, Tested, Work, by_team
-from labs.grade.ledger.grades import Effort, Grade, TestGrade
+from labs.grade.ledger.facts import Corrected, Dated, Fact, JournalHeader, Regraded, Results, Tested, Work, by_team
+from labs.grade.ledger.grades import Effort, Grade, TestGrade, is_hidden
 from labs.grade.ledger.journal import FILE, Journal, RunsDiscarded, locked, now, resume_course
+from labs.grade.ledger.questions import grades_with_questions
 from labs.grade.output.publishing import publish
 from labs.grade.output.result_files import SUBMISSIONS
+from labs.grade.output.summary import show_decisions
 from labs.grade.running.grader import Grader, GradingResources, terminal
-from labs.grade.running.submissions import files_of
+from labs.grade.running.shelf import files_of, switching
 from labs.runner.selection import catalogue
 from labs.scoring.results import Attempt
 from labs.support.text import printable
@@ -47,6 +50,24 @@ class RegradeOptions:
     teams: tuple[str, ...] = ()
     corrections: Path | None = None
     """A CSV file with corrections by hand."""
+    tests: Path | None = None
+    """Hidden tests to add, or the new place of the folder's hidden tests."""
+    hand_ins: bool = False
+    choose: int | None = None
+    deadline: DeadlineOptions = field(default_factory=DeadlineOptions)
+    extension: str | None = None
+    handed_in: str | None = None
+    extensions: Path | None = None
+
+    @property
+    def corrects(self) -> bool:
+        """Whether it corrects grades by hand."""
+        return self.add is not None or self.reason is not None or self.corrections is not None
+
+    @property
+    def dates(self) -> bool:
+        """Whether it names extensions or times of hand-ins."""
+        return (self.extension, self.handed_in, self.extensions) != (None, None, None)
 
 
 def regrade(again: RegradeOptions) -> int:
@@ -55,71 +76,127 @@ def regrade(again: RegradeOptions) -> int:
         raise BadUsage(f"expected the output folder of a lab grade, but {again.out} is none")
     with locked(again.out):
         again = replace(again, course=resume_course(again.out) or again.course)
-        journal = Journal(again.course, again.out)
+        journal = Journal(again.course, again.out, again.tests)
         if journal.opened is None:
             raise BadUsage(f"nothing has been graded in {again.out} yet: use lab grade")
         old = journal.grades
         names = Names(old, again.out)
+        is_about_time = again.dates or again.deadline != DeadlineOptions()
+        tasks = [again.hand_ins, again.choose, is_about_time]
+        if any(tasks) and sum(map(bool, [*tasks, again.corrects, again.points, again.keyword or again.only])) > 1:
+            raise BadUsage("hand-ins, times, corrections and tests each need a lab regrade of their own")
+        if is_about_time:
+            return _date(journal, again, names)
+        if again.corrects and not again.points:
+            return _correct(journal, again, old, names)
         again = replace(again, students=names.ids(again.students, again.teams), teams=())
+        if again.hand_ins:
+            choosing.show(old[name] for name in again.students or old)
+            return PASSED
+        if again.choose:
+            return _choose(journal, again, again.choose)
         if again.points:
             return _reweight(journal, journal.opened, again)
-        if again.add is not None or again.reason is not None or again.corrections:
-            return _correct(journal, again, old, names)
         return _run_again(journal, journal.opened, again, old)
 
 
 def _apply(
-    journal: Journal, fact: Fact, again: RegradeOptions, students: Collection[str], efforts: Sequence[Effort] = ()
+    journal: Journal,
+    facts: list[Fact],
+    again: RegradeOptions,
+    students: Collection[str],
+    efforts: Sequence[Effort] = (),
 ) -> int:
-    """Add a fact, unless this is a dry run, and show what it changes for these students. Return the exit status."""
-    old, new = journal.grades, rules.grades(journal.ledger.after(fact))
+    """Add facts, unless this is a dry run, and show what they change for these students. Return the exit status."""
+    after = journal.ledger.after(*facts)
+    new = grades_with_questions(after)
+    _show_difference(journal.grades, new, students, "These would change" if again.dry_run else "These have changed")
     if again.dry_run:
-        status = INCONCLUSIVE if any(grade.needs_attention for grade in new.values()) else PASSED
-    else:
+        print("This is a dry run, so no grade changes.")
+        show_decisions(terminal(), again.out, journal.ledger, after, new.values())
+        return INCONCLUSIVE if any(grade.needs_attention for grade in new.values()) else PASSED
+    for fact in facts:
         journal.add(fact)
-        status = publish(terminal(), again.out, journal, efforts)
-    _show_difference(old, new, students, "These would change" if again.dry_run else "These have changed")
-    return status
+    journal.add_places()
+    return publish(terminal(), again.out, journal, efforts)
+
+
+def _choose(journal: Journal, again: RegradeOptions, number: int) -> int:
+    """Let another hand-in count. Its tests run, unless it still has its results."""
+    team = _with_partners(again.students, journal.grades)
+    fact = choosing.choice(journal.ledger, again.students, team, number, again.out)
+    after = journal.ledger.after(fact)
+    print(printable(f"{fact.works[0].label} {'would count' if again.dry_run else 'counts'} for {', '.join(team)}"))
+    if again.dry_run:
+        return _apply(journal, [fact], again, [name for name in team if rules.grade(after, name)])
+    with grading_run.unless_refused(journal, again.out):
+        with switching(journal.ledger.works, after.works, again.out):
+            journal.add(fact)
+        return grading_run.run_missing(journal, grading_run.GradeOptions(again.course, (), again.out, again.plan), [])
 
 
 # --- without running tests -------------------------------------------------------------------------------------------
 
 
+def _date(journal: Journal, again: RegradeOptions, names: Names) -> int:
+    """Change the deadline, grant extensions, or say when work was handed in."""
+    ledger, dated = journal.ledger, Dated([], {}, now())
+    deadline = again.deadline.applied_to(ledger)
+    if bool(again.extension or again.handed_in) != bool(again.students or again.teams):
+        raise BadUsage("--extension and --handed-in need --student or --team. The other times are for the whole class")
+    if again.dates:
+        lateness.need_due_date(deadline)
+    for students, team in names.groups(again.students, again.teams):
+        lateness.add(dated, ledger, students, team, again.extension, again.handed_in)
+    if again.extensions:
+        lateness.add_file(dated, ledger, again.extensions, names)
+    _mention_partners("No extension", [each.student for each in dated.extensions], journal.grades)
+    return _apply(journal, [deadline, dated], again, journal.grades)
+
+
+def _mention_partners(what: str, students: list[str], grades: Mapping[str, Grade]) -> None:
+    if partners := [name for name in _with_partners(students, grades) if name not in students]:
+        print(printable(f"{what}, although in the same team: {', '.join(partners)}. For whole teams, use --team"))
+
+
 def _reweight(journal: Journal, opened: JournalHeader, again: RegradeOptions) -> int:
     """Bring the whole class to today's points, and drop the tests that are left out today."""
-    if again != RegradeOptions(again.course, again.out, again.plan, dry_run=again.dry_run, points=True):
+    if again != RegradeOptions(
+        again.course, again.out, again.plan, dry_run=again.dry_run, points=True, tests=again.tests
+    ):
         raise BadUsage("--points is for the whole class and all tests. Use it alone, or with --dry-run")
-    header = scale.today(again.course, opened)
+    header = scale.today(again.course, opened, again.tests)
     if added := set(header.settings.tests) - set(opened.settings.tests):
         raise BadUsage(f"there are no results for new tests, such as {min(added)}. Leave out --points to run them")
     if not scale.differ(opened, header):
         print(f"The points have not changed: {scale.described(opened)}")
         return PASSED
-    status = _apply(journal, Regraded({}, now(), header), again, journal.grades)
     print(f"Today's scale has {scale.described(header)} (before: {scale.described(opened)})")
-    return status
+    return _apply(journal, [Regraded({}, now(), header)], again, journal.grades)
 
 
 def _correct(journal: Journal, again: RegradeOptions, old: Mapping[str, Grade], names: Names) -> int:
     """Correct grades by hand."""
     if again.keyword is not None or again.only:
         raise BadUsage("a correction runs no tests: correct the grade first, and then use lab regrade again")
-    if again.corrections and (again.add is not None or again.students):
+    if again.corrections and (again.add is not None or again.students or again.teams):
         raise BadUsage("--corrections has the students and their points. Leave out --add, --student and --team")
     if again.corrections:
         adjustments = corrections.from_file(again.corrections, again.reason, old, names)
-    elif again.add is not None and again.reason and again.students:
-        adjustments = [corrections.adjustment(old[name], str(again.add), again.reason) for name in again.students]
+    elif again.add is not None and again.reason and (again.students or again.teams):
+        adjustments = [
+            corrections.adjustment(old[name], str(again.add), again.reason, team)
+            for members, team in names.groups(again.students, again.teams)
+            for name in members
+        ]
     else:
         raise BadUsage(
             "a correction by hand needs all of --student ID (or --team NAME), --add POINTS and --reason TEXT"
         )
-    students = [*dict.fromkeys(each.student for each in adjustments)]
-    if partners := [name for name in _with_partners(students, old) if name not in students]:
-        print(
-            printable(f"Not corrected, although in the same team: {', '.join(partners)}. For whole teams, use --team")
-        )
-    return _apply(journal, Corrected(adjustments, now()), again, students)
+    _mention_partners("Not corrected", [each.student for each in adjustments], old)
+    adjustments = [*corrections.outdated_by(adjustments, journal.ledger), *adjustments]
+    students = dict.fromkeys(each.student for each in adjustments if each.student in old)
+    return _apply(journal, [Corrected(adjustments, now())], again, students)
 
 
 # --- running tests again ---------------------------------------------------------------------------------------------
@@ -152,8 +229,14 @@ class _Trial:
 def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions, old: Mapping[str, Grade]) -> int:
     """Run the chosen tests. Only a regrade of all tests and students may change the scale of the folder."""
     is_full = not (again.students or again.only) and again.keyword is None
-    header = today if is_full and scale.differ(opened, today := scale.today(again.course, opened)) else opened
+    header = (
+        today if is_full and scale.differ(opened, today := scale.today(again.course, opened, again.tests)) else opened
+    )
     wanted = _wanted(journal, header, again, old)
+    if again.tests and not any(map(is_hidden, opened.settings.tests)):
+        if not is_full:
+            raise BadUsage("hidden tests are added for the whole class. Leave out --student, --team, -k and --only")
+        wanted = {name: new for name, tests in wanted.items() if (new := tests - set(opened.settings.tests))}
     if not wanted and header is opened:
         print("nothing to grade again")
         return PASSED
@@ -178,7 +261,6 @@ def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions, o
                 f"in {again.out.absolute() / SUBMISSIONS}, or choose the other students with --student."
             )
         )
-    status = _apply(journal, fact, again, wanted, efforts)
     if header is not opened:
         print(
             f"The whole class {'would get' if again.dry_run else 'now has'} today's tests and points: "
@@ -188,7 +270,7 @@ def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions, o
         with suppress(BadUsage):  # for example, hidden tests that were not chosen are gone
             if scale.differ(opened, scale.today(again.course, opened)):
                 print(scale.kept(opened, again.out))
-    return status
+    return _apply(journal, [fact], again, wanted, efforts)
 
 
 def _load_error(old: Grade, new: Results) -> str:
@@ -281,6 +363,8 @@ def _show_difference(old: Mapping[str, Grade], new: Mapping[str, Grade], names: 
         ]
         if after.max_points == before.max_points:  # otherwise, the corrections have only kept their share
             changes += [str(each) for each in after.corrections if each not in before.corrections]
+        if after.lateness != before.lateness:
+            changes.append(after.lateness or "in time")
         difference = after.points - before.points
         colour = "green" if difference > 0 else "red" if difference < 0 else "dim"
         told = Text(f"{difference:+g}" if difference else "same", colour)

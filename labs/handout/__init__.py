@@ -6,6 +6,7 @@ GitHub Actions run `lab grade`. `new_lab.py` writes a small lab from which staff
 """
 
 import configparser
+import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -119,10 +120,7 @@ def project_folder() -> Path:
 
 def filled(template: Path, blanks: dict[str, str]) -> str:
     """Return the text of a file, with each blank replaced by its value."""
-    text = template.read_text()
-    for blank, value in blanks.items():
-        text = text.replace(blank, value)
-    return text
+    return re.sub("|".join(map(re.escape, blanks)), lambda blank: blanks[blank[0]], template.read_text())
 
 
 def _harness(course: Course, left_out: Sequence[str]) -> dict[Path, Path]:

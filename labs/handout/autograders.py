@@ -14,10 +14,11 @@ from typing import Final
 import click
 
 from labs.course import Course
+from labs.grade.ledger.scale import hidden_files
 from labs.handout import HERE, build, filled
 from labs.runner.selection import select
 from labs.starter import Language
-from labs.support.files import all_files
+from labs.support.files import all_files, matching
 from labs.support.usage import BadUsage
 
 GRADESCOPE_SECONDS: Final = 540.0
@@ -45,13 +46,16 @@ def gradescope(
     seconds: float | None,
     references: Sequence[str] = (),
     language: Language = "python",
+    hidden: Path | None = None,
 ) -> Path:
     """Make `autograder.zip` in `folder`: Gradescope's two scripts, and the project as students have it.
 
     Submissions run next to these files. So the files contain no solutions, except for the labs in `references`. Later
-    labs build on these. `seconds` is the time for all tests. Raises `BadUsage`.
+    labs build on these. `seconds` is the time for all tests. `hidden` is a folder of further tests. Raises `BadUsage`.
     """
     _check(course, labs)
+    if hidden:
+        select(course, hidden_files(course, hidden), strict=True)
     file = folder / ZIP
     if file.exists():
         raise BadUsage(f"there is already an {ZIP} in {folder}. Remove it, or choose another folder")
@@ -60,7 +64,7 @@ def gradescope(
         build(course, project, references, grading=True, language=language)
         seconds = _fit_gradescope(seconds or GRADESCOPE_SECONDS)
         told = {
-            "@OPTIONS@": _options(labs, references),
+            "@OPTIONS@": _options(labs, references) + ' --tests "$root/source/hidden"' * bool(hidden),
             "@SECONDS@": f"{seconds:g}",
             "@LANGUAGE@": language,
             "@DEADLINE@": str(math.ceil(seconds + OVERTIME)),
@@ -69,6 +73,8 @@ def gradescope(
         with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:
             for script in sorted((HERE / "gradescope").iterdir()):
                 _add(archive, script.name, filled(script, told).encode(), executable=True)
+            for name, each in matching(hidden).items() if hidden else ():
+                _add(archive, f"hidden/{name}", each.read_bytes(), executable=False)
             for each in all_files(project):
                 executable = os.access(each, os.X_OK)
                 _add(archive, str(each.relative_to(scratch)), each.read_bytes(), executable)
@@ -114,6 +120,8 @@ def _check(course: Course, labs: Sequence[str]) -> None:
     if not labs:
         raise BadUsage(f"choose at least one lab or suite to grade, for example with --lab {course.labs[0].name}")
     for lab in labs:
+        if not lab.isprintable() or "${{" in lab:  # GitHub would evaluate that, even in quotes
+            raise BadUsage(f"an autograder cannot use the name {lab!r}. Choose another one in course.toml")
         if lab.partition("::")[0].endswith(".py"):
             raise BadUsage(f"the autograder will not have the file in {lab}. Name tests by their lab or suite")
         if {item.suite for item in select(course, [lab], strict=True)} - {*course.for_students().suites}:

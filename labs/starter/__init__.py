@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final, Literal
 
 from labs.course import Course, editions, go
+from labs.course.given import own_files
 from labs.course.manifest import MANIFEST, Lab
 from labs.course.submission import commands
 from labs.support.files import copy_all, matching
@@ -107,6 +108,21 @@ def _is_begun(course: Course, lab: Lab, folder: Path, language: Language) -> boo
     """Whether the student has changed or added any of a lab's code in this language."""
     code = _code(lab, folder, language)
     return bool(code) and not _are_copies(code, files_for(course, lab, language))
+
+
+def is_skeleton(course: Course, package: str, folder: Path) -> bool:
+    """Whether a submission has a lab exactly as it was handed out."""
+    if (lab := course.lab_of(package)) is None:
+        return False
+    if staffs := course.given.get(package):
+        own = own_files(course.given, folder).get(package, {})
+        return _are_copies({name: file for name, file in own.items() if staffs.is_editable(name)}, staffs.files)
+    language: Language = "python" if (folder / package / "roles.py").is_file() else "go"
+    if language == "python":
+        start = {package / name: file for name, file in (given(lab) | matching(lab.skeleton / package)).items()}
+    else:
+        start = go.skeleton([lab])
+    return bool(code := _code(lab, folder, language)) and _are_copies(code, start)
 
 
 def _are_copies(files: dict[Path, Path], sources: dict[Path, Path]) -> bool:

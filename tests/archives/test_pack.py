@@ -10,7 +10,8 @@ from labs import cli, starter
 from labs.archives import unpacking
 from labs.course import inherited_course
 from labs.grade.intake import finding
-from labs.grade.running.submissions import files_of, take_in
+from labs.grade.running.shelf import shelved
+from labs.grade.running.submissions import take_in
 from labs.runner import suites_run
 from labs.support.usage import BadUsage
 
@@ -32,8 +33,9 @@ def lab(line):
 def received(archive):
     """Return the folder that the grader makes of an archive."""
     (entry,) = finding.find(inherited_course(), [Path(archive)], None)
-    assert take_in(inherited_course(), entry, Path("grades")).packages
-    return files_of(entry, Path("grades"))
+    taken = take_in(inherited_course(), entry, Path("grades"))
+    assert taken.packages
+    return shelved(taken.work(), Path("grades"))
 
 
 def test_the_grader_gets_a_lab_and_the_one_that_it_builds_on():

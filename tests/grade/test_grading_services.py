@@ -10,10 +10,11 @@ from datetime import datetime
 import msgspec
 import pytest
 
-from labs.course import inherited_course
+from labs.course import inherited_course, read_course
 from labs.grade.output import classroom, gradescope
 from labs.handout import autograders
 from tests.commands import LIMIT, ROOT
+from tests.grade.test_hidden_tests import HIDDEN
 from tests.grade.test_regrade import entry, grade
 
 UNCLEAR = msgspec.structs.replace(entry("c", 0), status="inconclusive")
@@ -67,6 +68,19 @@ def test_setup_installs_go_and_prepares_its_cache(tmp_path):
     done = run_setup(tmp_path, (), "sha256sum", "dpkg", "ln", language="go")
     assert [line.split()[0] for line in done.stdout.splitlines()[-6:-1]] == ["curl", "sha256sum", "tar", "ln", "lab"]
     assert done.stdout.endswith("python -m labs.sandbox.toolchains\n")
+
+
+def test_names_and_hidden_tests_reach_the_grader_as_they_are(tmp_path):
+    name = "week 1's $HOME @SECONDS@"
+    (tmp_path / "course.toml").write_text(f'labs = ["lab1"]\ncheckpoints."{name}" = ["viewservice"]')
+    (tmp_path / "secret").mkdir()
+    (tmp_path / "secret/test_more.py").write_text(HIDDEN)
+    course = read_course(str(tmp_path))
+    with zipfile.ZipFile(autograders.gradescope(course, tmp_path, [name], None, hidden=tmp_path / "secret")) as archive:
+        assert [each for each in archive.namelist() if "test_more" in each] == ["hidden/test_more.py"]
+        program(tmp_path / "source/project/lab", 'printf "%s|" "$@"')
+        said = run_script(archive.read("run_autograder").decode(), tmp_path).stdout
+    assert f"|--lab|{name}|--tests|{tmp_path}/source/hidden|" in said
 
 
 def test_the_time_limit_fits_into_the_longest_timeout(tmp_path, capsys):

@@ -1,11 +1,19 @@
 """`lab grade --tests`: tests that students do not have. Students see only the titles of these tests."""
 
 import json
+import shutil
 from pathlib import Path
 from typing import Final
 
+import msgspec
 import pytest
 
+from labs.course import inherited_course
+from labs.grade.ledger.journal import Journal
+from labs.grade.running import dask_cluster
+from labs.grade.running.job import GradingJob
+from labs.runner.selection import catalogue
+from labs.sandbox.limits import Limits
 from labs.scoring.results import ATTEMPTS, read_attempts
 from tests.commands import lab
 from tests.grade.classes import results, right
@@ -58,6 +66,7 @@ def test_staff_see_why_it_failed_and_students_only_the_title(graded: Path) -> No
         text = (graded / file).read_text()
         assert "The view service is patient" in text
         assert "secret" not in text
+        assert "hidden test" in text or file.endswith("json")
         assert "test_more" not in text
         assert "test_hidden" not in text
 
@@ -84,6 +93,39 @@ def test_a_corrected_hidden_test_is_run_again(graded: Path) -> None:
     done = lab("regrade", graded, "-k", "test_hidden")
     assert "The view service is patient: failed → passed" in done.stdout, done.stdout + done.stderr
     assert results(graded)["alice"]["points"] == 7
+
+
+def test_a_copied_folder_uses_its_own_hidden_tests_or_those_that_staff_name(graded: Path, tmp_path: Path) -> None:
+    copy = shutil.copytree(graded.parent, tmp_path / "copy")
+    for named, place in ((None, copy / "hidden"), (tmp_path / "new", tmp_path / "new"), (None, tmp_path / "new")):
+        journal = Journal(inherited_course(), copy / "out", named)
+        journal.add_places()
+        assert journal.grades["alice"].tests[1].id == f"{place}/test_more.py::test_hidden"
+        assert journal.grades["alice"].points == results(graded)["alice"]["points"]
+
+
+@pytest.mark.slow
+def test_hidden_tests_are_added_to_a_graded_folder(graded: Path, tmp_path: Path) -> None:
+    first = "grade", right(tmp_path / "ann"), "--out", tmp_path / "out", "--lab", "viewservice::test_first_primary"
+    hidden = "--tests", graded.parent / "hidden"
+    lab(*first, status=0)
+    assert "To add them" in lab(*first, *hidden, status=2).stderr
+    lab("regrade", tmp_path / "out", *hidden, status=0)
+    assert results(tmp_path / "out")["ann"]["max_points"] == 7
+    assert len(read_attempts(tmp_path / "out/runs/ann/2" / ATTEMPTS)) == 1
+
+
+@pytest.mark.slow
+def test_a_dask_worker_gets_the_hidden_tests_with_its_job(graded: Path, tmp_path: Path, monkeypatch) -> None:
+    hidden = shutil.copytree(graded.parent / "hidden", tmp_path / "hidden")
+    tests = catalogue(inherited_course(), [str(hidden / "test_more.py")])
+    job = GradingJob("ann", tests, 1, Limits(), 100.0, None, False, "all", 1.0)
+    files = dask_cluster._hidden_files(job)
+    shutil.rmtree(hidden)
+    sent = Path(shutil.make_archive(tmp_path / "sent", "gztar", right(tmp_path / "ann"))).read_bytes()
+    monkeypatch.setattr(dask_cluster, "_is_wanted", lambda: lambda: True)
+    (test,) = json.loads(dask_cluster.work_on(msgspec.json.encode(job), sent, files))["tests"]
+    assert (test["id"], test["runs"]) == (tests[0].test, 1)
 
 
 @pytest.mark.parametrize(("files", "complaint"), [((), "there are no tests"), (("a", "b"), "are called test_hidden")])

@@ -151,7 +151,7 @@ def test_a_stored_grade_of_a_release_is_computed_again_as_it_was():
     old = replace(grade(entry("a", 2), entry("b", 0)), digest="d", note="slow; a link", remark="a link", team="red")
     old = replace(old, corrections=[Correction(-0.5, "late")], points=1.5, before=2, version="v", late=True)
     facts = Ledger().after(header("a", "b"), Graded(old, 0.0))
-    assert (rules.grade(facts, "x"), any(due(facts).values())) == (old, False)
+    assert (replace(rules.grade(facts, "x"), hand_ins=[]), any(due(facts).values())) == (old, False)
 
 
 def test_files_that_staff_corrected_in_a_release_still_belong_to_the_same_work():

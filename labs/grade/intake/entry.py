@@ -2,12 +2,20 @@
 
 import hashlib
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 LONGEST: Final = 80
 """A folder's name contains at most this many characters of the id."""
+
+
+class Upload(NamedTuple):
+    """One attempt in a download. `Work` describes the last two fields."""
+
+    only: tuple[str, ...] = ()
+    attempt: int = 0
+    time: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +46,11 @@ class StudentEntry:
     """Logins, addresses or student numbers to look for in the class list in place of `id`. The best comes first."""
     by: str = ""
     """In a team, the id of the member who handed the work in, or ""."""
+    has_row: bool = False
+    """Whether this is a student of the class list."""
+    upload: Upload = field(default_factory=Upload)
+    others: tuple[Upload, ...] = ()
+    """The attempts in the same download that do not count, oldest first."""
 
     @property
     def folder(self) -> str:

@@ -71,7 +71,7 @@ def plan(table: Roster, result: ClassResult, wanted: str | None = None) -> Plan:
     except BadUsage as error:
         target = new_column(table, result.lab)
         problems.append(f"No existing column is written, because {error}")
-    grades, strays, ungraded = _by_line(table, result.submissions)
+    grades, strays, ungraded = _by_line(table, [each for each in result.submissions if not each.dropped])
     if strays:
         problems.append(f"Not exported, as the class list has no row for it: {', '.join(map(_named, strays))}")
     if ungraded:

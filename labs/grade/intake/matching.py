@@ -50,7 +50,8 @@ def listed(
     entries |= {line: _unmatched(entries[line], why) for line, why in doubts.items() if _has_nothing(entries.get(line))}
     reason = f"{file.name} has no row for this submission. Staff can name it after the student's id, or add a row"
     several = f"several rows of {file.name} fit this submission. Staff can give it the student's id as its name"
-    return [*entries.values(), *(_unmatched(each, several if owners.of(each)[1:] else reason) for each in unknown)]
+    students = (replace(each, has_row=True) for each in entries.values())
+    return [*students, *(_unmatched(each, several if owners.of(each)[1:] else reason) for each in unknown)]
 
 
 def _assignment(table: roster.Roster, lab: str, column: str | None) -> str:

@@ -4,7 +4,9 @@ Each fact is one line of the journal. No fact contains a grade, except those tha
 computes the grades.
 """
 
+import unicodedata
 from collections.abc import Callable, Iterable
+from pathlib import PurePath
 from typing import TypeVar
 
 import msgspec
@@ -61,6 +63,27 @@ class Work(msgspec.Struct, frozen=True):
     """Why this work may no longer be the one that counts, or ""."""
     by: str = ""
     """In a team, the id of the member who handed it in. "" if this is not known."""
+    platform: str | None = None
+    """The platform whose download had it, or "". None if an earlier release has recorded it."""
+    attempt: int = 0
+    """The platform's number, which is greater for a later attempt. 0 if there is none."""
+    time: str = ""
+    """When the platform received it, in ISO format, or ""."""
+    part: str = ""
+    """Its name in the download, or ""."""
+    labs: tuple[str, ...] | None = None
+    """The graded packages in which it has more than the skeleton. None if this is not known."""
+    has_other_lab: bool = False
+
+    @property
+    def label(self) -> str:
+        """A short name by which staff recognise it."""
+        return self.part or "/".join(PurePath(self.source).parts[-2:])
+
+    @property
+    def is_usable(self) -> bool:
+        """Whether it could earn points."""
+        return bool(self.digest) and self.labs != ()
 
     @property
     def content(self) -> tuple[str, str]:
@@ -95,6 +118,8 @@ class Results(msgspec.Struct, frozen=True):
     missing_layers: list[Name] = []
     repeated: bool = False
     """Whether the tests without a verdict have had their second chance."""
+    digest: str = ""
+    """The hash of the files that were tested, with any edits by staff. "" in earlier releases."""
 
 
 class Adjustment(msgspec.Struct, frozen=True):
@@ -105,6 +130,31 @@ class Adjustment(msgspec.Struct, frozen=True):
     points: Points
     out_of: Points
     """The maximum that `points` refers to. So a correction keeps its share when the maximum changes."""
+    team: str | None = None
+    """The team for which staff have made it, or "". None in earlier releases."""
+    members: tuple[str, ...] = ()
+    """The members of this team at that time. The ledger fills them in."""
+
+    @property
+    def amount(self) -> str:
+        """The value of `--add` that makes this correction, whatever the maximum is."""
+        return f"{100 * self.points / self.out_of:g}%" if self.out_of else f"{self.points:g}"
+
+
+def reason_key(reason: str) -> str:
+    """Return a text that is equal for all spellings of a reason."""
+    return " ".join(unicodedata.normalize("NFKC", reason).casefold().split()).strip(".!")
+
+
+class Extension(msgspec.Struct, frozen=True):
+    """A later due date for one student, by some `days` or `until` a time. It replaces an earlier extension."""
+
+    student: str
+    days: float
+    until: str
+    team: str
+    members: tuple[str, ...] = ()
+    """These two are as in `Adjustment`."""
 
 
 class JournalHeader(msgspec.Struct, tag="opened", tag_field="event"):
@@ -124,6 +174,42 @@ class HandedIn(msgspec.Struct, tag="handed in", tag_field="event"):
     """These students have this work from now on."""
 
     works: list[Work]
+    time: float
+    is_chosen: bool = False
+    """Whether staff have chosen it among the hand-ins."""
+
+
+class SetAside(msgspec.Struct, tag="set aside", tag_field="event"):
+    """These hand-ins were found, but do not count."""
+
+    works: list[Work]
+    time: float
+    questions: dict[str, str] = {}
+    """By student, why such a hand-in should perhaps count."""
+
+
+class Dropped(msgspec.Struct, tag="dropped", tag_field="event"):
+    """Exactly these students have left the class list. They keep their grades, but are not exported."""
+
+    students: list[str]
+    time: float
+
+
+class Deadline(msgspec.Struct, frozen=True, tag="deadline", tag_field="event"):
+    """The due date from now on, or "" for none. `deadlines` explains the times."""
+
+    due: str = ""
+    zone: str = ""
+    penalty: float = 0.0
+    """The share of the maximum that each day costs."""
+    most_days: int | None = None
+
+
+class Dated(msgspec.Struct, tag="dated", tag_field="event"):
+    """Staff have granted extensions, or named the times of the hand-ins that count for these students."""
+
+    extensions: list[Extension]
+    times: dict[str, str]
     time: float
 
 
@@ -173,4 +259,17 @@ class Rescaled(msgspec.Struct, tag="rescaled", tag_field="event"):
     grades: list[Grade]
 
 
-Fact = JournalHeader | HandedIn | Withdrawn | Tested | Regraded | Corrected | Graded | Rescaled
+Fact = (
+    JournalHeader
+    | HandedIn
+    | SetAside
+    | Dropped
+    | Deadline
+    | Dated
+    | Withdrawn
+    | Tested
+    | Regraded
+    | Corrected
+    | Graded
+    | Rescaled
+)

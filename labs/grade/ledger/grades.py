@@ -9,7 +9,7 @@ from labs.sandbox.layers import Name
 from labs.scoring.confidence import Policy
 from labs.scoring.points import limits, total
 from labs.scoring.results import Attempt, Points, Status, TestResult, assume, by_test, rounded, summarise
-from labs.support.text import printable, shortened
+from labs.support.text import counted, printable, shortened
 
 VERSION: Final = 1
 """The version of the format of `ClassResult`. Increase it when a field changes its meaning or is removed."""
@@ -78,6 +78,33 @@ class Correction(msgspec.Struct):
         return f"corrected by {self.points:+g} points: {self.reason}"
 
 
+class HandIn(msgspec.Struct):
+    """One of the hand-ins of a student."""
+
+    number: int
+    label: str
+    time: str
+    """When it was handed in, or ""."""
+    days_late: int | None
+    points: Points | None
+    """The points of its tests, or None if they have not run."""
+    counts: bool
+    note: str
+
+    def __str__(self) -> str:
+        late = f"{counted(self.days_late, 'day')} late" if self.days_late else ""
+        earned = "" if self.points is None else f"{self.points:g} points in the tests"
+        return ", ".join(filter(None, (self.label, self.time, late, earned, self.note))) + " (counts)" * self.counts
+
+
+class Question(msgspec.Struct):
+    """Something about a grade that only staff can decide."""
+
+    text: str
+    answer: str
+    """The options of `lab regrade` that decide it."""
+
+
 class Grade(msgspec.Struct, kw_only=True):
     """The grade of one submission."""
 
@@ -103,7 +130,7 @@ class Grade(msgspec.Struct, kw_only=True):
     unmatched: bool = False
     """Whether the work has no row in the class list, or it is unclear which work belongs to the student."""
     points: Points
-    """The points of all tests, plus the corrections."""
+    """The points of all tests, plus the corrections and the penalty."""
     corrections: list[Correction] = []
     """The corrections by staff. They are kept when the submission is graded again."""
     max_points: Points
@@ -119,12 +146,35 @@ class Grade(msgspec.Struct, kw_only=True):
     """The number of the slot in which it was graded. Each slot grades one submission at a time."""
     missing_layers: list[Name] = []
     """The protections of the sandbox that the machine does not support. docs/staff/sandbox.md explains them."""
+    days_late: int | None = None
+    """None if there is no due date or no work, or if the time is unknown."""
+    penalty: Correction | None = None
+    """What the days late cost."""
+    dropped: bool = False
+    """Whether the student has left the class list."""
+    hand_ins: list[HandIn] = []
+    questions: list[Question] = []
     tests: list[TestGrade]
+
+    @property
+    def lateness(self) -> str:
+        """How late the work is, in words, or ""."""
+        if self.penalty:
+            return f"{self.penalty.reason}: {self.penalty.points:g} points"
+        if self.days_late is None:
+            return "handed in late" * self.late
+        return f"{counted(self.days_late, 'day')} late" * bool(self.days_late)
 
     @property
     def remarks(self) -> str:
         """The note, a remark if the submission was late, limits on the points, and the corrections, as one text."""
-        remarks = self.note, "handed in late" * self.late, *limits(self.tests), *map(str, self.corrections)
+        remarks = (
+            "no longer in the class list" * self.dropped,
+            self.note,
+            self.lateness,
+            *limits(self.tests),
+            *map(str, self.corrections),
+        )
         return "; ".join(filter(None, remarks))
 
     def for_student(self) -> "Grade":
@@ -136,7 +186,7 @@ class Grade(msgspec.Struct, kw_only=True):
         note = BROKEN if self.outcome == "broken" else self.note
         seconds = 0.0 if any(test.hidden for test in self.tests) else self.seconds
         tests = [test.for_student() for test in self.tests]
-        return msgspec.structs.replace(self, note=note, seconds=seconds, tests=tests)
+        return msgspec.structs.replace(self, note=note, seconds=seconds, tests=tests, hand_ins=[], questions=[])
 
     def count(self, *statuses: Status) -> int:
         """Return how many of its tests have one of these statuses."""
@@ -145,7 +195,8 @@ class Grade(msgspec.Struct, kw_only=True):
     @property
     def needs_attention(self) -> bool:
         """Whether the points may be wrong, for a reason that staff can remove."""
-        return bool(self.unclear) or self.harness_failed or self.unmatched or self.outcome in UNJUDGED
+        reasons = self.unclear, self.questions, self.harness_failed, self.unmatched, self.outcome in UNJUDGED
+        return any(reasons) and not self.dropped
 
     @property
     def harness_failed(self) -> bool:
@@ -197,6 +248,8 @@ class ClassResult(msgspec.Struct):
     """All grades, sorted by id."""
     original: bool = False
     """Whether only the tests of 2015 were graded."""
+    due: str = ""
+    """The due date with its zone, or ""."""
 
     @property
     def seconds(self) -> float:
@@ -207,7 +260,7 @@ class ClassResult(msgspec.Struct):
     def handed_in_points(self) -> list[Points]:
         """The points from which statistics are made. Missing, unbuilt and unmatched work is left out."""
         judged = (grade for grade in self.submissions if grade.outcome not in ("missing", "not built"))
-        return [grade.points for grade in judged if not grade.unmatched]
+        return [grade.points for grade in judged if not grade.unmatched and not grade.dropped]
 
 
 def is_hidden(test: str) -> bool:

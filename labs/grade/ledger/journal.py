@@ -18,6 +18,7 @@ from labs.course import VARIABLE, Course, choose
 from labs.grade.ledger import rules
 from labs.grade.ledger.facts import Fact, Graded, JournalHeader, Regraded, Rescaled, Tested
 from labs.grade.ledger.grades import Effort, Grade, TestGrade, is_hidden
+from labs.grade.ledger.places import Places
 from labs.runner.discovery import current_id
 from labs.scoring.results import Attempt
 from labs.support import jsonlines, space
@@ -73,13 +74,14 @@ class GradingTime(msgspec.Struct, tag="worked", tag_field="event"):
     time: float
 
 
-Event = Fact | ColumnChosen | LimitsChosen | SourcesFound | GradingStarted | RunsDiscarded | GradingTime
+Event = Fact | ColumnChosen | LimitsChosen | SourcesFound | GradingStarted | RunsDiscarded | GradingTime | Places
 
 
 class Journal:
     """All events in an output folder, from this and earlier calls of the command."""
 
-    def __init__(self, course: Course, folder: Path) -> None:
+    def __init__(self, course: Course, folder: Path, hidden: Path | None = None) -> None:
+        """`hidden` is the new place of the folder's hidden tests, if staff have named one."""
         self.course = course
         self._file = folder / FILE
         self.ledger = rules.Ledger()
@@ -95,8 +97,13 @@ class Journal:
         self.efforts: list[Effort] = []
         self._ids: dict[str, str | None] = {}
         """The current id of each test in the file, or None if the test no longer exists."""
-        for event in _events(self._file):
+        events = _events(self._file)
+        self._places = _places(events)
+        self._hidden = str(hidden.resolve()) if hidden else self._places.seen_from(folder).hidden
+        for event in events:
             self._note(self._with_current_ids(event))
+        self.at_start = self.ledger.after()
+        """The facts before this call."""
 
     @property
     def opened(self) -> JournalHeader | None:
@@ -118,7 +125,9 @@ class Journal:
         """Update the ids of tests that have moved to another file since the event was written."""
         match event:
             case JournalHeader():
-                self._ids = {test.test: _current_id(self.course, test) for test in event.catalogue}
+                self._ids = {test.test: self._current_id(test) for test in event.catalogue}
+                if event.selection and event.selection.hidden:
+                    event.selection = msgspec.structs.replace(event.selection, hidden=self._hidden)
                 for test in event.catalogue:
                     test.test = self._ids[test.test] or test.test
                 tests = tuple(self._ids.get(old) or old for old in event.settings.tests)
@@ -127,8 +136,22 @@ class Journal:
                 self._with_current_ids(event.header)
         for results in _results_in(event).values():
             for result in results:
-                result.id = self._ids.get(result.id) or result.id
+                result.id = self._ids.get(result.id) or self._moved(result.id)
         return event
+
+    def _current_id(self, test: Attempt) -> str | None:
+        """Return today's id of a test, or None if it no longer exists."""
+        return self._moved(test.test) if is_hidden(test.test) else current_id(self.course, test.test, test.suite)
+
+    def _moved(self, test: str) -> str:
+        return f"{self._hidden}/{test.rpartition('/')[2]}" if is_hidden(test) and self._hidden else test
+
+    def add_places(self) -> None:
+        """Record where the course and the hidden tests are now, so that later calls find them."""
+        assert self.opened
+        places = Places(str(self._file.parent.resolve()), os.environ.get(VARIABLE, ""), _hidden_of(self.opened))
+        if (places.course or places.hidden) and places != self._places:
+            self.add(places)
 
     def add(self, event: Event) -> None:
         """Add an event, and wait until it is on the disk."""
@@ -142,6 +165,8 @@ class Journal:
 
     def _note(self, event: Event) -> None:
         match event:
+            case Places():
+                pass  # `_places` reads these before all other events
             case ColumnChosen():
                 self.column = event.name
             case LimitsChosen():
@@ -182,10 +207,7 @@ def resume_course(folder: Path) -> Course | None:
     """Choose the course with which a folder was graded, if any, unless the user has named one. Raises `BadUsage`."""
     if os.environ.get(VARIABLE):
         return None
-    file = ""
-    for event in _events(folder / FILE):
-        header = event.header if isinstance(event, Rescaled | Regraded) else event
-        file = header.course if isinstance(header, JournalHeader) else file
+    file = _places(_events(folder / FILE)).seen_from(folder).course
     if file and not os.path.isfile(file):
         raise BadUsage(f"{folder} was graded with {file}, which is gone. Name its new place with --course")
     return choose(Path(file)) if file else None
@@ -200,9 +222,19 @@ def _events(file: Path) -> list[Event]:
         raise BadUsage(f"{file} is no journal that this version can read: {error}") from None
 
 
-def _current_id(course: Course, test: Attempt) -> str | None:
-    """Return today's id of a test, or None if it no longer exists."""
-    return test.test if is_hidden(test.test) else current_id(course, test.test, test.suite)
+def _places(events: Iterable[Event]) -> Places:
+    places = Places()
+    for event in events:
+        header = event.header if isinstance(event, Rescaled | Regraded) else event
+        if isinstance(header, JournalHeader):
+            places = Places(places.out, header.course, _hidden_of(header))
+        places = event if isinstance(event, Places) else places
+    return places
+
+
+def _hidden_of(header: JournalHeader) -> str:
+    folders = (os.path.dirname(test.test) for test in header.catalogue if is_hidden(test.test))
+    return next(folders, (header.selection and header.selection.hidden) or "")
 
 
 def now() -> float:

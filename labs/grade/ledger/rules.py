@@ -5,7 +5,8 @@
 
 A `Ledger` is the sum of the facts so far. Commands only add facts, and run what is missing. These invariants hold:
 
-* A grade depends on the scale, the work of the student's team, its results, and the student's own corrections.
+* A grade depends on the scale, the work of the student's team, its results and its time, the due date, and the
+  student's own corrections and extension.
 * Results belong to the files that were handed in. Other files have none, and the same files keep them.
 * A result that is missing never adds points. A test that did not run gives none, and if it is essential, it limits its
   suite. A student whose tests are still to run has no grade.
@@ -15,14 +16,20 @@ A `Ledger` is the sum of the facts so far. Commands only add facts, and run what
 from collections.abc import Collection, Iterable, Mapping
 from copy import copy
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from enum import Enum, auto
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from labs.grade.ledger import deadlines, hand_ins
 from labs.grade.ledger.facts import (
     Adjustment,
     Corrected,
+    Dated,
+    Deadline,
+    Dropped,
+    Extension,
     Fact,
     Graded,
     HandedIn,
@@ -30,6 +37,7 @@ from labs.grade.ledger.facts import (
     Regraded,
     Rescaled,
     Results,
+    SetAside,
     Tested,
     Withdrawn,
     Work,
@@ -39,6 +47,7 @@ from labs.grade.ledger.grades import (
     UNJUDGED,
     Correction,
     Grade,
+    HandIn,
     TestGrade,
     is_hidden,
     joined,
@@ -57,17 +66,81 @@ class Student:
     work: Work
     results: Results | None = None
     adjustments: Mapping[str, Adjustment] = field(default_factory=dict)
-    """The corrections by hand, by reason."""
+    """The corrections by hand, by reason. One of 0 points records that staff want none."""
     before: Points | None = None
     """The points before the last regrade or correction."""
     released: Grade | None = None
     """The grade that an earlier release stored, until its results or corrections change."""
-    replaced: Mapping[str, Work] = field(default_factory=dict)
-    """The last work from each other place, which later work has replaced."""
+    history: tuple[Work, ...] = ()
+    """All hand-ins, in the order in which they were found. They are numbered from 1."""
+    places: Mapping[str, Work] = field(default_factory=dict)
+    """The last hand-in from each source."""
+    found: Mapping[int, float] = field(default_factory=dict)
+    """When each hand-in was first found."""
+    times: Mapping[int, str] = field(default_factory=dict)
+    """The times that staff have named for hand-ins."""
+    shelved: Mapping[str, Results] = field(default_factory=dict)
+    """The results of hand-ins that no longer count, by digest. A regrade outdates them."""
+    last_grade: Grade | None = None
+    """The grade before the work changed."""
+    is_chosen: bool = False
+    question: str = ""
+    """Why another hand-in should perhaps count, or ""."""
+    extension: Extension | None = None
+    dropped: bool = False
     wanted: Collection[str] | None = None
     """In a regrade, the ids of the chosen tests. None means all tests."""
     must_prove: bool = False
     """Whether the chosen tests all had no verdict, and so must pass several times."""
+
+    @property
+    def number(self) -> int:
+        """The number of the hand-in that counts, or 0 if there is none."""
+        return hand_ins.number_of(self.work, self.history)
+
+    def remember(self, work: Work, time: float) -> None:
+        """Add a hand-in to the history, or bring its entry up to date."""
+        if work.is_missing or work.unmatched:
+            return
+        number = hand_ins.number_of(work, self.history) or len(self.history) + 1
+        self.history = (*self.history[: number - 1], work, *self.history[number:])
+        self.found = {number: time, **self.found}
+
+    def take(self, work: Work, time: float, is_chosen: bool = False) -> None:
+        """Let this work count."""
+        is_other = not hand_ins.are_same(work, self.work)
+        if is_other or is_chosen:
+            is_back = (
+                work.platform is None
+                and not is_chosen
+                and work.source not in self.places
+                and work.team == self.work.team
+            )
+            number = hand_ins.number_of(work, self.history)
+            self.question = f"an earlier release let hand-in {number} replace later work" * bool(
+                is_back and number and self.work.digest
+            )
+            self.is_chosen = is_chosen
+        if work.content != self.work.content:
+            self.shelved = {**self.shelved, self.work.digest: self.results} if self.results else self.shelved
+            self.results = self.shelved.get(work.digest) if is_chosen else None
+            self.before = self.released = None
+        if work.source and not is_chosen and (is_other or work.source not in self.places):
+            self.places = {**self.places, work.source: work}
+        self.work = work
+        self.remember(work, time)
+
+    def check_old_choice(self) -> None:
+        """Ask staff if an earlier release has let work without this lab replace work that had points."""
+        has_none = not any(test.ran for test in _tests(self.results)) and self.work.digest
+        if (
+            self.work.platform is None
+            and has_none
+            and not self.is_chosen
+            and self.last_grade
+            and self.last_grade.points
+        ):
+            self.question = "an earlier release let work without this lab replace work that had points"
 
 
 class Ledger:
@@ -76,6 +149,9 @@ class Ledger:
     def __init__(self, header: JournalHeader | None = None) -> None:
         self.header = header
         self.students: dict[str, Student] = {}
+        self.deadline = Deadline()
+        self.collected = 0.0
+        """When the first work was found."""
 
     @property
     def works(self) -> dict[str, Work]:
@@ -84,7 +160,7 @@ class Ledger:
 
     def after(self, *facts: Fact) -> "Ledger":
         """Return a copy with more facts."""
-        other = Ledger(self.header)
+        other = copy(self)
         other.students = {name: copy(student) for name, student in self.students.items()}
         for fact in facts:
             other.note(fact)
@@ -92,7 +168,7 @@ class Ledger:
 
     def of(self, students: Iterable[str]) -> "Ledger":
         """Return a view of some students."""
-        other = Ledger(self.header)
+        other = copy(self)
         other.students = {name: self.students[name] for name in students}
         return other
 
@@ -111,12 +187,24 @@ class Ledger:
             case JournalHeader():
                 self.header = fact
             case HandedIn():
-                self._hand_in(fact.works)
+                self._hand_in(fact)
+            case SetAside():
+                self._set_aside(fact)
+            case Dropped():
+                for name, student in self.students.items():
+                    student.dropped = name in fact.students
+            case Deadline():
+                self.deadline = fact
+                for student in self.students.values():
+                    student.released = None
+            case Dated():
+                self._date(fact)
             case Withdrawn():
                 self.students.pop(fact.id, None)
             case Tested():
                 for student in map(self.students.__getitem__, fact.students):
                     student.results, student.released = _continued(student.results, fact.results), None
+                    student.check_old_choice()
             case Regraded():
                 self._regrade(fact)
             case Corrected():
@@ -128,18 +216,55 @@ class Ledger:
                 for old in fact.grades:
                     self._take_apart(old)
 
-    def _hand_in(self, works: Iterable[Work]) -> None:
-        for work in works:
-            student = self.students.setdefault(work.id, Student(work))
-            if work.content != student.work.content:
-                student.results = student.before = student.released = None
-            student.work, student.replaced = work, _replaced_by(work, student)
+    def members(self, team: str | None) -> tuple[str, ...]:
+        """Return the students of a team. There are none for "" and None."""
+        return (
+            tuple(name for name, each in self.students.items() if each.work.team == team and not each.dropped)
+            if team
+            else ()
+        )
+
+    def _take(self, work: Work, time: float, is_chosen: bool = False) -> Student:
+        student = self.students.setdefault(work.id, Student(work))
+        if work.content != student.work.content:
+            student.last_grade = grade(self, work.id) or student.last_grade
+        student.take(work, time, is_chosen)
+        return student
+
+    def _set_aside(self, fact: SetAside) -> None:
+        for work in fact.works:
+            student = self.students.setdefault(work.id, Student(Work(work.id, work.name, work.folder, "")))
+            student.remember(work, fact.time)
+            student.places = {**student.places, work.source: work}
+        for name, question in fact.questions.items():
+            self.students[name].question = question
+
+    def _date(self, fact: Dated) -> None:
+        teams = {each.team for each in fact.extensions} - {""}
+        for student in self.students.values():  # a team's new extension also replaces that of former members
+            student.extension = None if student.extension and student.extension.team in teams else student.extension
+        for each in fact.extensions:
+            self.students[each.student].extension = replace(each, members=self.members(each.team))
+        for team in _teams(self.students.values()):
+            for time in (fact.times[each.work.id] for each in team if each.work.id in fact.times):
+                for student in team:
+                    student.times = {**student.times, student.number: time}
+
+    def _hand_in(self, fact: HandedIn) -> None:
+        self.collected = self.collected or fact.time
+        for work in fact.works:
+            self._take(work, fact.time, fact.is_chosen)
         for team in _teams(self.students.values()):  # a new member gets the results of the team
             shared = next(
                 (each.results for each in team if each.results and each.results.outcome not in UNJUDGED), None
             )
             for each in team if shared else ():
                 each.results = shared
+            time = next((each.times[each.number] for each in team if each.number in each.times), "")
+            found = min(each.found.get(each.number, fact.time) for each in team)
+            for each in team if team[1:] else ():
+                each.found = {**each.found, each.number: found}
+                each.times = {**each.times, each.number: time} if time else each.times
 
     def _regrade(self, fact: Regraded) -> None:
         old = grades(self)
@@ -148,6 +273,7 @@ class Ledger:
         for name, had in old.items():
             student = self.students[name]
             if name in fact.results:
+                student.shelved = {}
                 assert student.results, "only files can be graded again, and these have a grade"
                 tests = on_scale(student.results.tests, self.header.catalogue, self.header.settings.policy)
                 new = on_scale(fact.results[name].tests, self.header.catalogue, self.header.settings.policy, fill=False)
@@ -161,11 +287,21 @@ class Ledger:
         old = {each.student: grade(self, each.student) for each in adjustments}
         for each in adjustments:
             student, had = self.students[each.student], old[each.student]
-            by_reason = {**student.adjustments, each.reason: each}
-            by_reason = {reason: one for reason, one in by_reason.items() if one.points}
-            if by_reason != student.adjustments:
-                student.adjustments, student.released = by_reason, None
+            team = each.team if each.team is not None else self._team_in(adjustments, each)
+            earlier = student.adjustments.get(each.reason)
+            student.adjustments = {
+                **student.adjustments,
+                each.reason: replace(each, team=team, members=self.members(team)),
+            }
+            if each.amount != (earlier or replace(each, points=0)).amount:
+                student.released = None
                 student.before = had.points if had else None
+
+    def _team_in(self, adjustments: Collection[Adjustment], one: Adjustment) -> str:
+        """Return the team for which an earlier release has made a correction: all its members got the same."""
+        team = self.students[one.student].work.team
+        members = self.members(team)
+        return team if members[1:] and all(replace(one, student=name) in adjustments for name in members) else ""
 
     def _take_apart(self, old: Grade) -> None:
         assert self.header, "a journal begins with its scale"
@@ -183,14 +319,10 @@ class Ledger:
         results = Results(old.outcome, note, tests, old.seconds, old.began, old.slot, old.version, old.missing_layers)
         maximum = max_points(tests)
         adjustments = {each.reason: Adjustment(old.id, each.reason, each.points, maximum) for each in old.corrections}
-        self.students[old.id] = Student(work, replace(results, repeated=True), adjustments, old.before, old)
-        if known:
-            self.students[old.id].replaced = _replaced_by(work, known)
-
-
-def _replaced_by(work: Work, student: Student) -> dict[str, Work]:
-    earlier = {**student.replaced, student.work.source: student.work}
-    return {source: each for source, each in earlier.items() if source not in ("", work.source)}
+        student = self._take(work, 0.0)
+        student.results, student.adjustments = replace(results, repeated=True), adjustments
+        student.before, student.released = old.before, old
+        student.check_old_choice()
 
 
 # --- what has to run -------------------------------------------------------------------------------------------------
@@ -278,8 +410,11 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
     corrections = [
         Correction(rounded(each.points * maximum / each.out_of) if each.out_of else each.points, each.reason)
         for each in student.adjustments.values()
+        if each.points
     ]
-    total, old = points(tests, corrections), student.released
+    days = days_late(ledger, student, student.number) if work.digest else None
+    penalty = deadlines.penalty(days, ledger.deadline, points(tests), maximum)
+    total, old = points(tests, [*corrections, *filter(None, [penalty])]), student.released
     return Grade(
         id=work.id,
         name=work.name,
@@ -301,8 +436,45 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
         seconds=results.seconds,
         slot=results.slot,
         missing_layers=results.missing_layers,
+        days_late=days,
+        penalty=penalty,
+        dropped=student.dropped,
+        hand_ins=[_described(ledger, student, number + 1, tests) for number in range(len(student.history))],
         tests=tests,
     )
+
+
+def days_late(ledger: Ledger, student: Student, number: int) -> int | None:
+    """Return how late a hand-in is, or None if there is no due date or we cannot know.
+
+    Without a time, it is in time if we had it by then. If nothing marks it as late, it is also in time if it came with
+    the first call, or from Canvas, which would have marked it.
+    """
+    if not ledger.deadline.due or not number:
+        return None
+    work, found = student.history[number - 1], student.found[number]
+    if time := student.times.get(number) or work.time:
+        return deadlines.days_late(time, ledger.deadline, student.extension)
+    if not work.late and (found <= ledger.collected or work.platform == "Canvas"):
+        return 0
+    latest = datetime.fromtimestamp(found, UTC).isoformat()
+    was_here = found and not deadlines.days_late(latest, ledger.deadline, student.extension)
+    return 0 if was_here and (student.extension or not work.late) else None
+
+
+def _described(ledger: Ledger, student: Student, number: int, tests: list[TestGrade]) -> HandIn:
+    """Describe a hand-in. `tests` are the results of the one that counts."""
+    assert ledger.header
+    work = student.history[number - 1]
+    if work.content != student.work.content:
+        results = student.shelved.get(work.digest)
+        tests = on_scale(results.tests, ledger.header.catalogue, ledger.header.settings.policy) if results else []
+    time = student.times.get(number) or work.time
+    if time and ledger.deadline.due:
+        time = deadlines.local(time, ledger.deadline).isoformat(" ", "minutes")
+    note = work.refused or ("nothing of this lab" if work.labs == () else "marked as late" * work.late)
+    days = days_late(ledger, student, number)
+    return HandIn(number, work.label, time, days, points(tests) if tests else None, number == student.number, note)
 
 
 def finished(ledger: Ledger, student: Student) -> Results:
@@ -329,7 +501,9 @@ def _continued(old: Results | None, new: Results) -> Results:
         return replace(old, tests=tests, seconds=seconds, version=version, repeated=True)
     note = new.note if new.outcome != "graded" else joined(*dict.fromkeys(f"{old.note}; {new.note}".split("; ")))
     layers = [*dict.fromkeys([*old.missing_layers, *new.missing_layers])]
-    return Results(new.outcome, note, [*old.tests, *new.tests], seconds, old.began, new.slot, version, layers)
+    return Results(
+        new.outcome, note, [*old.tests, *new.tests], seconds, old.began, new.slot, version, layers, digest=new.digest
+    )
 
 
 def _regraded(old: Results, new: Results, best: bool, had: Grade) -> Results:

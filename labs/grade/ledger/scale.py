@@ -4,6 +4,8 @@ All grades of a folder use one scale, also if the tests have changed since. Only
 """
 
 import os
+import shlex
+from collections.abc import Iterable
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -21,14 +23,15 @@ from labs.support.usage import BadUsage
 
 def selected(course: Course, selection: Selection) -> list[Attempt]:
     """Return the tests that a selection means today. Raises `BadUsage`."""
-    hidden = _hidden(course, Path(selection.hidden) if selection.hidden else None)
+    hidden = hidden_files(course, Path(selection.hidden) if selection.hidden else None)
     tests = catalogue(course, (*selection.labs, *hidden), selection.keyword, selection.original)
     return [test for test in tests if not selection.only or {test.suite, _name(test)}.intersection(selection.only)]
 
 
-def today(course: Course, opened: JournalHeader) -> JournalHeader:
-    """Return the header of a folder with today's tests and points. Raises `BadUsage`."""
+def today(course: Course, opened: JournalHeader, hidden: Path | None = None) -> JournalHeader:
+    """Return the header of a folder with today's tests and points, and these hidden tests. Raises `BadUsage`."""
     selection = opened.selection or _inferred(opened.catalogue)
+    selection = replace(selection, hidden=str(hidden.resolve())) if hidden else selection
     tests = selected(course, selection)
     if not tests:
         raise BadUsage("none of the graded tests exists any more. Grade the class into another --out")
@@ -57,6 +60,16 @@ def check_same(course: Course, opened: JournalHeader, asked: JournalHeader, out:
     settings = asked.settings
     if _selects_the_same(course, opened, asked):
         settings = replace(settings, tests=opened.settings.tests)
+    if (
+        opened.settings != settings
+        and asked.selection
+        and asked.selection.hidden
+        and not any(map(is_hidden, opened.settings.tests))
+    ):
+        again = (
+            f"{command()} regrade {shlex.quote(short(out))} --tests {shlex.quote(short(Path(asked.selection.hidden)))}"
+        )
+        raise BadUsage(f"{out} was graded without these hidden tests. To add them for the whole class: {again}")
     if opened.settings != settings:
         raise BadUsage(
             f"the submissions in {out} are graded by other tests or options "
@@ -119,9 +132,11 @@ def name(course: Course, header: JournalHeader) -> str:
     return " ".join(selection.labs) if names in parts else names  # a suite may have the name of its lab
 
 
-def _hidden(course: Course, folder: Path | None) -> list[str]:
+def hidden_files(course: Course, folder: Path | None) -> list[str]:
     """Return the files of tests in this folder. Raises `BadUsage` if they cannot be used as hidden tests."""
     files = sorted(folder.resolve().glob("test_*.py")) if folder else []
+    if folder and not folder.is_dir():
+        raise BadUsage(f"the hidden tests in {folder} are gone. Name their new place with --tests")
     if folder and not files:
         raise BadUsage(f"there are no tests in {folder}: their files are called test_*.py")
     if any(file.resolve().is_relative_to(root().resolve()) for file in files):  # see `grades.is_hidden`
@@ -131,6 +146,14 @@ def _hidden(course: Course, folder: Path | None) -> list[str]:
     if not all(is_hidden(course.id_of_file(file)) for file in files):
         raise BadUsage(f"{folder} has the public tests of a lab. Leave out --tests, or name a folder with other tests")
     return [str(file) for file in files]
+
+
+def check_hidden(course: Course, tests: Iterable[Attempt]) -> None:
+    """Raise `BadUsage` if one of these tests is hidden and no longer exists."""
+    wanted = {test.test for test in tests if is_hidden(test.test)}
+    there = catalogue(course, hidden_files(course, Path(min(wanted)).parent)) if wanted else []
+    if missing := wanted - {test.test for test in there}:
+        raise BadUsage(f"the hidden test {min(missing)} is gone. A full lab regrade brings the class to today's tests")
 
 
 def _differences(old: Settings, new: Settings) -> str:

@@ -63,6 +63,8 @@ def _tiles(result: ClassResult) -> list[tuple[str, str]]:
     unclear = sum(bool(grade.unclear) for grade in result.submissions)
     if unclear:
         tiles.append((str(unclear), "with inconclusive tests"))
+    if not_loaded := sum(bool(grade.not_loaded) for grade in result.submissions):
+        tiles.append((str(not_loaded), "did not build or import"))
     if result.seconds:
         tiles.append((clock(result.seconds), "grading time"))
     return tiles

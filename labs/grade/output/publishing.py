@@ -6,9 +6,10 @@ from pathlib import Path
 from rich.console import Console
 from rich.text import Text
 
-from labs.grade.ledger import rules, scale
+from labs.grade.ledger import scale
 from labs.grade.ledger.grades import VERSION, ClassResult, Effort
 from labs.grade.ledger.journal import Journal
+from labs.grade.ledger.questions import grades_with_questions
 from labs.grade.output import result_files, summary
 from labs.support.paths import command, short
 from labs.support.text import shortened, visible
@@ -26,8 +27,9 @@ def class_result(journal: Journal) -> ClassResult:
         max_points=scale.maximum(header.catalogue),
         policy=header.settings.policy,
         efforts=journal.efforts,
-        submissions=list(rules.grades(journal.ledger).values()),
+        submissions=list(grades_with_questions(journal.ledger).values()),
         original=header.selection is not None and header.selection.original,
+        due=journal.ledger.deadline.due and f"{journal.ledger.deadline.due} {journal.ledger.deadline.zone}",
     )
 
 
@@ -54,5 +56,6 @@ def publish(
             f"To go on: {command()} grade SUBMISSIONS --out {short(out)}"
         )
         console.print(Text(visible(told), "yellow"), soft_wrap=True)
+    summary.show_decisions(console, out, journal.at_start, journal.ledger, result.submissions)
     needs_attention = any(grade.needs_attention for grade in result.submissions) or (export and export.needs_attention)
     return INCONCLUSIVE if waiting or needs_attention else PASSED

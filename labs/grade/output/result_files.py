@@ -28,6 +28,7 @@ STUDENTS: Final = "students"
 GRADESCOPE: Final = "gradescope"
 RUNS: Final = "runs"
 SUBMISSIONS: Final = "submissions"
+HAND_INS: Final = "hand-ins"
 
 _NOT_IN_XML: Final = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
@@ -58,6 +59,12 @@ def write_student(out: Path, grade: Grade, gradescope_file: Path | None = None) 
     """Write the files about one submission."""
     _write(out / STUDENTS / f"{grade.folder}.html", studentpage.page(grade.for_student(), f"../{CLASS_PAGE}").encode())
     write_gradescope(out, grade, gradescope_file)
+
+
+def remove_student(out: Path, folder: str) -> None:
+    """Delete the files that `write_student` has written."""
+    (out / STUDENTS / f"{folder}.html").unlink(missing_ok=True)
+    (out / GRADESCOPE / f"{folder}.json").unlink(missing_ok=True)
 
 
 def write_gradescope(out: Path, grade: Grade, also: Path | None = None) -> None:
@@ -91,13 +98,14 @@ def grade_book(result: ClassResult) -> str:
     text = io.StringIO()
     table = csv.writer(text, lineterminator="\n")
     head = ("id", "name", "points", "max_points", "percent", "outcome", "inconclusive", "before", "version", "note")
-    table.writerow(head)
+    table.writerow((*head, "days_late") if result.due else head)
     for grade in result.submissions:
         share = f"{percent(grade.points, grade.max_points):.1f}" if grade.max_points else ""
         before = "" if grade.before is None else f"{grade.before:g}"
         points, share = ("", "") if grade.outcome == "not built" else (f"{grade.points:g}", share)
         row = [grade.id, grade.name, points, str(grade.max_points), share, grade.outcome]
         row += [str(len(grade.unclear)), before, grade.version, " ".join(grade.remarks.split())]
+        row += ["" if grade.days_late is None else str(grade.days_late)] * bool(result.due)
         table.writerow([spreadsheet.as_text(value) for value in row])
     return text.getvalue()
 

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from labs.grade.ledger.grades import Grade
+from labs.grade.ledger.grades import Grade, points
 from labs.grade.output.look import MARKS, clock
 from labs.scoring.points import by_suite, percent
 from labs.support.html import render
@@ -20,9 +20,20 @@ def page(grade: Grade, above: str) -> str:
         name=name,
         above=above,
         grade=grade,
-        percent=percent(grade.points, grade.max_points),
+        sentence=_sentence(grade),
         scores=by_suite(grade.tests),
         few=len(grade.tests) - grade.count("passed", "skipped") <= FEW,
         marks=MARKS,
         clock=clock,
     )
+
+
+def _sentence(grade: Grade) -> str:
+    """Say how the points come about."""
+    if grade.outcome == "not built":
+        return "You have no grade yet, because the grading machine could not build your work."
+    parts = [f"{each.points:+g} ({each.reason})" for each in (*grade.corrections, grade.penalty) if each]
+    share = f", which is {percent(grade.points, grade.max_points):g}%" * (grade.max_points not in (0, 100))
+    details = f": {points(grade.tests):g} from the tests, {', '.join(parts)}" * bool(parts)
+    before = "" if grade.before in (None, grade.points) else f" Before the last change, you had {grade.before:g}."
+    return f"You have {grade.points:g} of {grade.max_points} points{share}{details}.{before}"

@@ -1,7 +1,8 @@
 """The lines that `lab grade` and `lab regrade` print at the end."""
 
+import shlex
 import statistics
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from rich.console import Console
@@ -10,7 +11,9 @@ from rich.text import Text
 from labs.course import Course
 from labs.course.version import version
 from labs.grade.intake.export import Plan
-from labs.grade.ledger.grades import ClassResult, Effort
+from labs.grade.ledger.falls import falls
+from labs.grade.ledger.grades import ClassResult, Effort, Grade
+from labs.grade.ledger.rules import Ledger
 from labs.grade.output import result_files
 from labs.sandbox import layers
 from labs.scoring.points import percent
@@ -70,6 +73,33 @@ def show(
     for what, name in files.items():
         if (out / name).is_file():
             console.print(f"{what:<8}{short(out / name)}", soft_wrap=True)
+
+
+def show_decisions(console: Console, out: Path, before: Ledger, after: Ledger, grades: Iterable[Grade]) -> None:
+    """Print what staff have to decide, and then the grades that fall. Every command ends with these lines."""
+
+    def say(text: str, style: str = "") -> None:
+        console.print(Text(visible(text), style), soft_wrap=True)
+
+    regrade = f"{command()} regrade {shlex.quote(short(out))}"
+    if (deadline := after.deadline).due:
+        limit = (
+            ""
+            if deadline.most_days is None
+            else f", and work more than {counted(deadline.most_days, 'day')} late gives 0"
+        )
+        say(f"Due {deadline.due} {deadline.zone}. Each day late costs {100 * deadline.penalty:.3g}%{limit}.")
+    for grade in grades:
+        for question in grade.questions:
+            say(f"Please decide: {grade.id}: {question.text}", "yellow")
+            say(f"    {regrade} {question.answer}")
+    if fallen := list(falls(before, after)):
+        say(f"{counted(len(fallen), 'lower grade')}:", "bold red")
+    for old, new, reason, undo in fallen:
+        scale = f" of {old.max_points}" * (old.max_points != new.max_points)
+        say(f"  {new.id}: from {old.points:g}{scale} to {new.points:g} of {new.max_points}: {reason}")
+        for options in undo:
+            say(f"    to undo: {regrade} {options}")
 
 
 def _not_built(result: ClassResult) -> Iterator[str]:

@@ -21,10 +21,12 @@ from labs.archives import unpacking
 from labs.course import VARIABLE, Course, choose, inherited_course
 from labs.course.version import version
 from labs.grade.ledger.facts import Work
+from labs.grade.ledger.grades import is_hidden
 from labs.grade.running.budget import Parallelism
 from labs.grade.running.job import GradingJob, GradingResult, Running, broken
 from labs.sandbox.limits import Limits
 from labs.sandbox.plan import Sandbox
+from labs.support.files import matching
 from labs.support.usage import BadUsage
 
 CONNECT_SECONDS: Final = 30.0
@@ -78,7 +80,13 @@ def _submit(client: Client, entry: Work, job: GradingJob, desk: SubmissionSource
     with tarfile.open(fileobj=archive, mode="w:gz") as packed:
         packed.add(desk.folder(entry), "")
     key = f"lab-grade-{entry.folder}-{uuid.uuid4().hex}"
-    return client.submit(work_on, msgspec.json.encode(job), archive.getvalue(), key=key, pure=False)
+    return client.submit(work_on, msgspec.json.encode(job), archive.getvalue(), _hidden_files(job), key=key, pure=False)
+
+
+def _hidden_files(job: GradingJob) -> dict[str, bytes]:
+    """Return the content of the folder with the job's hidden tests, if it has any."""
+    folders = {Path(test.test).parent for test in job.tests if is_hidden(test.test)}
+    return {str(name): file.read_bytes() for folder in folders for name, file in matching(folder).items()}
 
 
 def _came(future: "Future[bytes]", job: GradingJob) -> GradingResult:
@@ -155,7 +163,7 @@ def _sandbox() -> Sandbox:
     return Sandbox.prepare(inherited_course(), Limits(), Path(gettempdir()))
 
 
-def work_on(job: bytes, archive: bytes) -> bytes:
+def work_on(job: bytes, archive: bytes, hidden: dict[str, bytes] | None = None) -> bytes:
     """Grade one submission. This is the Dask task. Return a `GradingResult` as JSON."""
     course = inherited_course()
     if course.file:
@@ -169,13 +177,28 @@ def work_on(job: bytes, archive: bytes) -> bytes:
             if why := why_unsafe():  # this worker may have joined after the check at the beginning
                 return msgspec.json.encode(broken(task, f"a Dask worker cannot grade. {why}"))
             task.layers = _sandbox().layers
+        ids = _place_hidden(task, hidden or {}, Path(scratch, "hidden").resolve())
         running = Running(course, task, folder, Path(scratch, "run"))
         wanted = _is_wanted()
         while (came := running.poll()) is None:
             if not wanted():
                 running.stop()
             time.sleep(LOOK_EVERY)
+        for test in came.tests:
+            test.id = ids.get(test.id, test.id)
         return msgspec.json.encode(came)
+
+
+def _place_hidden(job: GradingJob, files: dict[str, bytes], folder: Path) -> dict[str, str]:
+    """Write the hidden tests, and let the job name them there. Return the grader's id for each new one."""
+    for name, content in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_bytes(content)
+    ids = {}
+    for test in (test for test in job.tests if is_hidden(test.test)):
+        ids[moved := str(folder / Path(test.test).name)] = test.test
+        test.test = moved
+    return ids
 
 
 def _is_wanted() -> Callable[[], bool]:

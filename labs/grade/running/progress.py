@@ -156,4 +156,4 @@ def _plain(words: str) -> str:
 
 
 def _clock(seconds: float) -> str:
-    return f"{seconds // 60:.0f}:{seconds % 60:02.0f}"
+    return "{}:{:02d}".format(*divmod(round(seconds), 60))

@@ -1,22 +1,26 @@
 """Copy submissions into an output folder, and decide which work each student has from now on."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from dataclasses import replace as changed
 from os.path import abspath, lexists
-from pathlib import Path
+from pathlib import Path, PurePath
 
 from msgspec.structs import replace
 
+from labs import starter
 from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused, apart
 from labs.course import Course
 from labs.course.submission import packages
 from labs.grade.intake.entry import StudentEntry
+from labs.grade.ledger import hand_ins
 from labs.grade.ledger.facts import Work
 from labs.grade.ledger.grades import joined
 from labs.grade.ledger.rules import Ledger
 from labs.grade.output import result_files
+from labs.grade.running import shelf
 from labs.support.text import readable, shown_part
 from labs.support.usage import BadUsage
 
@@ -39,46 +43,49 @@ class Submission:
     """The files that were left out of it, in words."""
     packages: tuple[str, ...] = ()
     """The packages of its labs."""
+    begun: tuple[str, ...] = ()
+    """Those of them that are more than a skeleton."""
+    others: list["Submission"] = field(default_factory=list)
+    """The other attempts in the same download."""
 
-    @property
-    def work(self) -> Work:
-        """What the journal records about it."""
+    def work(self, graded: Collection[str] = ()) -> Work:
+        """Return what the journal records about it, if these packages are graded."""
         entry = self.entry
         source, remark = readable(str(entry.source or "")), joined(entry.remark, self.remark)
         labels = entry.late, entry.team, entry.unmatched
         return Work(
-            entry.id, entry.name, entry.folder, source, self.digest, joined(self.refused), remark, *labels, by=entry.by
+            entry.id,
+            entry.name,
+            entry.folder,
+            source,
+            self.digest,
+            joined(self.refused),
+            remark,
+            *labels,
+            by=entry.by,
+            platform=entry.platform,
+            attempt=entry.upload.attempt % 2**63,
+            time=entry.upload.time,
+            part=PurePath(max(entry.only, key=len, default="")).name,
+            labs=tuple(each for each in self.begun if each in graded) if self.digest else None,
+            has_other_lab=any(each not in graded for each in self.begun),
         )
 
 
-def files_of(work: StudentEntry | Work, out: Path) -> Path:
-    """Return the folder of a submission's files in an output folder."""
-    return out.absolute() / result_files.SUBMISSIONS / work.folder
-
-
-def take_in(
-    course: Course, entry: StudentEntry, out: Path, ledger: Ledger | None = None, teams: Teams | None = None
-) -> Submission:
-    """Copy or unpack a submission into the output folder.
-
-    The copy there stays if the ledger knows this work already, because staff may have corrected the copy. It also stays
-    if it is of later work, or if the new work cannot be used.
-    """
+def take_in(course: Course, entry: StudentEntry, out: Path) -> Submission:
+    """Copy or unpack a submission onto the shelf of the output folder. Files that are there already stay."""
     if entry.source is None or entry.refused:
         return Submission(entry, refused=entry.refused)
-    kept = files_of(entry, out)
-    scratch = kept.with_name(f".{entry.folder}.new")
+    scratch = out.absolute() / result_files.SUBMISSIONS / f".{entry.folder}.new"
     unpacking.discard(scratch)
     try:
         submission = _unpack(course, entry, scratch / "files")
-        work, known = submission.work, ledger.students.get(entry.id) if ledger else None
-        stays = known is not None and kept.is_dir() and (work.digest == known.work.digest or _spoils(work, known.work))
-        if not stays and not (ledger and later_work(work, ledger, teams or {})):
-            unpacking.discard(kept)
-            if submission.digest:
-                (scratch / "files").rename(kept)
+        if submission.digest and not (place := shelf.shelved(submission.work(), out)).exists():
+            shelf.move(scratch / "files", place)
     finally:
         unpacking.discard(scratch)
+    others = (changed(entry, only=each.only, upload=each, others=(), remark="") for each in entry.others)
+    submission.others = [take_in(course, each, out) for each in others]
     return submission
 
 
@@ -93,6 +100,7 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
         return Submission(entry, refused=f"{error}{several}")
     with suppress(BadUsage):  # its grade will show this error
         submission.packages = tuple(packages(course, folder))
+        submission.begun = tuple(each for each in submission.packages if not starter.is_skeleton(course, each, folder))
     return submission
 
 
@@ -103,7 +111,7 @@ def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: b
     """Return the work of the students in `found`, given what the folder knows from earlier calls.
 
     A call may name only some of the submissions, such as the late ones. So nobody loses work by being absent from it.
-    And it may name them a second time. So work that has not changed does not replace later work from another place.
+    And it may name them a second time, so `hand_ins` decides whether work replaces other work.
     `has_labels` is false if the names and teams of the folder come from a class list that this call could not use.
     """
     teams = {name: work.team for name, work in found.items()} if has_labels else {}
@@ -113,8 +121,8 @@ def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: b
         if old and _is_absent(new) and not _is_absent(old) and sources:
             is_gone = _is_reassigned(old, found, known, sources)
             works[name] = _without(new, ledger) if is_gone else _kept(old, new, known, teams)
-        elif later := later_work(new, ledger, teams):
-            works[name] = _kept(_handed_to(new, later), new, known, teams) if has_labels else later
+        elif stays := staying(new, ledger, teams):
+            works[name] = _kept(_handed_to(new, stays[0]), new, known, teams) if has_labels else stays[0]
         elif old and _spoils(new, old):
             doubt = f"the later work in {new.source} cannot be used: {new.refused}. Staff can mend or remove it"
             works[name] = replace(old, doubt=doubt)
@@ -125,17 +133,28 @@ def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: b
     return {name: _with_team(work, works, known) if work.team else work for name, work in works.items()}
 
 
-def later_work(work: Work, ledger: Ledger, teams: Teams) -> Work | None:
-    """If this work is unchanged, and the student or the team has replaced it by other work, return that."""
-    team = [each for each in ledger.students.values() if each.work.team == work.team] if work.team else []
-    for student in filter(None, (ledger.students.get(work.id), *team)):
-        now, earlier = student.work, student.replaced.get(work.source)
-        is_unchanged = earlier is not None and now.content != earlier.content == work.content
-        if is_unchanged and not (
-            now.is_missing or now.unmatched or _is_parted(_handed_to(work, now), ledger.works, teams)
-        ):
-            return now
+def staying(new: Work, ledger: Ledger, teams: Teams) -> tuple[Work, hand_ins.Objection] | None:
+    """If the student or the team has work that this hand-in does not replace, return that work and the reason."""
+    partners = map(ledger.students.get, ledger.members(new.team))
+    for student in filter(None, (ledger.students.get(new.id), *partners)):
+        now = student.work
+        if now.is_missing or now.unmatched or (_spoils(new, now) and now.doubt and not student.is_chosen):
+            continue
+        why = hand_ins.objection(new, now, student.history, student.places)
+        if why and not _is_parted(_handed_to(new, now), ledger.works, teams):
+            return now, why
     return None
+
+
+def set_aside(
+    found: Works, works: Works, ledger: Ledger, has_labels: bool
+) -> Iterator[tuple[Work, hand_ins.Objection]]:
+    """Yield the hand-ins in `found` that `current` has not let count, each with the reason."""
+    teams = {name: work.team for name, work in found.items()} if has_labels else {}
+    for name, new in found.items():
+        if not (new.is_missing or new.unmatched or hand_ins.are_same(new, works[name])):
+            stays = staying(new, ledger, teams)
+            yield new, stays[1] if stays else hand_ins.Objection("cannot be used")
 
 
 def _is_absent(work: Work) -> bool:
@@ -144,8 +163,8 @@ def _is_absent(work: Work) -> bool:
 
 
 def _spoils(new: Work, old: Work) -> bool:
-    """Whether work that cannot be used would replace good work from another place."""
-    return bool(old.digest and new.refused and new.source) and not new.unmatched and new.source != old.source
+    """Whether work that cannot be used would replace good work."""
+    return bool(old.digest and new.refused and new.source) and not new.unmatched
 
 
 def _were_team(one: Work, other: Work) -> bool:
@@ -171,8 +190,12 @@ def _is_reassigned(old: Work, found: Works, known: Works, sources: Sequence[Path
 
 def _without(new: Work, ledger: Ledger) -> Work:
     """Return the work of a student who has lost the newest one. Earlier work must be named again, to get its files."""
-    for earlier in reversed([*ledger.students[new.id].replaced.values()]):
-        if earlier.digest and (not earlier.team or earlier.by in ("", new.id)):
+    for earlier in reversed(ledger.students[new.id].history):
+        if (
+            earlier.digest
+            and earlier.source != ledger.students[new.id].work.source
+            and (not earlier.team or earlier.by in ("", new.id))
+        ):
             why = f"the earlier work in {earlier.source} may count. Staff can grade it again"
             return replace(new, source=earlier.source, refused=why, unmatched=True, team="")
     return new

@@ -36,6 +36,9 @@ if [ $language = go ]; then # the newest Go builds each module in the version th
     rm -f "$root/go.tar.gz"
 fi
 chmod -R a+rX "$root/source"
+if [ -d "$root/source/hidden" ]; then
+    chmod 700 "$root/source/hidden"
+fi
 "$root/source/project/lab" doctor # makes .venv, so that no submission waits for it
 if [ $language = go ]; then
     "$root/source/project/.venv/bin/python" -m labs.sandbox.toolchains # compiles Go's library, for the same reason

@@ -14,7 +14,7 @@ from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused, apart
 from labs.grade.intake.downloads import blackboard, brightspace, canvas, gradescope, moodle
 from labs.grade.intake.downloads.part import Part, Reader
-from labs.grade.intake.entry import StudentEntry
+from labs.grade.intake.entry import StudentEntry, Upload
 from labs.support.usage import BadUsage
 
 READERS: Final[dict[str, Reader]] = {
@@ -75,11 +75,17 @@ class Download:
         folders = self._added_folders(parts) if platform == "Canvas" else []
         kept, remarks = self._newest([part for part in parts if part not in folders])
         remarks += [f"the archive counts, and not the folder {part.path}, which is not from Canvas" for part in folders]
+        upload = self._upload(kept)
+        others = sorted(
+            {part.attempt or 0 for part in parts if part not in (*kept, *folders) and self.has_lab(part.path)}
+        )
         entry = StudentEntry(
             first.id,
             first.id if first.unclear else first.name or first.id,  # it could be the name of another student
             self.source,
-            only=tuple(dict.fromkeys(f"{self.above}{part.path}/" for part in kept)),
+            only=upload.only,
+            upload=upload,
+            others=tuple(self._upload([part for part in parts if part.attempt == each]) for each in others),
             late=any(part.late for part in parts),
             team=first.team,
             remark="; ".join(remarks),
@@ -88,6 +94,12 @@ class Download:
         )
         doubt = _doubt(parts)
         return replace(entry, refused=doubt, unmatched=True, team="") if doubt else entry
+
+    def _upload(self, parts: list[Part]) -> Upload:
+        paths = tuple(dict.fromkeys(f"{self.above}{part.path}/" for part in parts))
+        return Upload(
+            paths, max((part.attempt or 0 for part in parts), default=0), max((part.time for part in parts), default="")
+        )
 
     def _added_folders(self, parts: list[Part]) -> list[Part]:
         """Return the folders beside a student's archive in an unpacked download."""

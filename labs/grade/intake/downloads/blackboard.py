@@ -5,6 +5,7 @@ Each attempt also has a receipt, whose name ends with the time and `.txt`.
 
 import re
 from collections.abc import Iterator, Sequence
+from datetime import datetime
 from os.path import commonprefix
 from typing import Final
 
@@ -24,4 +25,18 @@ def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
     for match in matches:
         words = match["head"].split("_")
         users = tuple("_".join(words[start:]) for start in range(1, title_words + 1))
-        yield Part(match[0], users[-1], users[-1], attempt=int(match["time"].replace("-", "")), aliases=users)
+        yield Part(
+            match[0],
+            users[-1],
+            users[-1],
+            attempt=int(match["time"].replace("-", "")),
+            aliases=users,
+            time=_time(match["time"]),
+        )
+
+
+def _time(text: str) -> str:
+    try:
+        return str(datetime.strptime(text, "%Y-%m-%d-%H-%M-%S"))
+    except ValueError:
+        return ""

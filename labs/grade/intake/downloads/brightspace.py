@@ -20,15 +20,17 @@ def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
     """Yield the parts of a download."""
     matches = list(filter(None, map(_NAME.fullmatch, names)))
     for match in matches:
-        yield Part(match[0], match["id"], match["name"], attempt=_time(match["time"]))
+        time = _time(match["time"])
+        attempt = int(f"{time:%Y%m%d%H%M}") if time else None
+        yield Part(match[0], match["id"], match["name"], attempt=attempt, time=str(time or ""))
     if matches and "index.html" in names:
         yield Part("index.html", "")
 
 
-def _time(text: str) -> int | None:
-    """Return a number that grows with the time, or None if the date is not in English."""
+def _time(text: str) -> datetime | None:
+    """Return the time, or None if the date is not in English."""
     text = re.sub(r"[:_]?(\d\d( [AP]M)?)$", r":\1", re.sub(r"[.,]", "", text).upper())  # 120 PM is 1:20, not 12:00
     for form in _TIMES:
         with suppress(ValueError):
-            return int(f"{datetime.strptime(text, form):%Y%m%d%H%M}")
+            return datetime.strptime(text, form)
     return None

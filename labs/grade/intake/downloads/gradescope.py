@@ -2,7 +2,8 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import Final
+from datetime import UTC, datetime
+from typing import Any, Final
 
 from labs.grade.intake.downloads.part import Content, Part
 from labs.support.text import readable
@@ -19,15 +20,29 @@ def read(names: Sequence[str], content: Content) -> Iterator[Part]:
     yield Part(METADATA, "")
     submitters = _submitters(content(METADATA))
     for folder in folders:
-        students = submitters.get(folder) or [["", "", ""]]
-        for name, number, email in students:
+        time, students = submitters.get(folder, ("", []))
+        for name, number, email in students or [["", "", ""]]:
             aliases = tuple(filter(None, (email, number)))
             team = folder if len(students) > 1 else ""
-            yield Part(folder, number or email or name or folder, name, aliases=aliases, team=team)
+            yield Part(folder, number or email or name or folder, name, aliases=aliases, team=team, time=time)
 
 
-def _submitters(metadata: bytes) -> dict[str, list[list[str]]]:
-    """Return the name, number and email address of the students of each folder."""
+def _time(text: str) -> str:
+    """Convert a time of Ruby's, such as "2026-03-02 21:14:03.123456000 Z". Return "" if it is none."""
+    try:
+        time = datetime.fromisoformat(re.sub(r" (?=Z$|[-+][\d:]+$)", "", text))
+    except ValueError:
+        return ""
+    return (time.astimezone(UTC) if time.tzinfo else time.replace(tzinfo=UTC)).isoformat(" ", "seconds")
+
+
+def _created(submission: dict[str, Any]) -> str:
+    created = submission.get(":created_at", "")
+    return str(created.get("utc", "") if isinstance(created, dict) else created)  # Rails may write a time as an object
+
+
+def _submitters(metadata: bytes) -> dict[str, tuple[str, list[list[str]]]]:
+    """Return the time of each folder, and the name, number and email address of its students."""
     try:
         import yaml
     except ImportError:
@@ -36,10 +51,13 @@ def _submitters(metadata: bytes) -> dict[str, list[list[str]]]:
         # The base loader makes only strings, lists and dicts. So it ignores Ruby's tags, and 0012 is no octal number.
         submissions = yaml.load(metadata, getattr(yaml, "CBaseLoader", yaml.BaseLoader))
         return {
-            folder: [
-                [readable(student.get(key, "")).strip() for key in (":name", ":sid", ":email")]
-                for student in submission.get(":submitters", ())
-            ]
+            folder: (
+                _time(_created(submission)),
+                [
+                    [readable(student.get(key, "")).strip() for key in (":name", ":sid", ":email")]
+                    for student in submission.get(":submitters", ())
+                ],
+            )
             for folder, submission in submissions.items()
         }
     except (yaml.YAMLError, AttributeError, TypeError):

@@ -21,6 +21,8 @@ class Part(NamedTuple):
     team: str = ""
     unclear: bool = False
     """Whether the id could also be at another place in the path. Students choose its beginning and its end."""
+    time: str = ""
+    """When it was handed in, in ISO format, or ""."""
 
 
 Content = Callable[[str], bytes]

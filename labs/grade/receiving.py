@@ -1,0 +1,108 @@
+"""Turn the submissions of one `lab grade` into facts, and tell staff what each of them does."""
+
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from labs.course import Course
+from labs.grade.intake import roster
+from labs.grade.ledger import hand_ins, rules
+from labs.grade.ledger.facts import Dropped, Fact, HandedIn, SetAside, Withdrawn, Work
+from labs.grade.ledger.journal import now
+from labs.grade.ledger.rules import Ledger
+from labs.grade.running import submissions
+from labs.grade.running.submissions import Submission, Works
+from labs.support.text import visible
+
+
+def facts(
+    course: Course,
+    ledger: Ledger,
+    there: list[Submission],
+    sources: Sequence[Path],
+    has_labels: bool,
+    earlier_list: Path | None,
+) -> list[Fact]:
+    """Return the new facts. If this call has a class list, `earlier_list` is the folder's copy of the last one."""
+    assert ledger.header
+    graded = {suite.package for test in ledger.header.catalogue if (suite := course.suite_named(test.suite))}
+    found = {each.entry.id: each.work(graded) for each in there}
+    gone = {name for name, student in ledger.students.items() if student.dropped}
+    dropped = _dropped(there, ledger, gone, earlier_list) if earlier_list else gone
+    labels = {_file(work) for name in dropped for work in ledger.students[name].history}
+    found = {
+        name: new for name, new in found.items() if name not in dropped and not (new.unmatched and _file(new) in labels)
+    }
+    works, known, time = submissions.current(found, ledger, sources, has_labels), ledger.works, now()
+    _announce(found, works, ledger, sources)
+    new: list[Fact] = [Dropped(sorted(dropped), time)] if dropped != gone else []
+    for old in submissions.withdrawn(works, known, sources) if has_labels else ():
+        print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
+        new.append(Withdrawn(old.id, time))
+    attempts = (other.work(graded) for each in there if each.entry.id in found for other in each.others)
+    if others := [work for work in attempts if not _number(work, ledger)]:
+        new.append(SetAside(others, time))
+    if changed := [work for name, work in works.items() if work != known.get(name)]:
+        new.append(HandedIn(changed, time))
+    aside = _set_aside(submissions.set_aside(found, works, ledger, has_labels), ledger.after(*new))
+    return [*new, aside] if aside.works else new
+
+
+def without_time(before: Ledger, after: Ledger, there: list[Submission]) -> Iterator[str]:
+    """Yield the students whose work in this call counts, has no time, and is new or may be late."""
+    for each in there:
+        student = after.students.get(each.entry.id)
+        if student and each.digest and each.digest == student.work.digest and not student.work.time:
+            is_new = not _number(student.work, before) and student.work.platform != "Canvas"
+            if is_new or rules.days_late(after, student, student.number) is None:
+                yield each.entry.id
+
+
+def _file(work: Work) -> str:
+    return Path(work.label).name
+
+
+def _number(work: Work, ledger: Ledger) -> int:
+    return hand_ins.number_of(work, ledger.students[work.id].history) if work.id in ledger.students else 0
+
+
+def _dropped(there: list[Submission], ledger: Ledger, gone: set[str], earlier_list: Path) -> set[str]:
+    """Return the students who had a row in an earlier class list, and have none in this one."""
+    if not earlier_list.is_file():
+        return set()
+    known = ledger.works
+    listed = {name for _, name in roster.read(earlier_list).students([name] for name in known)}
+    rows = {each.entry.id: each.entry.name for each in there if each.entry.has_row}
+    newcomers = {rows[name] for name in rows.keys() - known.keys()}  # with a known name, only the id has changed
+    dropped = {name for name in ((listed | gone) & known.keys()) - rows.keys() if known[name].name not in newcomers}
+    if dropped - gone:
+        print(visible(f"No longer in the class list, and so not exported: {', '.join(sorted(dropped - gone))}"))
+    return dropped
+
+
+def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Ledger) -> SetAside:
+    fact = SetAside([], now())
+    for new, objection in objections:
+        student = ledger.students[new.id]
+        text = f"hand-in {_number(new, ledger) or len(student.history) + 1} ({new.label}) {objection.reason}"
+        print(visible(f"{new.id}: {text}. Hand-in {student.number} ({student.work.label}) still counts"))
+        if new.source not in student.places or not hand_ins.are_same(student.places[new.source], new):
+            fact.works.append(new)
+        if not objection.is_certain:
+            fact.questions[new.id] = text
+    return fact
+
+
+def _announce(found: Works, works: Works, ledger: Ledger, sources: Sequence[Path]) -> None:
+    """Name each work that replaces earlier work, or is no longer there. It could have the name of another student."""
+    for name, old in rules.grades(ledger).items():
+        new = works.get(name)
+        if new is None or not old.digest:
+            continue
+        if new.digest == old.digest:
+            if found[name].is_missing and submissions.is_from(new, sources) and not new.team:
+                print(visible(f"{name}: {old.source} no longer has this work. It keeps its {old.points:g} points"))
+        elif new.source not in ("", old.source) and not new.unmatched:
+            print(visible(f"{name}: {new.source} replaces {old.source}, which got {old.points:g} points"))
+        else:
+            change = "the files have changed" if new.digest else "there are no files to grade any more"
+            print(visible(f"{name}: {change}. The earlier ones got {old.points:g} points"))

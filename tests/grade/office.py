@@ -1,0 +1,103 @@
+"""Run `lab grade` and `lab regrade` in this process, with made-up results in place of tests."""
+
+import io
+import json
+import re
+import shlex
+import tempfile
+from contextlib import ExitStack, chdir, redirect_stdout
+from typing import NamedTuple
+from unittest.mock import Mock, patch
+
+from msgspec.structs import replace
+
+from labs import cli
+from labs.grade import regrade
+from labs.grade.intake import finding
+from labs.grade.ledger import grades, scale
+from labs.grade.output import summary
+from labs.grade.running import grader, local, submissions
+from labs.grade.running.job import GradingResult
+from labs.scoring.results import Attempt
+
+FILE = "tests/graded/lab1/test_viewservice.py"
+NAMES = ("test_first_primary", "test_first_backup", "test_backup_takes_over", "test_dead_backup_is_removed")
+"""The journal checks that tests exist. The last one is essential here."""
+LONG = 5000.0
+"""The first call gives this time limit, which slow work needs."""
+
+
+class Code(NamedTuple):
+    """A submission: the numbers of the tests that it fails, how many tests finish, and whether it is slow."""
+
+    fails: list[int]
+    finishes: int
+    is_slow: bool
+
+
+def write(folder, code, author="", package="lab1_pbservice"):
+    (folder / package).mkdir(parents=True, exist_ok=True)
+    (folder / package / "__init__.py").touch()
+    (folder / package / "roles.py").write_text(json.dumps([code, author or folder.name]))
+
+
+def read(folder):
+    return Code(*json.loads((folder / "lab1_pbservice/roles.py").read_text())[0])
+
+
+class Office:
+    """An empty current folder, in which no test really runs."""
+
+    def __init__(self):
+        super().__init__()
+        self.stack = ExitStack()
+        self.stack.enter_context(chdir(self.stack.enter_context(tempfile.TemporaryDirectory())))
+        for module, name, value in (
+            (grader, "Running", self.run_job),
+            (scale, "catalogue", lambda *_: self.catalogue()),
+            (regrade, "catalogue", lambda *given: [test for test in self.catalogue() if given[-1] in test.test]),
+            (summary, "command", lambda: "lab"),
+            (local, "LOOK_EVERY", 0),
+            (submissions, "apart", lambda function, *arguments: function(*arguments)),
+            (finding, "apart", lambda function, *arguments: function(*arguments)),
+        ):
+            self.stack.enter_context(patch.object(module, name, value))
+        self.points_today = [4, 3, 2, 1]
+        self.jobs_until_interrupt = None
+
+    def teardown(self):
+        self.stack.close()
+
+    def catalogue(self):
+        return [
+            Attempt(f"{FILE}::{name}", name, "A", "viewservice", "lab1", "process", points, essential=name == NAMES[3])
+            for name, points in zip(NAMES, self.points_today, strict=True)
+        ]
+
+    def run_job(self, _course, job, files, folder, _earlier):
+        if self.jobs_until_interrupt == 0:
+            self.jobs_until_interrupt = None
+            raise KeyboardInterrupt
+        if self.jobs_until_interrupt:
+            self.jobs_until_interrupt -= 1
+        assert job.patience == 2.0, "only the first call names this option"
+        code = read(files)
+        finishes = 0 if code.is_slow and job.seconds < LONG else code.finishes
+        attempts = [
+            replace(test, status="failed" if number in code.fails else "passed", runs=1)
+            for number, test in enumerate(self.catalogue()[:finishes])
+        ]
+        tests = grades.test_grades(job.tests, attempts, {}, "out of time")
+        outcome = "graded" if all(test.ran for test in tests) else "timed out"
+        return Mock(poll=Mock(return_value=GradingResult(outcome, "", tests, 1.0)))
+
+    def lab(self, line, status=0):
+        """Run a command as it is typed, and return its output."""
+        with redirect_stdout(io.StringIO()) as said:
+            ended = cli.lab.main([*shlex.split(line), "--no-sandbox"], standalone_mode=False)
+        assert status in (None, ended), said.getvalue()
+        return said.getvalue()
+
+    def follow(self, said, status=0):
+        """Type the last command that the output suggests."""
+        return self.lab(re.findall(r"lab (regrade .*)", said)[-1], status)
