@@ -25,7 +25,8 @@ def facts(
     """Return the new facts. If this call has a class list, `earlier_list` is the folder's copy of the last one."""
     assert ledger.header
     graded = {suite.package for test in ledger.header.catalogue if (suite := course.suite_named(test.suite))}
-    found = {each.entry.id: each.work(graded) for each in there}
+    attempts = {each.entry.id: [one.work(graded) for one in (*each.others, each)] for each in there}
+    found = {name: max(reversed(works), key=lambda work: work.is_usable) for name, works in attempts.items()}
     gone = {name for name, student in ledger.students.items() if student.dropped}
     dropped = _dropped(there, ledger, gone, earlier_list) if earlier_list else gone
     labels = {_file(work) for name in dropped for work in ledger.students[name].history}
@@ -38,8 +39,8 @@ def facts(
     for old in submissions.withdrawn(works, known, sources) if has_labels else ():
         print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
         new.append(Withdrawn(old.id, time))
-    attempts = (other.work(graded) for each in there if each.entry.id in found for other in each.others)
-    if others := [work for work in attempts if not _number(work, ledger)]:
+    several = (work for name in found for work in attempts[name] if work is not found[name])
+    if others := [work for work in several if not _number(work, ledger)]:
         new.append(SetAside(others, time))
     if changed := [work for name, work in works.items() if work != known.get(name)]:
         new.append(HandedIn(changed, time))

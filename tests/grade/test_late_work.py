@@ -80,6 +80,12 @@ def test_another_lab_beside_the_skeleton_replaces_nothing(office):
     assert column() == ["10"]
 
 
+def test_of_several_attempts_the_newest_with_this_lab_counts(office):
+    write(Path("class/Lab_ann_attempt_2026-03-09-12-00-00_lab"), WEAK, package="lab2_kvpaxos")
+    hand_in(office, "class/Lab_ann_attempt_2026-03-01-12-00-00_lab", GOOD)
+    assert column() == ["10"]
+
+
 def test_a_correction_needs_attention_after_its_team_has_changed(office):
     write(Path("class/blue"), WEAK)
     Path("list.csv").write_text("id,team\nann,red\nbob,red\ncy,blue\ndee,blue\n")

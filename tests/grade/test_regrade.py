@@ -136,7 +136,7 @@ def test_some_tests_of_one_student_run_again(graded: Path) -> None:
     assert [file.stat().st_mtime_ns for file in untouched] == before
     rows = list(csv.DictReader((graded / "grades.csv").read_text().splitlines()))
     assert [(row["points"], row["before"]) for row in rows] == [("6", ""), ("6", "4")]
-    assert "4 before (+2)" in (graded / "students" / "bob.html").read_text()
+    assert "Before the last change, you had 4." in (graded / "students" / "bob.html").read_text()
     assert "4 (+2)" in (graded / "index.html").read_text()
     assert "before: 4 points" in json.loads((graded / "gradescope" / "bob.json").read_text())["output"]
 

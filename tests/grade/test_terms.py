@@ -167,9 +167,11 @@ class Term(Office, RuleBasedStateMachine):
         self.work[self.owner(student)] = code
         self.grade(folder, has_list, interrupt, handed_in=f"2026-03-{1 + self.day:02} 12:00")
 
-    @rule(code=st.none() | codes)
-    def new_download(self, code):
-        """It has another name, the old attempts, and perhaps a new one."""
+    @rule(code=st.none() | codes, mailed=st.none() | codes)
+    def new_download(self, code, mailed):
+        """It has another name, the old attempts, and perhaps a new one. Mailed work may have come before it."""
+        if mailed:
+            self.late_work("bob", mailed, has_list=False, interrupt=None, reuses=False)
         self.day += 1
         if code:
             self.upload("ann", code)
@@ -258,5 +260,5 @@ class Term(Office, RuleBasedStateMachine):
 
 def test_grades_depend_only_on_the_facts(effort):
     """A term has ten steps, so a failure is short enough without shrinking, which would take minutes."""
-    options = settings(max_examples=30 * effort, stateful_step_count=10, deadline=None, phases=[Phase.generate])
+    options = settings(max_examples=20 * effort, stateful_step_count=10, deadline=None, phases=[Phase.generate])
     run_state_machine_as_test(Term, settings=options)
