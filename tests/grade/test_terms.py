@@ -262,3 +262,15 @@ def test_grades_depend_only_on_the_facts(effort):
     """A term has ten steps, so a failure is short enough without shrinking, which would take minutes."""
     options = settings(max_examples=20 * effort, stateful_step_count=10, deadline=None, phases=[Phase.generate])
     run_state_machine_as_test(Term, settings=options)
+
+
+def test_a_term_with_the_steps_that_once_gave_wrong_grades():
+    """The few random terms of a quick check need not contain these."""
+    term = Term()
+    with term.stack:
+        term.deadline(Code([0], 4, False), {"cem": Code([1], 4, False)}, None)
+        term.new_download(None, mailed=Code([], 4, False))
+        term.work_of_another_lab("ann")
+        term.new_partner(None)
+        term.drop_or_come_back()
+        term.penalty_and_extension(10, "ann", 1)
