@@ -55,3 +55,17 @@ SHARDKV: Final = (
         ),
     ),
 )
+
+PUSHED: Final = (
+    Experiment(
+        "handover",
+        "What do clients notice while the masters move shards?",
+        (
+            Step("stream a", ""),
+            Step("join 101", "the answer comes when group 101 serves its half of the shards"),
+            Step("leave 100", "now group 101 serves all of them"),
+            Step("stop ck-1", "the longest wait is the time in which no group served the shard"),
+            Step("check", "nothing was lost or done twice"),
+        ),
+    ),
+)

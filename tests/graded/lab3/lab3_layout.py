@@ -7,6 +7,7 @@ from typing import Any, Final, cast
 import lab3_experiments as experiments
 from lab2_layout import PaxosObserver, instances
 from lab3_live_helpers import MASTER_CLERK, until_settled
+from lab3_parameters import Parameters, master_arguments, masters_push
 
 from common.host import CallFailed
 from common.protocol import (
@@ -203,18 +204,23 @@ async def until_settled_(words: TypedCommand) -> str:
     return f"it took {words.session.cluster.now() - began:.2f} s"
 
 
-def shardmaster(servers: int = MASTERS) -> Layout:
+def shardmaster(servers: int = MASTERS, parameters: Parameters | None = None) -> Layout:
     """Start the masters and their clerk."""
+    return _masters(servers, master_arguments(parameters or {}, alone=True))
+
+
+def _masters(servers: int, arguments: dict[str, Any]) -> Layout:
     names = [f"sm-{number}" for number in range(servers)]
     known = {"servers": names}
-    opening = [*(Start("shardmaster", name, known) for name in names), Start("masterclerk", MASTER_CLERK, known)]
+    opening = [Start("shardmaster", name, known | arguments) for name in names]
+    opening.append(Start("masterclerk", MASTER_CLERK, known))
     commands = [instances, join_group, leave, move, configurations]
     return Layout(opening, commands, experiments.SHARDMASTER, ShardObserver({}), peers=[names])
 
 
-def shardkv(servers: int = 3, groups: int = 2) -> Layout:
+def shardkv(servers: int = 3, groups: int = 2, parameters: Parameters | None = None) -> Layout:
     """Start the masters, and groups of `servers` servers each. The first group gets all shards."""
-    masters = shardmaster()
+    masters = _masters(MASTERS, master_arguments(parameters or {}, alone=False))
     *opening, master_clerk = masters.opening
     known = {"masters": masters.peers[0]}
     parts = {gid: [f"kv-{gid}-{number}" for number in range(servers)] for gid in range(FIRST_GID, FIRST_GID + groups)}
@@ -223,7 +229,9 @@ def shardkv(servers: int = 3, groups: int = 2) -> Layout:
     opening += [master_clerk, *clerks(known), f"join {FIRST_GID}", "until settled"]
     commands = [*masters.commands, shards, until_settled_]
     peers = [*masters.peers, *parts.values()]
-    return Layout(opening, commands, experiments.SHARDKV, ShardObserver(parts), clerk=known, peers=peers, durable=True)
+    polls = not masters_push(parameters or {})
+    guided = experiments.SHARDKV if polls else experiments.PUSHED
+    return Layout(opening, commands, guided, ShardObserver(parts), clerk=known, peers=peers, durable=polls)
 
 
 LAYOUTS: Final = {"shardmaster": shardmaster, "shardkv": shardkv}

@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from typing import Final
 
+from lab3_parameters import masters_push
+
 from common.protocol import GetShards, Query
 from labs.testing import CallFailed, Cluster
 
@@ -18,6 +20,8 @@ async def until_settled(cluster: Cluster, groups: Mapping[int, list[str]], withi
     Servers that are not running or do not answer are ignored. Raises `NotInTime`.
     """
     config = await cluster.call(MASTER_CLERK, Query(-1), timeout=within)
+    if masters_push(cluster.parameters):
+        return  # the clerk has finished its earlier changes, and an answered change is complete
 
     async def is_settled(gid: int, name: str) -> bool:
         try:

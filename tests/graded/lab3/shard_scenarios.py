@@ -5,9 +5,9 @@ They use only Join, Leave, Move, Get, Put and Append. Each begins with three gro
 
 from typing import Final
 
-from shardkv_helpers import KEYS, A, B, C, Service
+from shardkv_helpers import A, B, C, Service
 
-from common.protocol import DEFAULT_SHARDS, Move
+from common.protocol import Move
 from labs.testing import Clerk, expect_equal
 
 GROUPS: Final = 3
@@ -37,25 +37,26 @@ async def move_half(service: Service) -> None:
     await service.join(B)
     await cluster.sleep(5.0 * cluster.patience)
     await service.check_all(ck)
-    readers = [await service.clerk(f"ck-at-{shard}") for shard in range(len(KEYS))]
+    readers = [await service.clerk(f"ck-at-{shard}") for shard in range(len(service.keys))]
     for name in service.groups[A]:
         cluster.deafen(name)
     read: list[str] = []
+    half = service.shards // 2
 
     async def get(reader: Clerk, key: str) -> None:
         expect_equal(f'Get("{key}") by {reader.name}', await reader.get(key), key)
         read.append(key)
 
-    gets = cluster.spawn(cluster.gather(*map(get, readers, KEYS)))
+    gets = cluster.spawn(cluster.gather(*map(get, readers, service.keys)))
     end = cluster.now() + 10.0 * cluster.patience
     while not await cluster.finishes(gets, 2.0) and cluster.now() < end:
-        if cluster.world == "sim" and len(read) >= 4:
+        if cluster.world == "sim" and len(read) >= half - 1:
             break
     cluster.cancel(gets)
-    if len(read) not in (4, 5):
+    if len(read) not in (half - 1, half):
         raise AssertionError(
-            f"{len(read)} of 10 Gets were answered while group {A} could not be reached, expected those in the five "
-            f"shards of group {B}. The keys that could be read: {' '.join(sorted(read)) or 'none'}"
+            f"{len(read)} of {service.shards} Gets were answered while group {A} could not be reached, expected "
+            f"those in the {half} shards of group {B}. The keys that could be read: {' '.join(sorted(read)) or 'none'}"
         )
 
 
@@ -96,7 +97,7 @@ async def append_and_move(service: Service) -> None:
             await service.append(ck, key, more)
             value += more
             await service.check(ck, key, value, "no other client writes that key")
-            move = Move(random.randrange(DEFAULT_SHARDS), random.choice([A, B, C]))
+            move = Move(random.randrange(service.shards), random.choice([A, B, C]))
             await service.answer(service.change(move, f"mck-{client}"), f"{move} by mck-{client}")
             await cluster.sleep(random.uniform(0.0, 0.03))
 

@@ -14,6 +14,7 @@ from functools import partial
 from itertools import chain, product
 from typing import Any, Final, Self
 
+from lab3_parameters import shard_count
 from majority_scenarios import Scenarios, store_scenarios
 
 from common.host import CallRefused
@@ -36,7 +37,7 @@ SETTLE_WITHIN: Final = 15.0
 A, B, C = 100, 101, 102
 """The numbers of the groups."""
 KEYS: Final = sorted("0123456789", key=lambda key: shard_of(key, DEFAULT_SHARDS))
-"""One key for each shard, in the order of the shards."""
+"""One key for each of ten shards, in their order. `Service.keys` also fits a course with another number."""
 MEGABYTE: Final = 1_000_000
 LARGE: Final = 100_000
 """If a group has sent this many bytes to another group, it has begun to send the data of a shard."""
@@ -74,7 +75,9 @@ class Service(Asking):
         self.groups = {gid: [f"kv-{gid}-{number}" for number in range(3)] for gid in range(A, A + groups)}
         self.mck = "mck"
         """The name of the master clerk that changes and reads the configuration."""
-        self._shards = DEFAULT_SHARDS
+        self.shards = shard_count(cluster.parameters)
+        self.keys = sorted((chr(ord("0") + n) for n in range(self.shards)), key=lambda key: shard_of(key, self.shards))
+        """One key for each of the course's shards, in the order of the shards."""
         self._sent: list[Change] = []
         """All changes so far, in the order in which they were sent."""
         self._unanswered: list[Change] = []
@@ -99,11 +102,11 @@ class Service(Asking):
             await service.settle()
         return service
 
-    async def start_all(self, shards: int = DEFAULT_SHARDS, asleep: tuple[int, ...] = ()) -> None:
+    async def start_all(self, shards: int | None = None, asleep: tuple[int, ...] = ()) -> None:
         """Start the masters, all groups except those in `asleep`, and the master clerk mck."""
-        self._shards = shards
+        self.shards = shards or self.shards
         for name in self.masters:
-            await self.cluster.start("shardmaster", name, disk=self.disks, servers=self.masters, shards=shards)
+            await self.cluster.start("shardmaster", name, disk=self.disks, servers=self.masters, shards=self.shards)
         for gid in self.groups:
             if gid not in asleep:
                 await self.start_group(gid)
@@ -176,7 +179,7 @@ class Service(Asking):
 
     def _check_possible(self, config: Config) -> None:
         """Check that no shard is missing and no group is invented. Later checks would skip such shards and groups."""
-        expect_equal(f"the number of shards in configuration {config.num}", len(config.shards), self._shards)
+        expect_equal(f"the number of shards in configuration {config.num}", len(config.shards), self.shards)
         joined = {change.gid for change in self._sent if isinstance(change, Join)}
         if invented := config.groups.keys() - joined:
             raise AssertionError(f"group {min(invented)} has never joined, but it is in {config}")
@@ -292,7 +295,7 @@ class Service(Asking):
             await self.cluster.restart(name)
         probe = Clerk(self.cluster, name)
         self.corner(probe, *self.masters, *servers)
-        keys = {shard_of(chr(code), self._shards): f"{chr(code)} probe" for code in range(126, 47, -1)}
+        keys = {shard_of(chr(code), self.shards): f"{chr(code)} probe" for code in range(126, 47, -1)}
         for shard, key in sorted(keys.items()):
             if config.shards[shard] == gid:
                 what = f'Get("{key}") at group {gid}, which has its shard {shard} in configuration {config.num},'
@@ -326,7 +329,7 @@ class Service(Asking):
         clerks = [await self.clerk(f"ck-at-{name}") for name in self.groups[gid]]
         for ck, name in zip(clerks, self.groups[gid], strict=True):
             self.corner(ck, *self.masters, name)
-        return store_scenarios(self, self.groups[gid], clerks, f"{KEYS[await self.shard_at(gid)]} majority")
+        return store_scenarios(self, self.groups[gid], clerks, f"{self.keys[await self.shard_at(gid)]} majority")
 
     async def check_each_alone(self, config: Config) -> None:
         """Check that each group has the data of its shards itself. `config` must be carried out, and nobody may write.
@@ -334,7 +337,7 @@ class Service(Asking):
         A new clerk reads one written key of each shard while no group can reach a master or another group.
         """
         written = sorted({operation.key for operation in self.cluster.history if operation.op != "get"})
-        keys = {shard_of(key, self._shards): key for key in (*KEYS, *written)}
+        keys = {shard_of(key, self.shards): key for key in (*self.keys, *written)}
         ck = await self.clerk(f"probe-{len(self.cluster.names)}")
         self.isolate_groups()
         values = {}
@@ -484,7 +487,7 @@ class Service(Asking):
 
     async def put_all(self, ck: Clerk) -> None:
         """Write one key in each shard. Its value is the key itself."""
-        for key in KEYS:
+        for key in self.keys:
             await self.put(ck, key, key)
 
     async def write_unheard(
@@ -505,7 +508,7 @@ class Service(Asking):
 
     async def check_all(self, ck: Clerk, values: dict[str, str] | None = None, hint: str = "") -> None:
         """Check that each of these keys has its value. By default, these are the keys and values of `put_all`."""
-        for key, value in (values or dict(zip(KEYS, KEYS, strict=True))).items():
+        for key, value in (values or dict(zip(self.keys, self.keys, strict=True))).items():
             await self.check(ck, key, value, hint or "no other client writes that key")
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final, Self
 
-from shardkv_helpers import KEYS, A, B, Service, has_state, shards_of
+from shardkv_helpers import A, B, Service, has_state, shards_of
 
 from common.protocol import Move
 from labs.testing import Clerk, Cluster, Episode, Routine, StoreStage, fixture
@@ -59,7 +59,7 @@ class Groups(StoreStage):
         config = await service.config()
         stage.shard, stage.other = shards_of(config, A)[0], shards_of(config, B)[-1]
         for ck, shard in (stage.ck, stage.other), (stage.reader, stage.shard), (stage.ck, stage.shard):
-            await stage.write(ck, KEYS[shard])
+            await stage.write(ck, service.keys[shard])
             await stage.finish_all()
         for number in range(3 * large):
             stage._keys.append(key := f"{stage.key} large {number}")
@@ -70,7 +70,7 @@ class Groups(StoreStage):
     @property
     def key(self) -> str:
         """The key of the swept shard."""
-        return KEYS[self.shard]
+        return self.service.keys[self.shard]
 
     def role(self, name: str) -> str:
         if name in self.service.servers():
@@ -135,14 +135,14 @@ class Groups(StoreStage):
 
     async def the_groups_exchange_shards(self) -> None:
         await self.service.move(self.other, A)
-        await self._write(KEYS[self.other], A)
+        await self._write(self.service.keys[self.other], A)
         await self._move()
         await self.others_write_and_read()
 
     async def the_clerk_goes_on_and_the_shard_moves_away_and_back(self) -> None:
         self.confine(self.ck.name, *self.service.masters, *self.service.servers(self._slow))
         await self.is_answered(self.ck.name, SOON)
-        await self.write(self.ck, KEYS[self.other], SOON)
+        await self.write(self.ck, self.service.keys[self.other], SOON)
         for _ in range(2):
             await self._move()
             await self._write(self.key)
@@ -215,7 +215,7 @@ class Groups(StoreStage):
         await self.heal()
         for ck in self.ck, self.writer, self.reader:
             self.confine(ck.name, *self.service.masters, *self.service.servers(self._restarted))
-        for key in self.key, KEYS[self.other], *self._keys:
+        for key in self.key, self.service.keys[self.other], *self._keys:
             await self.finish_all()
             self.repeat()
             await self.read(self.writer, key)

@@ -11,12 +11,13 @@ import asyncio
 from collections.abc import Awaitable, Collection, Sequence
 from contextlib import suppress
 from itertools import count, pairwise
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
+from lab3_parameters import master_arguments, shard_count
 from majority_scenarios import Scenarios
 
 from common.host import CallRefused
-from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Join, Leave, Min, Move, Query
+from common.protocol import NOBODY, Config, Join, Leave, Min, Move, Query
 from labs.testing import (
     A_LONG_WHILE,
     A_WHILE,
@@ -293,8 +294,8 @@ class Masters(Waiting):
     async def start(cls, cluster: Cluster, count: int = 3, shards: int | None = None, prefix: str = "sm") -> "Masters":
         """Start `count` masters. `shards` is the number of shards, or None for the default."""
         masters = cls(cluster, count, prefix)
-        masters.shards = shards or DEFAULT_SHARDS
-        arguments: dict[str, Any] = {} if shards is None else {"shards": shards}
+        masters.shards = shards or shard_count(cluster.parameters)
+        arguments = master_arguments(cluster.parameters, alone=True) | ({} if shards is None else {"shards": shards})
         for name in masters.names:
             await cluster.start("shardmaster", name, servers=masters.names, **arguments)
         return masters
@@ -578,7 +579,7 @@ class Turns:
         self.gid += 1
         gid = self.gid
         await ck.ask(Join(gid, [f"kv-{gid}"]), within)
-        for shard in random.sample(range(DEFAULT_SHARDS), random.randrange(3)):
+        for shard in random.sample(range(shard_count(self.masters.cluster.parameters)), random.randrange(3)):
             await ck.ask(Move(shard, gid), within)
         if random.random() < 0.5:
             await ck.ask(NEWEST, within)

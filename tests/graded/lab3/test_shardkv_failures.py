@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Awaitable, Callable, Collection
 
 from shardkv_helpers import (
-    KEYS,
     LARGE,
     SETTLE_WITHIN,
     A,
@@ -69,7 +68,7 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     old, new = await service.clerk("ck-old"), await service.clerk("ck-new")
     shard = await service.shard_at(A)
-    key, alone = KEYS[shard], service.groups[A][0]
+    key, alone = service.keys[shard], service.groups[A][0]
     await service.put(old, key, "1")
     service.corner(old, alone, *service.masters)
     await service.check(old, key, "1")
@@ -97,7 +96,7 @@ async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     old, new = await service.clerk("ck-old"), await service.clerk("ck-new")
     shard = await service.shard_at(A)
-    key, (asleep, *others) = KEYS[shard], service.groups[A]
+    key, (asleep, *others) = service.keys[shard], service.groups[A]
     await service.put(old, key, "1")
     service.corner(old, asleep, *service.masters)
     await service.check(old, key, "1")
@@ -131,7 +130,7 @@ async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     shard = await service.shard_at(A)
-    key, (*majority, lagging) = KEYS[shard], service.groups[A]
+    key, (*majority, lagging) = service.keys[shard], service.groups[A]
     await service.put(ck, key, "old")
     await service.hope_for(lambda said: lagging in said and any(has.keys for has in said[lagging].shards), A_WHILE)
     service.part(majority, [lagging, *service.groups[B]])
@@ -187,7 +186,7 @@ async def move_without_one(cluster: Cluster, gid: int) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     shard = await service.shard_at(A)
-    values = {f"{KEYS[shard]}-{number}": str(number) * 100_000 for number in range(8)}
+    values = {f"{service.keys[shard]}-{number}": str(number) * 100_000 for number in range(8)}
     for key, value in values.items():
         await service.put(ck, key, value)
 
@@ -250,7 +249,7 @@ async def test_server_without_memory(cluster: Cluster) -> None:
     await service.put_all(ck)
     config = await service.config()
     (shard, stays, *_), restarted = shards_of(config, A, 2), service.groups[A][0]
-    key = f"{KEYS[stays]}-too"
+    key = f"{service.keys[stays]}-too"
     append = await service.write_unheard(unheard, A, key, Clerk.append)
     service.corner(unheard)
     await cluster.kill(restarted)
@@ -267,7 +266,7 @@ async def test_server_without_memory(cluster: Cluster) -> None:
         service.corner(each, restarted, *service.masters)
 
     async def read() -> None:
-        for one, gid in zip(KEYS, config.shards, strict=True):
+        for one, gid in zip(service.keys, config.shards, strict=True):
             if gid == A:
                 expect_equal(f'Get("{one}") by ck-1', await ck.get(one), one, f"{restarted} has lost its memory")
 
@@ -298,7 +297,9 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     *others, away = service.groups[B]
     shard, new = await service.shard_at(B), await service.shard_at(A)
     service.corner(loyal, away, *service.masters)
-    await service.check(loyal, KEYS[shard], KEYS[shard], f"{away} is the only one of its group that ck-loyal reaches")
+    await service.check(
+        loyal, service.keys[shard], service.keys[shard], f"{away} is the only one of its group that ck-loyal reaches"
+    )
     service.free(loyal)
     everybody = [*service.masters, *service.servers()]
     service.part([away], [name for name in everybody if name != away])
@@ -308,9 +309,9 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     await service.leave(A)
     await service.settle(away)
     await service.check(
-        loyal, KEYS[new], KEYS[new], f"{away} does not have shard {new}, but the rest of its group does"
+        loyal, service.keys[new], service.keys[new], f"{away} does not have shard {new}, but the rest of its group does"
     )
-    for key in KEYS:
+    for key in service.keys:
         await service.append(ck, key, "+")
     await service.join(A)
     await service.settle(away)
@@ -321,7 +322,7 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     service.corner(ck, away, *service.masters)
     for other in others:
         service.part([away], [other])
-        for key, gid in zip(KEYS, config.shards, strict=True):
+        for key, gid in zip(service.keys, config.shards, strict=True):
             if gid == B:
                 await service.check(ck, key, f"{key}+", f"ck-1 reaches {away}, which has a majority without {other}")
         service.part()
@@ -416,9 +417,9 @@ async def test_no_master_is_needed(cluster: Cluster) -> None:
     for name in service.masters:
         await cluster.kill(name)
     await service.check_all(ck)
-    for key in KEYS:
+    for key in service.keys:
         await service.append(ck, key, "+")
-    await service.check_all(ck, {key: f"{key}+" for key in KEYS})
+    await service.check_all(ck, {key: f"{key}+" for key in service.keys})
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B10")
@@ -465,9 +466,9 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     ck, waiting, lost, outside = [await service.clerk(f"ck-{name}") for name in ("1", "waiting", "lost", "outside")]
     await service.put_all(ck)
     shard = await service.shard_at(A)
-    await service.put(ck, f"{KEYS[shard]}-long", "x" * LARGE)
+    await service.put(ck, f"{service.keys[shard]}-long", "x" * LARGE)
     for each in (waiting, lost, outside):
-        await service.check(each, KEYS[shard], KEYS[shard])
+        await service.check(each, service.keys[shard], service.keys[shard])
     servers, everybody = service.servers(), [*service.masters, *service.servers()]
     to_masters = [(name, master) for name in servers for master in service.masters]
     between = [(a, b) for a in servers for b in servers if service.group_of(a) != service.group_of(b)]
@@ -478,7 +479,7 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     for name in everybody:
         cluster.tap(name)
         cluster.tap(name, Faults(request_lost=1.0), sources=[outside.name])
-    cluster.spawn(outside.get(KEYS[shard]))
+    cluster.spawn(outside.get(service.keys[shard]))
     retrying = cluster.spawn(expect_retries(cluster, outside.name, everybody, 10 * A_WHILE))
     await expect_pauses(*to_masters, *between)
 
@@ -493,16 +494,18 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     of_lost = [(lost.name, name) for name in everybody]
     for src, dst in (*to_masters, *of_lost):
         cluster.tap(dst, Faults(request_lost=1.0), sources=[src])
-    appends = [cluster.spawn(each.append(KEYS[shard], "+")) for each in (waiting, lost)]
+    appends = [cluster.spawn(each.append(service.keys[shard], "+")) for each in (waiting, lost)]
     await expect_pauses(*to_masters, *between, *of_lost, *((waiting.name, name) for name in everybody))
     if cluster.world == "sim":
         await cluster.sleep(60.0)
     for name in everybody:
         cluster.tap(name, sources=[*everybody, waiting.name, lost.name])
     for each, append in zip((waiting, lost), appends, strict=True):
-        await service.finish(append, f'Append("{KEYS[shard]}", "+") by {each.name}, after all links were repaired,')
+        await service.finish(
+            append, f'Append("{service.keys[shard]}", "+") by {each.name}, after all links were repaired,'
+        )
     await service.settle()
-    await service.check(ck, KEYS[shard], f"{KEYS[shard]}++")
+    await service.check(ck, service.keys[shard], f"{service.keys[shard]}++")
 
     service.part_groups(A, B)
     await service.move(shard, A)
@@ -519,7 +522,7 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     await expect_pauses(*between)
     await service.leave(A, B)
     new = await service.clerk("ck-new")
-    cluster.spawn(new.get(KEYS[shard]))
+    cluster.spawn(new.get(service.keys[shard]))
     await expect_pauses((new.name, "sm-0"))
     await retrying
 
@@ -587,7 +590,7 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     shard = await service.shard_at(A)
-    await service.put(ck, KEYS[shard], "old")
+    await service.put(ck, service.keys[shard], "old")
     courier = Courier(service)
     taker, *others = cluster.random.sample(service.groups[B], 3)
     service.part_one_way(others, service.groups[A])
@@ -608,7 +611,7 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     await service.settle(giver)
     await service.move(shard, A)
     await service.settle(giver)
-    await service.put(ck, KEYS[shard], "new")
+    await service.put(ck, service.keys[shard], "new")
     late = [(taker, name, each.number) for name in service.groups[A] for each in cluster.held(taker, name)]
     for src, dst in courier.links:
         cluster.hold(dst, src)
@@ -628,7 +631,10 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
         cluster.release(dst, src)
     await service.settle()
     await service.check(
-        ck, KEYS[shard], "new", f"group {A} still had that value when the late messages of {giver} and {taker} arrived"
+        ck,
+        service.keys[shard],
+        "new",
+        f"group {A} still had that value when the late messages of {giver} and {taker} arrived",
     )
 
 
@@ -643,7 +649,7 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck, writer = await service.clerk("ck-1"), await service.clerk("ck-2")
     shard = await service.shard_at(A)
-    key, links = KEYS[shard], service.links_between(A, B)
+    key, links = service.keys[shard], service.links_between(A, B)
     await service.put(ck, key, "old")
     for link in links:
         cluster.hold(*link)
@@ -682,7 +688,7 @@ async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     shard = await service.shard_at(A)
-    key, (first, *others) = KEYS[shard], service.groups[B]
+    key, (first, *others) = service.keys[shard], service.groups[B]
     await service.put(ck, key, "old")
     service.part_groups(A, B)
     await service.move(shard, B)
@@ -713,7 +719,7 @@ async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
     await service.put_all(old)
     config = await service.config()
     shards = shards_of(config, A, 4)
-    stays = {A: KEYS[shards[3]], B: KEYS[shards_of(config, B)[0]]}
+    stays = {A: service.keys[shards[3]], B: service.keys[shards_of(config, B)[0]]}
 
     async def use(name: str) -> None:
         key = stays[service.group_of(name)]
@@ -731,7 +737,7 @@ async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
         await service.move(shards[number], B)
         await service.settle(away)
         for ck in (old, await service.clerk(f"ck-{number}")):
-            key = KEYS[shards[number]]
+            key = service.keys[shards[number]]
             await service.check(
                 ck, key, key, f"{away} is cut off, but the other two servers of group {B} have the shard"
             )
@@ -764,7 +770,7 @@ async def share_keys(
     for name in changing:
         await service.master_clerk(name)
     over = asyncio.Event()
-    busy = [cluster.spawn(use_shared_keys(ck, over, KEYS[:4])) for ck in clerks]
+    busy = [cluster.spawn(use_shared_keys(ck, over, service.keys[:4])) for ck in clerks]
     busy += [cluster.spawn(change_at_random(service, name, over)) for name in changing]
     await during()
     over.set()
@@ -808,7 +814,7 @@ async def test_storm(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     storm = Storm(cluster, service.masters, *service.groups.values(), deaths=3)
     clerks = await share_keys(service, 2, lambda: storm.rage(6.0), patience=2)
-    for key in KEYS[:4]:
+    for key in service.keys[:4]:
         await service.check_same([*clerks[:2], await service.clerk(f"ck-after-{key}")], key)
 
 
@@ -832,13 +838,13 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     over = asyncio.Event()
     changing = [cluster.spawn(change_at_random(service, name, over)) for name in ("mck", "mck-1")]
     clerks = [await service.clerk(f"ck-{number}") for number in range(3)]
-    busy = [cluster.spawn(use_shared_keys(ck, over, KEYS[:4])) for ck in clerks]
+    busy = [cluster.spawn(use_shared_keys(ck, over, service.keys[:4])) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()
     reader = await service.clerk("reader")
     if any(len(attack.killed & set(group)) > 1 for group in everybody):
         # Data may be lost, so the Get may stay unanswered. But any answer must be correct.
-        get = cluster.spawn(reader.get(KEYS[0]))
+        get = cluster.spawn(reader.get(service.keys[0]))
         await cluster.finishes(get, A_WHILE)
         cluster.cancel(get, *changing, *busy)
         return
@@ -847,5 +853,5 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
             task, "the last request of a clerk, after all failures had ended,", within=2 * ANSWER_WITHIN
         )
     await service.settle(*attack.killed, within=2 * SETTLE_WITHIN)
-    for key in KEYS[:4]:
+    for key in service.keys[:4]:
         await service.get(reader, key)

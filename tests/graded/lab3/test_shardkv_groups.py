@@ -1,6 +1,6 @@
 """Each group of the sharded service is a replicated key/value service, and needs nobody else for its own shards."""
 
-from shardkv_helpers import KEYS, LARGE, A, B, C, Service
+from shardkv_helpers import LARGE, A, B, C, Service
 
 from labs.testing import A_WHILE, Cluster, graded, random_text
 
@@ -17,11 +17,11 @@ async def test_one_group(cluster: Cluster) -> None:
     service = await Service.start(cluster, 1)
     await service.join(A)
     writer, reader = await service.clerk("ck-1"), await service.clerk("ck-2")
-    await service.check(reader, KEYS[0], "", "that key was never written")
+    await service.check(reader, service.keys[0], "", "that key was never written")
     await service.put_all(writer)
-    for key in KEYS:
+    for key in service.keys:
         await service.append(writer, key, "+")
-    await service.check_all(reader, {key: f"{key}+" for key in KEYS})
+    await service.check_all(reader, {key: f"{key}+" for key in service.keys})
 
 
 @graded(part="B+", points=1, within=90.0, rules="B8", essential=True)
@@ -44,7 +44,7 @@ async def test_any_server_may_die(cluster: Cluster) -> None:
         raise AssertionError(f"the masters got {sent:,} bytes during a Put, but only groups may store values")
     for number, group in enumerate(service.groups.values()):
         await cluster.kill(group[number])
-    values = {key: key for key in KEYS} | {"long": long}
+    values = {key: key for key in service.keys} | {"long": long}
     await service.check_all(await service.clerk("ck-2"), values, "two of the three servers of its group are alive")
 
 

@@ -2,9 +2,9 @@
 
 import asyncio
 
-from shardkv_helpers import KEYS, MEGABYTE, SETTLE_WITHIN, A, B, C, Service, shards_of
+from shardkv_helpers import MEGABYTE, SETTLE_WITHIN, A, B, C, Service, shards_of
 
-from common.protocol import DEFAULT_SHARDS, Join, Move, Shards, shard_of
+from common.protocol import Join, Move, Shards, shard_of
 from labs.testing import (
     A_WHILE,
     ANSWER_WITHIN,
@@ -52,14 +52,14 @@ async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
     """
     service = await Service.start(cluster, 2, A)
     ck = await service.clerk("ck-1")
-    values = {key + more: key + more for key in KEYS for more in ("", "a", "b")}
+    values = {key + more: key + more for key in service.keys for more in ("", "a", "b")}
     for key, value in values.items():
         await service.put(ck, key, value)
-    await service.expect_keys([3] * DEFAULT_SHARDS)
+    await service.expect_keys([3] * service.shards)
     await service.join(B)
-    await service.expect_keys([3] * DEFAULT_SHARDS)
+    await service.expect_keys([3] * service.shards)
     await service.leave(A)
-    await service.expect_keys([3] * DEFAULT_SHARDS)
+    await service.expect_keys([3] * service.shards)
     for name in service.groups[A]:
         await cluster.kill(name)
     await service.check_all(ck, values, f"group {B} had all shards before group {A} was shut down")
@@ -76,7 +76,7 @@ async def test_memory_of_moved_shards(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     shard = await service.shard_at(A)
-    keys = [f"{KEYS[shard]}-{number}" for number in range(8)]
+    keys = [f"{service.keys[shard]}-{number}" for number in range(8)]
     for key in keys:
         await service.put(ck, key, random_text(cluster, MEGABYTE // 4))
     # The memory of a real process varies, so a leak is visible only after more moves.
@@ -111,13 +111,13 @@ async def test_any_key(cluster: Cluster) -> None:
     for key, value in values.items():
         await service.put(clerks[A], key, value)
     await service.join(B)
-    for shard in range(DEFAULT_SHARDS):
+    for shard in range(service.shards):
         await service.move(shard, B if shard % 2 else A)
     config = await service.settle()
     for gid, ck in clerks.items():
         service.corner(ck, *service.masters, *service.groups[gid])
     for key, value in values.items():
-        shard = shard_of(key, DEFAULT_SHARDS)
+        shard = shard_of(key, service.shards)
         ck = clerks[config.shards[shard]]
         what = f"Get({key!r}) by {ck.name}, which reaches only the group of this key's shard {shard},"
         expect_equal(what, await service.answer(ck.get(key), what), value)
@@ -132,7 +132,7 @@ async def test_group_comes_back(cluster: Cluster) -> None:
     """
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
-    values = dict.fromkeys(KEYS, "")
+    values = dict.fromkeys(service.keys, "")
     for turn in range(3):
         for change in (service.leave, service.join):
             for key in values:
@@ -164,7 +164,7 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
         await service.finish(append, f'Append("2", "+") by ck-2, after group {B} had joined,')
         expect_equal('Get("1") by ck-1', await service.finish(get, 'Get("1") by ck-1'), "1")
         await service.settle()
-    await service.check_all(ck, {key: key if key != "2" else "2++" for key in KEYS})
+    await service.check_all(ck, {key: key if key != "2" else "2++" for key in service.keys})
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="B4 B8")
@@ -183,17 +183,17 @@ async def test_group_starts_late(cluster: Cluster) -> None:
     config = await service.config()
     shard = shards_of(config, B)[0]
     await service.until_leaving(shard, A)
-    get = cluster.spawn(other.get(KEYS[shard]))
-    for key in (key for key, gid in zip(KEYS, config.shards, strict=True) if gid == A):
+    get = cluster.spawn(other.get(service.keys[shard]))
+    for key in (key for key, gid in zip(service.keys, config.shards, strict=True) if gid == A):
         await service.append(ck, key, "+")
     await service.unanswered(
-        get, f'Get("{KEYS[shard]}") by ck-2', f"its shard belongs to group {B}, whose servers have not started"
+        get, f'Get("{service.keys[shard]}") by ck-2', f"its shard belongs to group {B}, whose servers have not started"
     )
     await service.join(C)
     after = await service.config()
     given = [each for each in shards_of(after, C) if config.shards[each] == A]
     assert given, f"expected group {C} to get a shard from group {A}, but {config.shards} changed to {after.shards}"
-    moved = KEYS[given[0]]
+    moved = service.keys[given[0]]
     await service.check(
         await service.clerk("ck-3"), moved, f"{moved}+", f"group {A} had its shard, and can reach group {C}"
     )
@@ -202,10 +202,12 @@ async def test_group_starts_late(cluster: Cluster) -> None:
         await service.join(B)
     await cluster.sleep(A_WHILE / 2)  # time for a first try, which fails
     await service.start_group(B)
-    expect_equal(f'Get("{KEYS[shard]}") by ck-2', await service.finish(get, f"Get at group {B}"), KEYS[shard])
+    expect_equal(
+        f'Get("{service.keys[shard]}") by ck-2', await service.finish(get, f"Get at group {B}"), service.keys[shard]
+    )
     await service.settle()
     await service.check_all(
-        ck, {key: key + ("+" if gid == A else "") for key, gid in zip(KEYS, config.shards, strict=True)}
+        ck, {key: key + ("+" if gid == A else "") for key, gid in zip(service.keys, config.shards, strict=True)}
     )
 
 
@@ -224,15 +226,15 @@ async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     ck, other, stale = [await service.clerk(name) for name in ("ck-1", "ck-2", "ck-stale")]
     await service.put_all(ck)
     shard = await service.shard_at(A)
-    key = KEYS[shard]
+    key = service.keys[shard]
     await service.check(stale, key, key)
     service.corner(stale, *service.groups[A])
     service.part_groups(A, B)
     await service.move(shard, B)
     await service.until_leaving(shard, A)
     append, get = cluster.spawn(other.append(key, "+")), cluster.spawn(stale.get(key))
-    values = {key: key + "+" for key in KEYS}
-    for untouched in KEYS:
+    values = {key: key + "+" for key in service.keys}
+    for untouched in service.keys:
         if untouched != key:
             await service.append(ck, untouched, "+")
             await service.check(ck, untouched, values[untouched])
@@ -262,7 +264,7 @@ async def test_served_as_they_arrive(cluster: Cluster) -> None:
     service.part_groups(A, C)
     await service.join(C)
     after = (await service.config()).shards
-    of_a, of_b = ([s for s in range(DEFAULT_SHARDS) if (before[s], after[s]) == (gid, C)] for gid in (A, B))
+    of_a, of_b = ([s for s in range(service.shards) if (before[s], after[s]) == (gid, C)] for gid in (A, B))
     assert of_a, (
         f"expected group {C} to get a shard from each other group, but the shards changed from {before} to {after}"
     )
@@ -270,13 +272,13 @@ async def test_served_as_they_arrive(cluster: Cluster) -> None:
         f"expected group {C} to get a shard from each other group, but the shards changed from {before} to {after}"
     )
     await service.until_leaving(of_a[0], A)
-    get = cluster.spawn(other.get(KEYS[of_a[0]]))
+    get = cluster.spawn(other.get(service.keys[of_a[0]]))
     for shard in of_b:
-        await service.check(ck, KEYS[shard], KEYS[shard], f"group {B} can hand it over to group {C}")
+        await service.check(ck, service.keys[shard], service.keys[shard], f"group {B} can hand it over to group {C}")
     hint = f"its shard {of_a[0]} now belongs to group {C}, and group {A} could not hand it over"
-    await service.unanswered(get, f'Get("{KEYS[of_a[0]]}") by ck-2', hint)
+    await service.unanswered(get, f'Get("{service.keys[of_a[0]]}") by ck-2', hint)
     service.part()
-    expect_equal("Get by ck-2", await service.finish(get, f"Get at group {C}"), KEYS[of_a[0]])
+    expect_equal("Get by ck-2", await service.finish(get, f"Get at group {C}"), service.keys[of_a[0]])
     await service.settle()
     await service.check_all(ck)
 
@@ -294,8 +296,8 @@ async def test_group_is_switched_off(cluster: Cluster) -> None:
     service = await Service.start(cluster, 3, A, B, C)
     ck = await service.clerk("ck-1")
     mine = shards_of(await service.config(), A, 2)
-    values = {f"{KEYS[shard]}-{number}": str(number) * 150_000 for shard in mine for number in range(6)}
-    values |= {KEYS[mine[0]]: "x" * MEGABYTE, KEYS[mine[1]]: ""}
+    values = {f"{service.keys[shard]}-{number}": str(number) * 150_000 for shard in mine for number in range(6)}
+    values |= {service.keys[mine[0]]: "x" * MEGABYTE, service.keys[mine[1]]: ""}
     for key, value in values.items():
         await service.put(ck, key, value)
     service.part(*service.groups.values())
@@ -308,7 +310,7 @@ async def test_group_is_switched_off(cluster: Cluster) -> None:
     await cluster.sleep(1.5 * A_WHILE)  # time for the other servers of group A to take over, and get stuck as well
     busiest |= await service.start_slow_move(A, C, delay=0.0)
     for key, value in values.items():
-        if after[shard_of(key, DEFAULT_SHARDS)] == C:
+        if after[shard_of(key, service.shards)] == C:
             await service.check(ck, key, value, f"group {A} can reach group {C}, although it cannot reach group {B}")
     service.tap_between(A, B, Faults(request_lost=0.1, reply_lost=0.3, duplicate=0.3, reorder=0.5, delay=0.02))
     service.part()
@@ -394,7 +396,7 @@ async def test_changes_pile_up(cluster: Cluster) -> None:
     clerks = [await service.clerk(f"ck-{client}") for client in range(4)]
     config = await service.config()
     shards = [shards_of(config, A)[0], shards_of(config, B)[0]]
-    keys = [KEYS[shards[client % 2]] for client in range(4)]
+    keys = [service.keys[shards[client % 2]] for client in range(4)]
     for client, ck in enumerate(clerks):
         await service.append(ck, keys[client], token(client, 0))
     service.part_groups(A, B)
@@ -435,7 +437,7 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
 
     async def append(ck: Clerk, client: int) -> None:
         while not over.is_set():
-            await ck.append(KEYS[(one, other)[client % 2]], token(client, counts[client]))
+            await ck.append(service.keys[(one, other)[client % 2]], token(client, counts[client]))
             counts[client] += 1
             await cluster.sleep(0.02)
 
@@ -452,9 +454,9 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
         await service.finish(task, f"the last Append by ck-{client}", within=2 * ANSWER_WITHIN)
     await service.settle()
     for first, shard in enumerate((one, other)):
-        value = await service.get(clerks[0], KEYS[shard])
+        value = await service.get(clerks[0], service.keys[shard])
         expected = [count if client % 2 == first else 0 for client, count in enumerate(counts)]
-        check_appends(f'Get("{KEYS[shard]}") by ck-0', value, expected)
+        check_appends(f'Get("{service.keys[shard]}") by ck-0', value, expected)
 
 
 @graded(part="B+", points=1, within=120.0, rules="B2")
@@ -476,9 +478,9 @@ async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
 
     async def append_and_get(ck: Clerk, client: int) -> None:
         while not over.is_set():
-            await ck.append(KEYS[shard], token(client, counts[client]))
+            await ck.append(service.keys[shard], token(client, counts[client]))
             counts[client] += 1
-            await ck.get(KEYS[shard])
+            await ck.get(service.keys[shard])
 
     busy = [cluster.spawn(append_and_get(ck, client)) for client, ck in enumerate(clerks)]
     for turn in range(6):
@@ -488,7 +490,7 @@ async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
     for client, task in enumerate(busy):
         await service.finish(task, f"the last request of ck-{client}", within=2 * ANSWER_WITHIN)
     await service.settle()
-    check_appends(f'Get("{KEYS[shard]}") by ck-0', await service.get(clerks[0], KEYS[shard]), counts)
+    check_appends(f'Get("{service.keys[shard]}") by ck-0', await service.get(clerks[0], service.keys[shard]), counts)
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="B3 B8")
@@ -505,7 +507,7 @@ async def test_changes_without_a_pause(cluster: Cluster) -> None:
 
     async def append(ck: Clerk, client: int) -> None:
         while not over.is_set():
-            await ck.append(KEYS[client], token(client, counts[client]))
+            await ck.append(service.keys[client], token(client, counts[client]))
             counts[client] += 1
             await cluster.sleep(0.02)
 
@@ -525,8 +527,10 @@ async def test_changes_without_a_pause(cluster: Cluster) -> None:
         await service.finish(task, f"the last Append by ck-{client}", within=3 * ANSWER_WITHIN)
     await service.settle(within=2 * SETTLE_WITHIN)
     for client in range(4):
-        value = await service.get(clerks[0], KEYS[client])
-        check_appends(f'Get("{KEYS[client]}") by ck-0', value, [n if c == client else 0 for c, n in enumerate(counts)])
+        value = await service.get(clerks[0], service.keys[client])
+        check_appends(
+            f'Get("{service.keys[client]}") by ck-0', value, [n if c == client else 0 for c, n in enumerate(counts)]
+        )
 
 
 # --- at most once ----------------------------------------------------------------------------------------------------
@@ -543,7 +547,7 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     shard = await service.shard_at(A)
-    append = await service.write_unheard(ck, A, KEYS[shard], Clerk.append)
+    append = await service.write_unheard(ck, A, service.keys[shard], Clerk.append)
     service.part_groups(A, B)
     await service.move(shard, B)
     await service.until_leaving(shard, A)
@@ -551,9 +555,11 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
         cluster.untap(name)
     await cluster.sleep(A_WHILE)
     service.part()
-    await service.finish(append, f'Append("{KEYS[shard]}", "D") by ck-1')
+    await service.finish(append, f'Append("{service.keys[shard]}", "D") by ck-1')
     await service.settle()
-    await service.check(await service.clerk("ck-2"), KEYS[shard], "D", "there was one Append, which was retried")
+    await service.check(
+        await service.clerk("ck-2"), service.keys[shard], "D", "there was one Append, which was retried"
+    )
 
 
 @graded(part="B+", points=1, within=90.0, rules="B1 B5")
@@ -569,8 +575,8 @@ async def test_retry_after_several_moves(cluster: Cluster) -> None:
     service = await Service.start(cluster, 3, A, B, C)
     other, *clerks = [await service.clerk(name) for name in ("ck-1", "ck-put", "ck-append", "ck-last")]
     shard = await service.shard_at(A)
-    keys = [KEYS[shard], f"{KEYS[shard]}-too", f"{KEYS[shard]}-last"]
-    await service.put(other, f"{KEYS[shard]}-long", "x" * MEGABYTE)
+    keys = [service.keys[shard], f"{service.keys[shard]}-too", f"{service.keys[shard]}-last"]
+    await service.put(other, f"{service.keys[shard]}-long", "x" * MEGABYTE)
     writes = [
         await service.write_unheard(ck, A, key, write)
         for ck, key, write in zip(clerks, keys, (Clerk.put, Clerk.append, Clerk.append), strict=True)
@@ -606,16 +612,16 @@ async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     ck = await service.clerk("ck-1")
     config = await service.config()
     here, there = shards_of(config, A)[0], shards_of(config, B)[0]
-    await service.put(ck, KEYS[there], "first")
-    append = await service.write_unheard(ck, A, KEYS[here], Clerk.append)
+    await service.put(ck, service.keys[there], "first")
+    append = await service.write_unheard(ck, A, service.keys[here], Clerk.append)
     await service.move(there, A)
     await service.settle()
     await cluster.sleep(A_WHILE)
     for name in service.groups[A]:
         cluster.untap(name)
-    await service.finish(append, f'Append("{KEYS[here]}", "D") by ck-1')
-    await service.check(ck, KEYS[here], "D", "there was one Append, which was retried")
-    await service.check(ck, KEYS[there], "first")
+    await service.finish(append, f'Append("{service.keys[here]}", "D") by ck-1')
+    await service.check(ck, service.keys[here], "D", "there was one Append, which was retried")
+    await service.check(ck, service.keys[there], "first")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B2")
@@ -629,7 +635,7 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     clerks = [await service.clerk(f"ck-{client}") for client in range(3)]
     shard = await service.shard_at(A)
-    key = KEYS[shard]
+    key = service.keys[shard]
     for client, ck in enumerate(clerks):
         await service.append(ck, key, token(client, 0))
     service.part_groups(A, B)
@@ -661,7 +667,7 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     shard = await service.shard_at(A)
-    key, first = KEYS[shard], service.groups[A][0]
+    key, first = service.keys[shard], service.groups[A][0]
     service.corner(ck, first, *service.masters)
     await service.append(ck, key, token(0, 0))
     cluster.hold(ck.name, first)

@@ -4,9 +4,10 @@ In the course, the first seven tests ran one after the other on the same masters
 and begins with the groups that the earlier tests left behind.
 """
 
+from lab3_parameters import shard_count
 from shardmaster_helpers import Change, Clerk, Masters, SharedClerk, said, shown
 
-from common.protocol import DEFAULT_SHARDS, Join, Leave, Move
+from common.protocol import Join, Leave, Move
 from labs.testing import Cluster, expect_equal, graded
 
 SUITE = "shardmaster"
@@ -18,7 +19,12 @@ FIRST_CHANGES: list[Change] = [
     Leave(1),
     Leave(1),
 ]
-MOVES = [Move(shard, 503 if shard < DEFAULT_SHARDS // 2 else 504) for shard in range(DEFAULT_SHARDS)]
+
+
+def moves(cluster: Cluster) -> list[Move]:
+    """Return Moves of the first half of the shards to group 503, and of the second half to group 504."""
+    shards = shard_count(cluster.parameters)
+    return [Move(shard, 503 if shard < shards // 2 else 504) for shard in range(shards)]
 
 
 async def start_with_group_2(cluster: Cluster) -> Clerk:
@@ -86,7 +92,7 @@ async def test_move(cluster: Cluster) -> None:
     ck = await start_with_group_2(cluster)
     await ck.join(503, "3a", "3b", "3c")
     await ck.join(504, "4a", "4b", "4c")
-    for move in MOVES:
+    for move in moves(cluster):
         before = await ck.query()
         await ck.do(move)
         if before.shards[move.shard] != move.gid and (after := await ck.query()).num <= before.num:
@@ -94,7 +100,7 @@ async def test_move(cluster: Cluster) -> None:
                 f"{said(move)} made no new configuration: the newest number was {before.num} before it, "
                 f"and {after.num} after it"
             )
-    wanted = [move.gid for move in MOVES]
+    wanted = [move.gid for move in moves(cluster)]
     expect_equal("the shards after all Moves", (await ck.query()).shards, wanted, "a Move moves one shard only")
     for gid in (503, 504):
         await ck.leave(gid)
@@ -135,7 +141,7 @@ async def test_min(cluster: Cluster) -> None:
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck")
-    for change in (*FIRST_CHANGES, Join(503, ["3a"]), Join(504, ["4a"]), *MOVES, Leave(503), Leave(504)):
+    for change in (*FIRST_CHANGES, Join(503, ["3a"]), Join(504, ["4a"]), *moves(cluster), Leave(503), Leave(504)):
         await ck.do(change)
         await ck.query()
         await ck.query()

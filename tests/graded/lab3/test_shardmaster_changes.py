@@ -1,8 +1,9 @@
 """The shard master: which configurations it makes when clerks ask for changes, one by one or at the same time."""
 
+from lab3_parameters import shard_count
 from shardmaster_helpers import Change, Clerk, Masters, Turns, check_shared_out, five_clerks, shown
 
-from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Join, Leave, Move
+from common.protocol import NOBODY, Config, Join, Leave, Move
 from labs.testing import ANSWER_WITHIN, EVIL, UNRELIABLE, Cluster, expect_equal, graded
 
 SUITE = "shardmaster"
@@ -18,7 +19,7 @@ async def test_configuration_0(cluster: Cluster) -> None:
     Catches: a first configuration that exists only after the first Join, or that has another number.
     """
     masters = await Masters.start(cluster)
-    nothing = Config(0, [NOBODY] * DEFAULT_SHARDS, {})
+    nothing = Config(0, [NOBODY] * shard_count(cluster.parameters), {})
     for ck in await masters.clerk_each():
         for num in (-1, 0, 1, 1000):
             expect_equal(f"Query({num}) by {ck.name}", await ck.query(num), nothing, "no group has joined")
@@ -104,7 +105,7 @@ async def test_no_group_is_left(cluster: Cluster) -> None:
         await ck.change(Join(turn + 10, ["y"]))
         await ck.change(Leave(turn))
         config = await ck.change(Leave(turn + 10))
-        expect_equal("the shards without any group", config.shards, [NOBODY] * DEFAULT_SHARDS)
+        expect_equal("the shards without any group", config.shards, [NOBODY] * shard_count(cluster.parameters))
 
 
 @graded(part="A+", points=1, within=90.0, rules="A3 A6")
@@ -144,7 +145,7 @@ async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
     for turn in range(8):
         config = await ck.check(*gids)
         favourite = random.choice(gids)
-        for shard in random.sample(range(DEFAULT_SHARDS), random.choice([2, 5, 8])):
+        for shard in random.sample(range(shard_count(cluster.parameters)), random.choice([2, 5, 8])):
             gid = favourite if random.random() < 0.7 else random.choice(gids)
             if gid != config.shards[shard]:
                 await ck.change(Move(shard, gid))
@@ -183,14 +184,14 @@ async def test_group_comes_again(cluster: Cluster) -> None:
 async def test_more_groups_than_shards(cluster: Cluster) -> None:
     """With more groups than shards, a group without a shard gets the next free one.
 
-    Fourteen groups join for ten shards. Then groups leave one by one, mostly those that have a shard, until there are
+    Four more groups than shards join. Then groups leave one by one, mostly those that have a shard, until there are
     none. In the end, all masters must have the same history, also while each of them in turn is cut off. Catches: a
     master that forgets groups without shards; a master that moves shards between groups without need; masters that
     choose different groups.
     """
     masters = await Masters.start(cluster)
     ck, random = await masters.clerk("mck"), cluster.random
-    for gid in random.sample(range(1, 100), 14):
+    for gid in random.sample(range(1, 100), shard_count(cluster.parameters) + 4):
         config = await ck.change(Join(gid, [f"kv-{gid}"]))
     while config.groups:
         have, idle = sorted(set(config.shards)), sorted(config.groups.keys() - set(config.shards))
@@ -212,7 +213,8 @@ async def test_move_to_nowhere(cluster: Cluster) -> None:
     for gid in (1, 2, 3):
         await ck.join(gid)
     await ck.leave(2)
-    for change in (Move(0, 2), Move(0, 77), Move(1, NOBODY), Move(DEFAULT_SHARDS, 1), Move(2**31, 3), Move(-1, 1)):
+    shards = shard_count(cluster.parameters)
+    for change in (Move(0, 2), Move(0, 77), Move(1, NOBODY), Move(shards, 1), Move(2**31, 3), Move(-1, 1)):
         await ck.change(change)
     for gid in (3, 3, 1, 1):
         await ck.change(Move(4, gid))

@@ -2,6 +2,7 @@
 
 import asyncio
 
+from lab3_parameters import shard_count
 from shardmaster_helpers import (
     BUSY_LOOP,
     MEGABYTE,
@@ -16,7 +17,7 @@ from shardmaster_helpers import (
     said,
 )
 
-from common.protocol import DEFAULT_SHARDS, Config, Join, Leave, Move
+from common.protocol import Config, Join, Leave, Move
 from labs.testing import (
     A_LONG_WHILE,
     A_WHILE,
@@ -322,8 +323,9 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
     await ck.join(2)
     masters.part("01", "2")
     before = await masters.lowest("sm-0")
+    shards = shard_count(cluster.parameters)
     for turn in range(30):
-        await ck.move(turn % DEFAULT_SHARDS, 2 - turn // DEFAULT_SHARDS % 2)
+        await ck.move(turn % shards, 2 - turn // shards % 2)
         await ck.join(100 + turn)
         await ck.leave(100 + turn)
     masters.part("012")

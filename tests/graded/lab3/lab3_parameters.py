@@ -1,0 +1,24 @@
+"""The values of lab 3 that a course can set under `[parameters]`."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from common.protocol import DEFAULT_SHARDS
+
+Parameters = Mapping[str, Any]
+
+
+def shard_count(parameters: Parameters) -> int:
+    """Return the number of shards."""
+    return int(parameters.get("shards", DEFAULT_SHARDS))
+
+
+def masters_push(parameters: Parameters) -> bool:
+    """Whether the masters call the groups, and answer a change only when its shards are served."""
+    return bool(parameters.get("masters_push"))
+
+
+def master_arguments(parameters: Parameters, alone: bool) -> dict[str, Any]:
+    """Return the arguments of the role `shardmaster`, besides `servers`. `alone` means that no group is running."""
+    arguments: dict[str, Any] = {"shards": shard_count(parameters)} if "shards" in parameters else {}
+    return arguments | {"alone": True} if alone and masters_push(parameters) else arguments
