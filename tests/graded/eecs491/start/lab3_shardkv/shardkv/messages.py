@@ -1,0 +1,1 @@
+"""The messages from clerks and masters to groups, and between groups. See common/protocol.py for examples."""
