@@ -18,6 +18,16 @@ def masters_push(parameters: Parameters) -> bool:
     return bool(parameters.get("masters_push"))
 
 
+def plain_changes(parameters: Parameters) -> bool:
+    """Whether random changes must do without the rules A7, A9, A16 and B14, because the course lacks some."""
+    return bool(parameters.get("plain_changes"))
+
+
+def calls_time_out(parameters: Parameters) -> bool:
+    """Whether the course has the rule A13, so that a clerk gives up on a server that hangs."""
+    return bool(parameters.get("timeouts", True))
+
+
 def master_arguments(parameters: Parameters, alone: bool) -> dict[str, Any]:
     """Return the arguments of the role `shardmaster`, besides `servers`. `alone` means that no group is running."""
     arguments: dict[str, Any] = {"shards": shard_count(parameters)} if "shards" in parameters else {}

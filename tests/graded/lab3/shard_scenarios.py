@@ -3,7 +3,8 @@
 They use only Join, Leave, Move, Get, Put and Append. Each begins with three groups that have not joined.
 """
 
-from typing import Final
+from collections.abc import Coroutine
+from typing import Any, Final
 
 from shardkv_helpers import A, B, C, Service
 
@@ -25,7 +26,7 @@ async def join_and_leave(service: Service) -> None:
     for change, gid in ((service.join, B), (service.join, C), (service.leave, A), (service.leave, B)):
         await change(gid)
         await service.cluster.sleep(1.0)
-        await _rewrite(service, ck, values)
+        await rewrite(service, ck, values)
 
 
 async def move_half(service: Service) -> None:
@@ -37,27 +38,37 @@ async def move_half(service: Service) -> None:
     await service.join(B)
     await cluster.sleep(5.0 * cluster.patience)
     await service.check_all(ck)
-    readers = [await service.clerk(f"ck-at-{shard}") for shard in range(len(service.keys))]
-    for name in service.groups[A]:
-        cluster.deafen(name)
-    read: list[str] = []
     half = service.shards // 2
-
-    async def get(reader: Clerk, key: str) -> None:
-        expect_equal(f'Get("{key}") by {reader.name}', await reader.get(key), key)
-        read.append(key)
-
-    gets = cluster.spawn(cluster.gather(*map(get, readers, service.keys)))
-    end = cluster.now() + 10.0 * cluster.patience
-    while not await cluster.finishes(gets, 2.0) and cluster.now() < end:
-        if cluster.world == "sim" and len(read) >= half - 1:
-            break
-    cluster.cancel(gets)
+    read = await read_without_first_group(service, {key: key for key in service.keys}, enough=half - 1)
     if len(read) not in (half - 1, half):
         raise AssertionError(
             f"{len(read)} of {service.shards} Gets were answered while group {A} could not be reached, expected "
             f"those in the {half} shards of group {B}. The keys that could be read: {' '.join(sorted(read)) or 'none'}"
         )
+
+
+async def read_without_first_group(service: Service, values: dict[str, str], enough: int) -> list[str]:
+    """Make the first group unreachable, and ask for each key with a new clerk. Return the keys that are answered.
+
+    This takes ten seconds. The simulation waits less once it has `enough` answers.
+    """
+    cluster = service.cluster
+    readers = [await service.clerk(f"ck-at-{number}") for number in range(len(values))]
+    for name in service.groups[A]:
+        cluster.deafen(name)
+    read: list[str] = []
+
+    async def get(reader: Clerk, key: str) -> None:
+        expect_equal(f'Get("{key}") by {reader.name}', await reader.get(key), values[key])
+        read.append(key)
+
+    gets = cluster.spawn(cluster.gather(*map(get, readers, values)))
+    end = cluster.now() + 10.0 * cluster.patience
+    while not await cluster.finishes(gets, 2.0) and cluster.now() < end:
+        if cluster.world == "sim" and len(read) >= enough:
+            break
+    cluster.cancel(gets)
+    return read
 
 
 async def join_and_leave_with_dead_replicas(service: Service) -> None:
@@ -73,17 +84,22 @@ async def join_and_leave_with_dead_replicas(service: Service) -> None:
     for gid in (B, C):
         await service.join(gid)
         await cluster.sleep(1.0)
-        await _rewrite(service, ck, values)
+        await rewrite(service, ck, values)
     for gid in (A, B):
         await service.leave(gid)
         await cluster.sleep(2.0 * cluster.patience)
         for name in service.groups[gid][1:]:
             await cluster.kill(name)
-        await _rewrite(service, ck, values)
+        await rewrite(service, ck, values)
 
 
 async def append_and_move(service: Service) -> None:
     """Let each client append to its own key, read it, and move a random shard, three times."""
+    await service.cluster.gather(*await moving_clients(service))
+
+
+async def moving_clients(service: Service, pause_first: bool = False) -> list[Coroutine[Any, Any, None]]:
+    """Let the groups join, and return the clients of `append_and_move`. They pause after each Move, or before it."""
     cluster, random = service.cluster, service.cluster.random
     clerks = [await service.clerk(f"ck-{client}") for client in range(CLIENTS)]
     for client in range(CLIENTS):
@@ -97,11 +113,14 @@ async def append_and_move(service: Service) -> None:
             await service.append(ck, key, more)
             value += more
             await service.check(ck, key, value, "no other client writes that key")
+            if pause_first:
+                await cluster.sleep(random.uniform(0.0, 0.03))
             move = Move(random.randrange(service.shards), random.choice([A, B, C]))
             await service.answer(service.change(move, f"mck-{client}"), f"{move} by mck-{client}")
-            await cluster.sleep(random.uniform(0.0, 0.03))
+            if not pause_first:
+                await cluster.sleep(random.uniform(0.0, 0.03))
 
-    await cluster.gather(*map(run, range(CLIENTS), clerks))
+    return [*map(run, range(CLIENTS), clerks)]
 
 
 async def _put_random(service: Service, ck: Clerk) -> dict[str, str]:
@@ -113,7 +132,7 @@ async def _put_random(service: Service, ck: Clerk) -> dict[str, str]:
     return values
 
 
-async def _rewrite(service: Service, ck: Clerk, values: dict[str, str]) -> None:
+async def rewrite(service: Service, ck: Clerk, values: dict[str, str]) -> None:
     """Check that each key still has its value, and then write a new value."""
     for key, value in values.items():
         await service.check(ck, key, value, "that value was put before the last change of the configuration")

@@ -14,7 +14,7 @@ from functools import partial
 from itertools import chain, product
 from typing import Any, Final, Self
 
-from lab3_parameters import shard_count
+from lab3_parameters import masters_push, plain_changes, shard_count
 from majority_scenarios import Scenarios, store_scenarios
 
 from common.host import CallRefused
@@ -78,6 +78,9 @@ class Service(Asking):
         self.shards = shard_count(cluster.parameters)
         self.keys = sorted((chr(ord("0") + n) for n in range(self.shards)), key=lambda key: shard_of(key, self.shards))
         """One key for each of the course's shards, in the order of the shards."""
+        self.masters_push = masters_push(cluster.parameters)
+        self._begun: list[tuple[Move, asyncio.Task[None]]] = []
+        """The Moves for which `begin_move` has not waited."""
         self._sent: list[Change] = []
         """All changes so far, in the order in which they were sent."""
         self._unanswered: list[Change] = []
@@ -163,6 +166,25 @@ class Service(Asking):
     async def move(self, shard: int, gid: int) -> None:
         """Move a shard to a group."""
         await self.answer(self.change(Move(shard, gid)), f"Move({shard}, {gid}) by {self.mck}")
+
+    async def begin_move(self, shard: int, gid: int) -> None:
+        """Like `move`, for a move that the test may block. If the masters push, only `finish_moves` waits for it."""
+        if not self.masters_push:
+            await self.move(shard, gid)
+            return
+        move, earlier = Move(shard, gid), [task for _, task in self._begun]
+
+        async def in_turn() -> None:
+            for task in earlier:
+                await task
+            await self.change(move)
+
+        self._begun.append((move, self.cluster.spawn(in_turn())))
+
+    async def finish_moves(self) -> None:
+        """Wait until the masters have answered each `begin_move`."""
+        for move, task in self._begun:
+            await self.finish(task, f"Move({move.shard}, {move.gid}) by {self.mck}")
 
     async def config(self) -> Config:
         """Return the newest configuration. It must show the earlier changes, or else no shard might ever move."""
@@ -266,10 +288,11 @@ class Service(Asking):
 
         Return this configuration. Groups that answer GetShards get a moment to delete old copies, but need not do it.
         """
+        await self.finish_moves()
         config = await self.config()
 
         async def is_reported() -> bool:
-            seconds = 0.0 if self._refusal else self._report_within
+            seconds = 0.0 if self._refusal or self.masters_push else self._report_within
             return await self.hope_for(partial(self._are_settled, config), seconds, *away)
 
         if not await is_reported():
@@ -304,7 +327,10 @@ class Service(Asking):
 
     async def give_time(self, seconds: float) -> None:
         """Give the groups time to carry out the newest configuration. Stop waiting if they report that it is done."""
-        await self.hope_for(partial(self._are_settled, await self.config()), seconds)
+        if self.masters_push:
+            await self.finish_moves()
+        else:
+            await self.hope_for(partial(self._are_settled, await self.config()), seconds)
 
     def _are_settled(self, config: Config, said: Reports) -> bool:
         return all(self._has_settled(self.group_of(name), shards, config) for name, shards in said.items())
@@ -537,11 +563,14 @@ async def expect_rest(cluster: Cluster, seconds: float, most: float, links: Coll
 
 
 async def change_at_random(service: Service, by: str, over: asyncio.Event) -> None:
-    """Move random shards, and let the second group leave and join, until `over` is set."""
+    """Move random shards, and let the second group leave and join, until `over` is set.
+
+    In a course with `plain_changes`, only move shards.
+    """
     random = service.cluster.random
     while not over.is_set():
         lot = random.random()
-        if lot < 0.7:
+        if lot < 0.7 or plain_changes(service.cluster.parameters):
             await service.change(Move(random.randrange(4), random.choice([A, B])), by)
         elif lot < 0.8:
             await service.change(Leave(B), by)

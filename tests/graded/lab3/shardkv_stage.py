@@ -5,7 +5,6 @@ from typing import Final, Self
 
 from shardkv_helpers import A, B, Service, has_state, shards_of
 
-from common.protocol import Move
 from labs.testing import Clerk, Cluster, Episode, Routine, StoreStage, fixture
 
 SOON: Final = 0.5
@@ -53,8 +52,11 @@ class Groups(StoreStage):
         stage = cls(cluster, replicated)
         service = stage.service
         await service.start_all(asleep=(A, B))
-        await service.join(A, B)
+        if not service.masters_push:  # so the groups find both configurations when they first ask
+            await service.join(A, B)
         await cluster.gather(service.start_group(A), service.start_group(B))
+        if service.masters_push:
+            await service.join(A, B)
         stage.ck, stage.writer, stage.reader = await cluster.gather(*map(service.clerk, ("ck-1", "writer", "reader")))
         config = await service.config()
         stage.shard, stage.other = shards_of(config, A)[0], shards_of(config, B)[-1]
@@ -134,7 +136,7 @@ class Groups(StoreStage):
         await self.others_write_and_read()
 
     async def the_groups_exchange_shards(self) -> None:
-        await self.service.move(self.other, A)
+        await self.service.begin_move(self.other, A)
         await self._write(self.service.keys[self.other], A)
         await self._move()
         await self.others_write_and_read()
@@ -196,7 +198,7 @@ class Groups(StoreStage):
     async def _move(self) -> None:
         """Move the swept shard to the other group."""
         self._home = A + B - self._home
-        await self.service.answer(self.service.change(Move(self.shard, self._home)), f"Move({self.shard}, …)")
+        await self.service.begin_move(self.shard, self._home)
 
     async def _begin_move(self) -> None:
         """Move the shard while the slow server is the only one that reaches the other group. Then the step goes on."""
@@ -215,6 +217,7 @@ class Groups(StoreStage):
         await self.heal()
         for ck in self.ck, self.writer, self.reader:
             self.confine(ck.name, *self.service.masters, *self.service.servers(self._restarted))
+        await self.service.finish_moves()
         for key in self.key, self.service.keys[self.other], *self._keys:
             await self.finish_all()
             self.repeat()

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
 
+from lab3_parameters import calls_time_out, plain_changes
 from shardkv_helpers import (
     LARGE,
     SETTLE_WITHIN,
@@ -85,7 +86,7 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     expect_equal(f'Get("{key}") by ck-old', value, "2", f"the Get started after group {B} had answered Put 2")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B2")
+@graded(part="B+", points=1, within=90.0, rules="A13 B2")
 async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     """A server that was paused while its shard moved returns no old values.
 
@@ -134,8 +135,10 @@ async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
     await service.put(ck, key, "old")
     await service.hope_for(lambda said: lagging in said and any(has.keys for has in said[lagging].shards), A_WHILE)
     service.part(majority, [lagging, *service.groups[B]])
+    if not calls_time_out(cluster.parameters):
+        cluster.cut(ck.name, lagging)
     await service.put(ck, key, "new")
-    await service.move(shard, B)
+    await service.begin_move(shard, B)
     service.corner(other, *service.masters, *service.groups[B])
     get = cluster.spawn(other.get(key))
     if await cluster.finishes(get, 4 * A_WHILE):  # a server may first wait for its leader, at each step
@@ -146,11 +149,12 @@ async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
             f"{lagging} has missed the last Put, so it must not hand the shard over",
         )
     service.part()
+    await service.finish_moves()
     value = await service.finish(get, f'Get("{key}") by ck-2, after the partition had ended,')
     expect_equal(f'Get("{key}") by ck-2', value, "new", "that was put last")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B6 B9")
+@graded(part="B+", points=1, within=90.0, rules="B6 B9 B16")
 async def test_kept_until_received(cluster: Cluster) -> None:
     """A group keeps a shard until a majority of the new group has it.
 
@@ -212,7 +216,7 @@ async def move_without_one(cluster: Cluster, gid: int) -> None:
     await service.check_all(ck, values)
 
 
-@graded(part="B+", points=1, within=150.0, rules="B8")
+@graded(part="B+", points=1, within=150.0, rules="A13 B8 B16")
 async def test_giver_without_one(cluster: Cluster) -> None:
     """A group hands a shard over while one of its servers is paused or dies.
 
@@ -223,7 +227,7 @@ async def test_giver_without_one(cluster: Cluster) -> None:
     await move_without_one(cluster, A)
 
 
-@graded(part="B+", points=1, within=150.0, rules="B6 B8")
+@graded(part="B+", points=1, within=150.0, rules="A13 B6 B8 B16")
 async def test_receiver_without_one(cluster: Cluster) -> None:
     """A group takes a shard over while one of its servers is paused or dies.
 
@@ -282,7 +286,7 @@ async def test_server_without_memory(cluster: Cluster) -> None:
     await service.check(ck, key, "D", f"there was one Append, and {restarted} may have handed the shard over")
 
 
-@graded(part="B+", points=1, within=120.0, rules="B3 B8")
+@graded(part="B+", points=1, within=120.0, rules="A13 B3 B8 B14")
 async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     """A server that was cut off during many changes catches up.
 
@@ -328,7 +332,7 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
         service.part()
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B3 B13")
+@graded(part="B+", points=0.5, within=90.0, rules="A15 B3 B13")
 async def test_group_that_missed_configurations(cluster: Cluster) -> None:
     """A group that was cut off during many changes catches up at once.
 
@@ -358,7 +362,7 @@ async def test_group_that_missed_configurations(cluster: Cluster) -> None:
 # --- masters ---------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B8")
+@graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
 async def test_master_cut_off(cluster: Cluster) -> None:
     """A master that is cut off from the others holds up nothing.
 
@@ -382,7 +386,7 @@ async def test_master_cut_off(cluster: Cluster) -> None:
     await service.check_all(ck)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B8")
+@graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
 async def test_masters_sleep_and_die(cluster: Cluster) -> None:
     """Two of three masters are enough.
 
@@ -578,7 +582,7 @@ class Courier:
             self.cluster.deliver(*request)
 
 
-@graded(part="B+", points=1, within=150.0, rules="B4 B6")
+@graded(part="B+", points=1, within=150.0, rules="A13 B4 B6 B16")
 async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     """A late message from an earlier move has no effect.
 
@@ -653,7 +657,7 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
     await service.put(ck, key, "old")
     for link in links:
         cluster.hold(*link)
-    await service.move(shard, B)
+    await service.begin_move(shard, B)
     service.corner(writer, *service.masters, *service.groups[B])
     put = cluster.spawn(writer.put(key, "new"))
     end = cluster.now() + 4 * A_WHILE
@@ -667,17 +671,18 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
         for link in links:
             cluster.release(*link)
         await service.finish(put, f'Put("{key}", "new") by ck-2, after the move to group {B},')
-    await service.move(shard, A)
+    await service.begin_move(shard, A)
     await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
     get = cluster.spawn(ck.get(key))
     await cluster.finishes(get, A_WHILE / 2)
     for link in links:
         cluster.release(*link)
+    await service.finish_moves()
     what = f'Get("{key}") by ck-1'
     expect_equal(what, await service.finish(get, what), "new", f"that was put while group {B} had the shard")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B4")
+@graded(part="B+", points=1, within=90.0, rules="A13 B1 B4 B16")
 async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     """A second copy of a shard's data replaces no newer value.
 
@@ -705,7 +710,7 @@ async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     await service.check(ck, key, "new", hint)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B8")
+@graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
 async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
     """A clerk does not keep asking a server that cannot help it.
 
@@ -776,7 +781,11 @@ async def share_keys(
     over.set()
     for name, task in zip([*(ck.name for ck in clerks), *changing], busy, strict=True):
         await service.finish(task, f"the last request of {name}", within=(1 + patience) * ANSWER_WITHIN)
-    await service.settle(within=(1 + patience) * SETTLE_WITHIN)
+    if plain_changes(cluster.parameters):  # a late copy of a Move may still change the configuration
+        for key in service.keys:
+            await service.answer(clerks[0].get(key), f'Get("{key}") by ck-0', (1 + patience) * SETTLE_WITHIN)
+    else:
+        await service.settle(within=(1 + patience) * SETTLE_WITHIN)
     return clerks
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 
+from lab3_parameters import plain_changes
 from shardkv_helpers import MEGABYTE, SETTLE_WITHIN, A, B, C, Service, shards_of
 
 from common.protocol import Join, Move, Shards, shard_of
@@ -123,7 +124,7 @@ async def test_any_key(cluster: Cluster) -> None:
         expect_equal(what, await service.answer(ck.get(key), what), value)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B4")
+@graded(part="B+", points=1, within=90.0, rules="B4 B14")
 async def test_group_comes_back(cluster: Cluster) -> None:
     """A group that left and joins again has the newest values.
 
@@ -167,7 +168,7 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
     await service.check_all(ck, {key: key if key != "2" else "2++" for key in service.keys})
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B4 B8")
+@graded(part="B+", points=0.5, within=90.0, rules="B4 B8 B14 B15 B16")
 async def test_group_starts_late(cluster: Cluster) -> None:
     """A group whose servers start late gets its shards then.
 
@@ -214,7 +215,7 @@ async def test_group_starts_late(cluster: Cluster) -> None:
 # --- moves that take long --------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=120.0, rules="B4")
+@graded(part="B+", points=1, within=120.0, rules="B4 B15 B16")
 async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     """Shards that do not move are served while another cannot move.
 
@@ -250,7 +251,7 @@ async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     await service.check_all(ck, values)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B4 B8")
+@graded(part="B+", points=0.5, within=120.0, rules="B4 B8 B15 B16")
 async def test_served_as_they_arrive(cluster: Cluster) -> None:
     """A shard is served as soon as it has arrived.
 
@@ -283,7 +284,7 @@ async def test_served_as_they_arrive(cluster: Cluster) -> None:
     await service.check_all(ck)
 
 
-@graded(part="B+", points=1, within=150.0, rules="B6 B8 B9")
+@graded(part="B+", points=1, within=150.0, rules="B6 B8 B9 B15 B16")
 async def test_group_is_switched_off(cluster: Cluster) -> None:
     """A group that has left can be shut down as soon as all its shards are gone.
 
@@ -370,7 +371,7 @@ async def use_odd_sizes(cluster: Cluster, name: str, shards: int, masters: int, 
             await cluster.kill(server)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B13")
+@graded(part="B+", points=0.5, within=120.0, rules="A15 B13 B16")
 async def test_groups_of_any_size(cluster: Cluster) -> None:
     """There may be any number of shards, masters, and servers in a group.
 
@@ -384,7 +385,7 @@ async def test_groups_of_any_size(cluster: Cluster) -> None:
     await use_odd_sizes(cluster, "many", shards=16, masters=5, dies=-1)
 
 
-@graded(part="B+", points=1, within=120.0, rules="B3 B8")
+@graded(part="B+", points=1, within=120.0, rules="B3 B8 B16")
 async def test_changes_pile_up(cluster: Cluster) -> None:
     """Many configurations come while the first cannot be carried out.
 
@@ -405,10 +406,10 @@ async def test_changes_pile_up(cluster: Cluster) -> None:
     for gid in (A, B, A):
         await service.move(shards[1], gid)
         await service.move(shards[0], gid)
-    await service.leave(B)
-    await service.join(B)
-    await service.leave(A)
-    await service.join(A)
+    if not plain_changes(cluster.parameters):
+        for gid in (B, A):
+            await service.leave(gid)
+            await service.join(gid)
     await cluster.sleep(A_WHILE)
     service.part()
     await service.settle(within=2 * SETTLE_WITHIN)
@@ -493,7 +494,7 @@ async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
     check_appends(f'Get("{service.keys[shard]}") by ck-0', await service.get(clerks[0], service.keys[shard]), counts)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B3 B8")
+@graded(part="B+", points=0.5, within=120.0, rules="B3 B8 B14")
 async def test_changes_without_a_pause(cluster: Cluster) -> None:
     """Groups join and leave faster than their shards can move.
 
@@ -549,7 +550,7 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     shard = await service.shard_at(A)
     append = await service.write_unheard(ck, A, service.keys[shard], Clerk.append)
     service.part_groups(A, B)
-    await service.move(shard, B)
+    await service.begin_move(shard, B)
     await service.until_leaving(shard, A)
     for name in service.groups[A]:
         cluster.untap(name)
@@ -639,11 +640,14 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     for client, ck in enumerate(clerks):
         await service.append(ck, key, token(client, 0))
     service.part_groups(A, B)
-    await service.move(shard, B)
+    await service.begin_move(shard, B)
     await service.until_leaving(shard, A)
     appends = [cluster.spawn(ck.append(key, token(client, 1))) for client, ck in enumerate(clerks)]
     hint = f"its shard {shard} now belongs to group {B}, and group {A} could not hand it over"
-    await service.unanswered(appends[0], f'Append("{key}", …) by ck-0', hint, within=2 * A_WHILE)
+    if service.masters_push:  # the Move has not returned, so the old group may still serve the shard
+        await cluster.finishes(appends[0], 2 * A_WHILE)
+    else:
+        await service.unanswered(appends[0], f'Append("{key}", …) by ck-0', hint, within=2 * A_WHILE)
     service.part()
     for client, append in enumerate(appends):
         await service.finish(
@@ -656,7 +660,7 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     check_appends(f'Get("{key}") by ck-0', await service.get(clerks[0], key), [3] * 3)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B5")
+@graded(part="B+", points=1, within=90.0, rules="A13 B5")
 async def test_late_request_after_return(cluster: Cluster) -> None:
     """A late copy of an executed request does nothing, even after its shard has moved away and back.
 

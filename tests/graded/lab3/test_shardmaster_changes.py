@@ -1,6 +1,6 @@
 """The shard master: which configurations it makes when clerks ask for changes, one by one or at the same time."""
 
-from lab3_parameters import shard_count
+from lab3_parameters import plain_changes, shard_count
 from shardmaster_helpers import Change, Clerk, Masters, Turns, check_shared_out, five_clerks, shown
 
 from common.protocol import NOBODY, Config, Join, Leave, Move
@@ -92,7 +92,7 @@ async def test_repeated_join_and_leave(cluster: Cluster) -> None:
     )
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A3")
+@graded(part="A+", points=0.5, within=60.0, rules="A3 A16")
 async def test_no_group_is_left(cluster: Cluster) -> None:
     """When the last group leaves, the shards belong to no group, and the next group gets all.
 
@@ -123,6 +123,8 @@ async def test_fewest_moves(cluster: Cluster) -> None:
     present: set[int] = set()
     for _ in range(40):
         gid = random.choice(gids)
+        if present == {gid} and plain_changes(cluster.parameters):
+            continue
         if gid not in present or random.random() < 0.6:
             await ck.change(Leave(gid) if gid in present else Join(gid, [f"kv-{gid}"]))
             present ^= {gid}
@@ -193,7 +195,8 @@ async def test_more_groups_than_shards(cluster: Cluster) -> None:
     ck, random = await masters.clerk("mck"), cluster.random
     for gid in random.sample(range(1, 100), shard_count(cluster.parameters) + 4):
         config = await ck.change(Join(gid, [f"kv-{gid}"]))
-    while config.groups:
+    staying = 1 if plain_changes(cluster.parameters) else 0
+    while len(config.groups) > staying:
         have, idle = sorted(set(config.shards)), sorted(config.groups.keys() - set(config.shards))
         config = await ck.change(Leave(random.choice(idle if idle and random.random() < 0.2 else have)))
     await masters.agreed_without_each()
@@ -220,7 +223,7 @@ async def test_move_to_nowhere(cluster: Cluster) -> None:
         await ck.change(Move(4, gid))
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A3")
+@graded(part="A+", points=0.5, within=90.0, rules="A3 A15")
 async def test_number_of_shards(cluster: Cluster) -> None:
     """The number of shards is the one that the masters are started with.
 
@@ -245,6 +248,8 @@ async def many_clerks(cluster: Cluster, masters: Masters) -> None:
     """Let five clerks take eight turns each, and then check the whole history."""
     turns = Turns(masters)
     clerks = await five_clerks(masters)
+    if plain_changes(cluster.parameters):
+        await clerks[0].join(1000)  # this group stays
 
     async def take_turns(ck: Clerk) -> None:
         for _ in range(8):

@@ -279,7 +279,7 @@ async def test_fresh_query_after_a_partition(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=60.0, rules="A5")
+@graded(part="A+", points=1, within=60.0, rules="A5 A13")
 async def test_master_that_slept(cluster: Cluster) -> None:
     """A master that was paused returns no old configuration.
 
@@ -309,7 +309,7 @@ async def test_master_that_slept(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A8")
+@graded(part="A+", points=0.5, within=60.0, rules="A8 A14")
 async def test_lagging_master_catches_up(cluster: Cluster) -> None:
     """A master that was cut off catches up without any requests.
 
@@ -333,7 +333,7 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
         await masters.until_forgotten(name, before + 30, "sm-2 is connected again, and has to catch up by itself")
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A10")
+@graded(part="A+", points=0.5, within=60.0, rules="A10 A13")
 async def test_masters_die(cluster: Cluster) -> None:
     """Two of five masters die, and clerks find the others.
 
