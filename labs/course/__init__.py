@@ -168,8 +168,11 @@ class Course:
         helpers.install(self.helper_folders)
         return [lab.load(lab.messages) for lab in self.labs]
 
-    def rules(self, package: str) -> Rules:
-        """Import and return the rules for the tests of a package. Raises `BadUsage`."""
+    def rules(self, package: str, defaults: Mapping[str, Any] | None = None) -> Rules:
+        """Import and return the rules for the tests of a package. Raises `BadUsage`.
+
+        `defaults` are the parameters of a submission. They never replace those of the course.
+        """
         labs = self.used_labs(package)
         if not labs:
             return Rules()
@@ -181,7 +184,7 @@ class Course:
         return Rules(
             check,
             [question for module in modules for question in getattr(module, "QUESTIONS", ())],
-            self.edition.parameters | self.settings.parameters,
+            dict(defaults or {}) | self.edition.parameters | self.settings.parameters,
         )
 
 

@@ -67,10 +67,11 @@ def run(options: UpOptions) -> int:
     """
     found = shape(options.course, options.lab, options.servers, options.groups, options.disks)
     package = found.suite.package
-    program = None
+    program, defaults = None, None
     if options.submission is not None:
         check_offered(options.course, options.submission, package, "process")
         program = commands(options.course, options.submission).get(package)
+        defaults = program.parameters() if program else None
         program = program and built(program, announce=show)
     if options.script is not None and not options.script.is_file():
         raise BadUsage(f"there is no script {options.script}")
@@ -87,7 +88,7 @@ def run(options: UpOptions) -> int:
     recorder = Recorder(_header(options, found), folder / FILE)
     # With `--data`, the session may last for months, so its messages are not recorded.
     cluster = ProcessCluster(package, keeper, 0, folder, options.patience, recorder, tap_all=data is None)
-    cluster.rules = options.course.rules(package)
+    cluster.rules = options.course.rules(package, defaults)
     cluster.max_replies = math.inf
     try:
         with asyncio.Runner(loop_factory=new_event_loop) as runner:

@@ -26,6 +26,8 @@ class BuildAhead:
         programs = config.stash[RUNNER].processes.programs
         for package, lab in {suite.package: suite.lab for suite in self._suites}.items():
             program = programs.get(package, self._say)
+            if program.hint:
+                self._say(program.hint, "yellow")
             if program.warning:
                 self._say(f"Warning: {program.warning}", "yellow")
             if program.error:

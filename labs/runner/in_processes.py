@@ -204,7 +204,7 @@ class ProcessRunner:
         recorder = Recorder(header, folder / events.FILE)
         recorder.flush()  # this creates the file: during the test, another submission could keep its folder locked
         cluster = self._launcher.cluster(package, keeper, seed, folder, self.options.patience, recorder, tap_all)
-        cluster.rules = self.options.course.rules(package)
+        cluster.rules = self.options.course.rules(package, self.programs.get(package).parameters)
         limit = item.grade.within * self.options.patience
         try:
             status = await ProcessRun(item, cluster, self._launcher, folder, failure).play(limit)

@@ -9,6 +9,7 @@ A lab can be written in Go if there is a folder `go/` beside its manifest, with:
 * `start/`, the packages of the skeleton;
 * `roles/PACKAGE.go` for each package that the tests start. These files join `kit/main`. If a submission lacks the
   package, or the function that a line `//lab:needs FUNCTION` names, the file is left out, and only its roles fail.
+* `variants/`, if the skeletons of other courses need other roles (`variants.py`).
 """
 
 import json
@@ -25,6 +26,7 @@ from pathlib import Path
 from typing import Final
 
 from labs.course.go.imports import rewrite
+from labs.course.go.variants import Variant, without_comments
 from labs.course.manifest import Lab
 from labs.support.usage import BadUsage
 
@@ -125,7 +127,24 @@ def is_root(folder: Path) -> bool:
 
 def offers(lab: Lab, folder: Path) -> bool:
     """Whether the submission has this lab in Go."""
-    return _base(lab, folder) is not None
+    return _base(lab, folder) is not None and not any(each.lines("absent") for each in variants_of(lab, folder))
+
+
+def variants_of(lab: Lab, folder: Path) -> list[Variant]:
+    """Return the variants of a lab that fit the submission."""
+    if (base := _base(lab, folder)) is None:
+        return []
+
+    @cache
+    def code_of(package: str) -> bytes:
+        pieces, room = [], LARGEST
+        for file in _go_files(folder, base / package):
+            with suppress(OSError), (folder / file).open("rb") as stream:  # the build reports unreadable files
+                pieces.append(stream.read(room))
+                room -= len(pieces[-1])
+        return b"\n".join(map(without_comments, pieces))
+
+    return [each for each in map(Variant, sorted(lab.folder.glob("go/variants/*.go"))) if each.fits(code_of)]
 
 
 def own_files(labs: Sequence[Lab], folder: Path) -> list[Path]:
@@ -161,11 +180,12 @@ class _Copy:
         self._labs, self._folder, self._base = labs, folder, base
         self._room = LARGEST
         self._packages: list[Path] = []
+        self._variants = {each.name: each for each in variants_of(labs[0], folder)}
         self._add_kit()
         self._add_roles()
         for package in self._packages:  # the list grows meanwhile
             for file in _go_files(folder, package):
-                self._add(file, self._read(file))
+                self._add(file, self._edited(file))
                 self._add_embedded(file)
         for file in _go_mods(folder):
             self._read(file)
@@ -178,7 +198,9 @@ class _Copy:
 
     def _add_roles(self) -> None:
         lacking = []
-        for role in _roles(self._labs[0]):
+        for name, variant in self._variants.items():
+            self._add(_KIT / "main" / name, variant.source)
+        for role in (each for each in _roles(self._labs[0]) if each.name not in self._variants):
             source, package = role.read_bytes(), self._base / role.stem
             code = b"\n".join(map(self._read, _go_files(self._folder, package)))
             needs = re.search(rb"^//lab:needs (\w+)", source, re.MULTILINE)
@@ -190,6 +212,12 @@ class _Copy:
                 self._add(_KIT / "main" / role.name, source)
         text = json.dumps(" ".join(lacking))
         self.files[_KIT / "main" / "lacking.go"] = f"package main\n\nfunc init() {{ lacking = {text} }}\n".encode()
+
+    def _edited(self, file: Path) -> bytes:
+        source = self._read(file)
+        for variant in self._variants.values():
+            source = variant.edited(file.parent.name, source)
+        return source
 
     def _add(self, file: Path, source: bytes) -> None:
         self.files[file] = rewrite(file, source, partial(self._import, file))

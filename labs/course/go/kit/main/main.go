@@ -61,17 +61,23 @@ func indexIn(names []string) int {
 }
 
 // construct calls a function with as many of the arguments as it takes, and returns its result. Some functions of the
-// skeleton take one argument more or less than those of the original course.
+// skeleton take one argument more or less than those of other courses. Further parameters get their zero value.
 func construct(function any, arguments ...any) any {
 	f := reflect.ValueOf(function)
 	values := make([]reflect.Value, f.Type().NumIn())
+	if f.Type().IsVariadic() && len(values) > len(arguments) {
+		values = values[:len(values)-1]
+	}
 	for i := range values {
 		values[i] = reflect.Zero(f.Type().In(i))
 		if i < len(arguments) {
 			values[i] = reflect.ValueOf(arguments[i])
 		}
 	}
-	return f.Call(values)[0].Interface()
+	if results := f.Call(values); len(results) > 0 {
+		return results[0].Interface()
+	}
+	return nil
 }
 
 // A record is a message of common/protocol.py: its fields, after its name if it is a Reply.

@@ -5,12 +5,14 @@ import (
 	"labs/pbservice"
 )
 
+// clerkName returns the second argument of MakeClerk in the original course. Its tests leave it empty, too.
+var clerkName = func() string { return "" }
+
 func init() {
 	role("pbserver", func(args struct{ Viewserver string }) {
-		pbservice.StartServer(args.Viewserver, node.Name)
+		construct(pbservice.StartServer, args.Viewserver, node.Name)
 	})
 	role("clerk", func(args struct{ Viewserver string }) {
-		// The original course has a second parameter, the clerk's name. Its tests leave it empty, too.
-		serveClerk(construct(pbservice.MakeClerk, args.Viewserver).(*pbservice.Clerk))
+		serveClerk(construct(pbservice.MakeClerk, args.Viewserver, clerkName()).(*pbservice.Clerk))
 	})
 }

@@ -5,9 +5,15 @@ import (
 	"labs/viewservice"
 )
 
+type viewServer interface {
+	Ping(*viewservice.PingArgs, *viewservice.PingReply) error
+	Get(*viewservice.GetArgs, *viewservice.GetReply) error
+}
+
 func init() {
 	role("viewserver", func(struct{}) {
-		vs := viewservice.StartServer(node.Name)
+		// A further parameter is a channel that ends the server. It is nil, so it never closes.
+		vs := construct(viewservice.StartServer, node.Name).(viewServer)
 		handle("Ping", func(me string, viewnum uint) any {
 			var reply viewservice.PingReply
 			err := vs.Ping(&viewservice.PingArgs{Me: me, Viewnum: viewnum}, &reply)
