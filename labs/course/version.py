@@ -24,6 +24,7 @@ def version(course: Course) -> str:
             f"{lab.name}/{file.name}": file for file in helpers.needed_by(filter(None, code), course.helper_folders)
         }
         files |= {f"{lab.name}/{file.name}": file for file in lab.folder.glob("go/roles/*.go")}
+        files |= {f"{lab.name}/variants/{file.name}": file for file in lab.folder.glob("go/variants/*.go")}
     if edition := course.settings.edition:
         files[edition] = editions.file_of(edition)
     content = b"".join(f"{name}\0".encode() + files[name].read_bytes() for name in sorted(files))

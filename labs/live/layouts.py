@@ -3,11 +3,14 @@
 import inspect
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
 from typing import Any, Final
 
 from common.wire import Record, Request
 from labs.course import Course
 from labs.course.manifest import MANIFEST, Lab, Suite
+from labs.course.submission import commands
 from labs.live.cluster_state import Observer
 from labs.prompt.grammar import BadCommand, Command
 from labs.support.paths import short
@@ -81,7 +84,12 @@ def clerks(arguments: dict[str, Any]) -> list[Start]:
 
 
 def shape(
-    course: Course, name: str, servers: int | None = None, groups: int | None = None, disks: bool = False
+    course: Course,
+    name: str,
+    servers: int | None = None,
+    groups: int | None = None,
+    disks: bool = False,
+    submission: Path | None = None,
 ) -> Layout:
     """Return the layout of a suite, or of a lab's last suite that has one. Raises `BadUsage`.
 
@@ -92,6 +100,11 @@ def shape(
     for option in asked:
         if option not in inspect.signature(make).parameters:
             raise BadUsage(f"--{option} does not work with {suite.name}. Leave it out")
+    if "parameters" in inspect.signature(make).parameters:
+        program = commands(course, submission).get(suite.package) if submission else None
+        make = partial(
+            make, parameters=course.rules(suite.package, program.parameters() if program else None).parameters
+        )
     try:
         layout = make(**asked)
     except BadCommand as error:

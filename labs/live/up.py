@@ -65,7 +65,7 @@ def run(options: UpOptions) -> int:
 
     Raises `BadUsage`.
     """
-    found = shape(options.course, options.lab, options.servers, options.groups, options.disks)
+    found = shape(options.course, options.lab, options.servers, options.groups, options.disks, options.submission)
     package = found.suite.package
     program, defaults = None, None
     if options.submission is not None:

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from common.host import CallFailed, CallRefused
-from common.protocol import Decided, DoneUpTo, GetView, Max, Start, Status
+from common.protocol import Decided, DoneUpTo, Get, GetView, Max, Place, Start, Status, Submit, Value, shard_of
 from labs import building
 from labs.archives.pack import pack
 from labs.building import BuildFailed, built
@@ -174,3 +174,43 @@ def test_a_packed_lab_has_all_its_packages_and_no_others(mine, tmp_path, monkeyp
     assert pack(COURSE, "lab2", mine, tmp_path / "lab2.zip") == 0
     with zipfile.ZipFile(tmp_path / "lab2.zip") as archive:
         assert {name.partition("/")[0] for name in archive.namelist()} == {"go.mod", "paxos", "paxosrsm", "kvpaxos"}
+
+
+@asynccontextmanager
+async def michigan(package, folder):
+    command = built(commands(COURSE, HERE / "michigan")[package], folder.parent / "michigan-builds")
+    with closing(ServerStarter(package, f"test-{uuid.uuid4().hex}", command=command)) as starter:
+        async with ProcessCluster(package, starter, folder=folder) as cluster:
+            yield cluster
+
+
+@pytest.mark.anyio
+async def test_a_michigan_clerk_gets_a_new_name_at_each_start(tmp_path):
+    async with michigan("lab1_pbservice", tmp_path) as cluster:
+        await cluster.start("pbserver", "a", viewserver="vs")
+        await cluster.start("clerk", "ck", viewserver="vs")
+        assert await cluster.call("ck", Get("k")) == Value("ck.0")
+        await cluster.kill("ck")
+        await cluster.restart("ck")
+        assert await cluster.call("ck", Get("k")) == Value("ck.1")
+
+
+@pytest.mark.anyio
+async def test_michigan_gets_integers_and_distinct_operations(tmp_path):
+    async with michigan(PACKAGE, tmp_path) as cluster:
+        await cluster.start("paxos", "a", peers=["a"])
+        assert [await tell(cluster, value) for value in ("21", "021", "x")] == ["42", "021", "x"]
+        await cluster.start("rsm", "b", peers=["b"])
+        assert [await cluster.call("b", Submit("x")) for _ in range(2)] == [Place(0), Place(1)]
+
+
+@pytest.mark.anyio
+async def test_michigan_has_our_shards_and_masters_without_groups(tmp_path):
+    async with michigan("lab3_shardkv", tmp_path) as cluster:
+        await cluster.start("clerk", "ck", masters=[])
+        for key in ("", "?x", "é"):
+            assert await cluster.call("ck", Get(key)) == Value(str(shard_of(key, 16)))
+        for name, alone in (("a", True), ("b", False)):
+            await cluster.start("shardmaster", name, servers=[name, "master"], alone=alone)
+            await cluster.until(lambda name=name: "master false" in cluster.log(name), 10, "the log")
+            assert ("group true" in cluster.log(name)) == alone

@@ -39,7 +39,7 @@ func CallWithin(timeout time.Duration, server, method string, args, reply any) b
 	if err == nil {
 		plain, err = node.Call(ctx, server, method, plain)
 	}
-	if err == nil {
+	if err == nil && !node.Imaginary(server) {
 		err = wire.Fill(reply, plain)
 	}
 	if err != nil && !node.SoundsLost(err) {

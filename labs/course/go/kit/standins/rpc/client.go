@@ -142,7 +142,7 @@ func (c *Client) finish(id uint32, result any, err error) {
 	}
 	if text, refused := err.(node.Refusal); refused {
 		err = errorOf(text)
-	} else if err == nil && call.Reply != nil {
+	} else if err == nil && call.Reply != nil && !(result == nil && node.Imaginary(c.server)) {
 		if err = rules.Fill(call.Reply, result); err != nil {
 			c.shutDown(err)
 			err = errors.New("reading body " + err.Error())

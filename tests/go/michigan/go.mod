@@ -1,0 +1,3 @@
+module example.edu/toy
+
+go 1.19
