@@ -26,6 +26,8 @@ class Pair(StoreStage):
         self.service = Service(cluster)
         self.is_steady = True
         """Whether the action leaves the view as it is."""
+        self._has_copies = cluster.parameters.get("copies_between_servers", True)
+        """Whether the course has rule B13."""
         self._was_harmed = False
         self._settled: View | None = None
 
@@ -56,11 +58,17 @@ class Pair(StoreStage):
 
     def weight(self, episode: Episode, is_routine: bool) -> float:
         step = episode.step
+        if episode.trap == "copied" and step.caller != "ck-1" and not self._has_copies:
+            return 0
         if step.callee == "vs":
             return 0.1 if self.is_steady else 0.3
         if step.caller == "ck-1":
             return 0.1 if episode.trap == "held" or not self.is_steady else 0.6
         return 1.0 / step.number
+
+    def repeat(self) -> None:
+        if self._has_copies or (self.caught and self.caught.src == "ck-1"):
+            super().repeat()
 
     async def situation(self) -> str:
         return await self.service.situation()
@@ -68,7 +76,7 @@ class Pair(StoreStage):
     @property
     def meanwhiles(self) -> list[Routine]:
         """All that can happen while a step is stopped."""
-        return [
+        routines: list[Routine] = [
             self.the_clerks_go_on,
             self.the_primary_is_replaced_without_knowing,
             self.the_primary_is_replaced_and_hears_of_it,
@@ -80,6 +88,12 @@ class Pair(StoreStage):
             self.the_backup_restarts,
             self.the_primary_restarts,
         ]
+        need_a_copied_ping = (
+            self.the_primary_is_replaced_and_its_backup_is_backup_again,
+            self.primary_and_backup_swap_roles,
+            self.primary_and_backup_swap_roles_twice,
+        )
+        return [each for each in routines if self._has_copies or each not in need_a_copied_ping]
 
     # --- actions -----------------------------------------------------------------------------------------------------
 

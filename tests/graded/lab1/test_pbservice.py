@@ -37,7 +37,11 @@ async def test_single_primary(cluster: Cluster) -> None:
     A clerk sends Puts, Gets and Appends to one server. Catches: mistakes that show even without any failure.
     """
     service = await Service.start(cluster, 1, intervals=SHORT)
-    ck = await service.clerk("ck-1")
+    await put_append_get(service, await service.clerk("ck-1"))
+
+
+async def put_append_get(service: Service, ck: Clerk) -> None:
+    """Write and read a few keys. In the end, ak=xxyy."""
     for key, value in (("111", "v1"), ("2", "v2"), ("1", "v1a")):
         await service.put(ck, key, value)
         await service.check(ck, key, value)
@@ -48,11 +52,18 @@ async def test_single_primary(cluster: Cluster) -> None:
     await service.check(ck, "ak", "xxyy")
 
 
-async def add_backup(cluster: Cluster) -> tuple[Service, Clerk]:
-    """Write 1=v1a while pb-1 is alone, 3=33 as soon as pb-2 is backup, and 4=44 three ping intervals later."""
+async def add_backup(
+    cluster: Cluster, first: Callable[[Service, Clerk], Awaitable[None]] | None = None
+) -> tuple[Service, Clerk]:
+    """Write 1=v1a while pb-1 is alone, 3=33 as soon as pb-2 is backup, and 4=44 three ping intervals later.
+
+    `first` sends other operations before these.
+    """
     service = await Service.start(cluster, 1)
     service.intervals = SHORT
     ck = await service.clerk("ck-1")
+    if first:
+        await first(service, ck)
     await service.put(ck, "1", "v1a")
     await service.add_server()
     await service.until_view("pb-1", "pb-2")

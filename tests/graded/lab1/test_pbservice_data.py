@@ -256,7 +256,7 @@ async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B+", points=1, within=60.0, rules="B5")
+@graded(part="B+", points=1, within=60.0, rules="B5 B11")
 async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
     """A backup that becomes primary has all the data.
 
@@ -288,7 +288,7 @@ async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
             await service.check(ck, key, value, "pb-2 became primary, so pb-1 should have sent it all the data first")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B9")
+@graded(part="B+", points=1, within=60.0, rules="B9 B13")
 async def test_late_transfer(cluster: Cluster) -> None:
     """A transfer that arrives again later changes nothing.
 
@@ -458,7 +458,7 @@ async def keep_writing(ck: Clerk) -> None:
         await ck.cluster.sleep(PING_INTERVAL)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3 B5 B9")
+@graded(part="B+", points=1, within=90.0, rules="B3 B5 B9 B11")
 async def test_transfer_begins_again(cluster: Cluster) -> None:
     """A backup that leaves the view or restarts during a transfer gets all data again.
 
@@ -519,7 +519,7 @@ async def deliver_until(cluster: Cluster, task: "asyncio.Task[None]", is_due: Ca
                     cluster.deliver(*link, held.number)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B9")
+@graded(part="B+", points=1, within=90.0, rules="B9 B11")
 async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     """Data that arrives late does not replace newer data, even after the backup restarts.
 
@@ -566,7 +566,7 @@ async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
         await service.check(await service.clerk(f"reader-{key}"), key, value, "pb-1 has that value, and never died")
 
 
-@graded(part="B+", points=1, within=90.0, rules="A1 A4 B5")
+@graded(part="B+", points=1, within=90.0, rules="A1 A4 B5 B11")
 async def test_backup_without_data(cluster: Cluster) -> None:
     """No data is lost while a server that has it is alive.
 
@@ -633,7 +633,7 @@ async def restart_primary(service: Service, view: View, after: float, backup_see
     cluster.heal()
 
 
-@graded(part="B+", points=1, within=60.0, rules="B5")
+@graded(part="B+", points=1, within=60.0, rules="B5 B11")
 async def test_next_backup(cluster: Cluster) -> None:
     """A new backup that dies during its transfer does not block the service.
 
@@ -667,7 +667,7 @@ async def test_next_backup(cluster: Cluster) -> None:
     await service.check(reader, "a", "2", "pb-1 had it, and pb-3 had been backup long enough to get it")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B8")
+@graded(part="B+", points=1, within=60.0, rules="B8 B11")
 async def test_backup_comes_back(cluster: Cluster) -> None:
     """A backup that comes back has forgotten its old data.
 

@@ -266,9 +266,11 @@ async def test_ping_confirms_no_get(cluster: Cluster) -> None:
         cluster.tap(name, sources=service.servers)
     await cluster.sleep(PING_INTERVAL)  # until calls that do not pass these taps have ended
     ck, before = await service.clerk("ck-1"), await service.view()
+    # In a course without rule B12, a primary that waits for its backup may stop pinging. It must not seem dead yet.
+    seconds = 0.5 if cluster.parameters.get("timeouts", True) else 2 * PING_INTERVAL
     with cluster.silence(service.servers):
         get = cluster.spawn(ck.get("a"))
-        if await cluster.finishes(get, 0.5) and await service.view() == before:
+        if await cluster.finishes(get, seconds) and await service.view() == before:
             raise AssertionError('Get("a") by ck-1 was answered, although pb-2, the backup, could not confirm it')
     await service.finish(get, 'Get("a") by ck-1, when pb-1 could reach pb-2 again,')
     if await service.view() != before:  # a server has missed its Pings, so the backup may need the data again
@@ -344,7 +346,7 @@ async def test_backup_executes_nothing_by_itself(cluster: Cluster) -> None:
     await finish_old_append(service, ck_new, append)
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B4 B6")
+@graded(part="B+", points=0.5, within=60.0, rules="B4 B6 B12")
 async def test_mutual_forwarding(cluster: Cluster) -> None:
     """The old and the new primary do not deadlock by calling each other.
 
@@ -399,7 +401,7 @@ async def test_clerk_keeps_trying(cluster: Cluster) -> None:
     expect_equal('Get("a") by ck-1', value, "1")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B7")
+@graded(part="B+", points=0.5, within=60.0, rules="B7 B12")
 async def test_slow_view_server(cluster: Cluster) -> None:
     """A slow view server does not slow down the service.
 
@@ -428,7 +430,7 @@ async def test_slow_view_server(cluster: Cluster) -> None:
     )
 
 
-@graded(part="B+", points=1, within=60.0, rules="B9")
+@graded(part="B+", points=1, within=60.0, rules="B9 B14")
 async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     """No Put is lost if the first primary restarts before it has acknowledged its view.
 
@@ -507,7 +509,7 @@ async def expect_to_stay(service: Service, part: str, silent: bool) -> None:
     expect_equal("GetView()", after, before, f"at most two Pings of {name} were lost, so no server should seem dead")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="A1 B9")
+@graded(part="B+", points=0.5, within=60.0, rules="A1 B9 B12")
 async def test_lost_pings(cluster: Cluster) -> None:
     """One or two lost Pings do not count as a death.
 
@@ -591,7 +593,7 @@ async def test_few_calls(cluster: Cluster) -> None:
     cluster.tap("pb-2", Faults(request_lost=1.0), sources=["pb-1"])
     put = cluster.spawn(ck.put("a", "2"))
     await check("while pb-1 could not reach pb-2")
-    cluster.tap("pb-2", Faults(request_lost=1.0, silent=True), sources=["pb-1"])
+    cluster.tap("pb-2", Faults(request_lost=1.0, silent=cluster.parameters.get("timeouts", True)), sources=["pb-1"])
     await cluster.sleep(3 * PING_INTERVAL)
     cluster.tap("pb-2")
     await service.finish(put, 'Put("a", "2") by ck-1')
@@ -614,7 +616,7 @@ async def test_few_calls(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B6", long=True)
+@graded(part="B+", points=0.5, within=90.0, rules="B6 B12", long=True)
 async def test_long_outage(cluster: Cluster) -> None:
     """A clerk keeps retrying, neither too often nor too rarely.
 
@@ -666,7 +668,7 @@ async def settled_view(service: Service) -> View:
     )
 
 
-@graded(part="B+", points=0.5, within=240.0, rules="B1 B9")
+@graded(part="B+", points=0.5, within=240.0, rules="B1 B9 B13")
 async def test_servers_in_a_storm(cluster: Cluster) -> None:
     """The service stays linearizable through any failures while a server with the data is alive.
 
@@ -765,7 +767,7 @@ async def lose_one_and_rage(service: Service, storm: Storm, view: View) -> None:
         await cluster.restart(victim[0])
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B1 B5 B9")
+@graded(part="B+", points=0.5, within=60.0, rules="B1 B5 B9 B11 B13")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer.
 

@@ -106,7 +106,7 @@ async def test_silent_backup(cluster: Cluster) -> None:
     await service.expect_no_answer_alone(ck, A_LONG_WHILE)
 
 
-@graded(part="B+", points=0.5, within=40.0, rules="B7")
+@graded(part="B+", points=0.5, within=40.0, rules="B7 B12")
 async def test_paused_view_service(cluster: Cluster) -> None:
     """Clerks are answered while the view service is paused.
 

@@ -68,7 +68,8 @@ async def test_death_after_five_intervals(cluster: Cluster) -> None:
     machine is too busy to measure these times, the result is inconclusive. Catches: a view server that counts only four
     complete intervals, or six, or more; a view server that counts a new backup as alive without a Ping.
     """
-    earliest, latest = DEAD_PINGS * PING_INTERVAL, (DEAD_PINGS + 1) * PING_INTERVAL
+    earliest = cluster.parameters.get("earliest_death", DEAD_PINGS * PING_INTERVAL)  # a course may allow less
+    latest = (DEAD_PINGS + 1) * PING_INTERVAL
 
     async def primary_dies(players: Players) -> None:
         before = await players.pair()
@@ -128,7 +129,7 @@ async def expect_death(
         raise AssertionError(what)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A4")
+@graded(part="A+", points=1, within=20.0, rules="A4 A11")
 async def test_promotion_and_recruiting_in_one_view(cluster: Cluster) -> None:
     """The new primary and the new backup come in one view.
 
@@ -153,7 +154,7 @@ async def test_promotion_and_recruiting_in_one_view(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A1 A4")
+@graded(part="A+", points=1, within=20.0, rules="A1 A4 A11")
 async def test_restarted_primary_becomes_backup_at_once(cluster: Cluster) -> None:
     """When the primary restarts, it and its backup change roles in one view.
 
@@ -296,7 +297,7 @@ async def test_old_number_is_no_acknowledgement(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1.5, within=20.0, rules="A4 A8")
+@graded(part="A+", points=1.5, within=20.0, rules="A4 A8 B11")
 async def test_backup_without_the_data(cluster: Cluster) -> None:
     """A backup that does not have the data does not become primary.
 
@@ -320,7 +321,7 @@ async def test_backup_without_the_data(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A2 A4")
+@graded(part="A+", points=1, within=20.0, rules="A2 A4 A11")
 async def test_dead_idle_server_is_not_recruited(cluster: Cluster) -> None:
     """A dead server does not become backup.
 

@@ -86,6 +86,10 @@ class Peers:
 
     # --- calls to a peer ---------------------------------------------------------------------------------------------
 
+    def value(self, number: int, seq: int) -> str:
+        """Return a value that only this peer proposes. A course may ask for integers, which travel as decimal text."""
+        return str(10 * seq + number) if self.cluster.parameters.get("integers") else f"{seq} by {self.names[number]}"
+
     async def propose(self, number: int, seq: int, value: str) -> None:
         """Call Start(seq, value) at a peer."""
         self.proposed.setdefault(seq, []).append(value)
@@ -95,7 +99,7 @@ class Peers:
         """Propose at every running peer. If `value` is not given, propose a different value at each peer."""
         for number, name in enumerate(self.names):
             if self.cluster.running(name):
-                await self.propose(number, seq, value or f"{seq} by {name}")
+                await self.propose(number, seq, value or self.value(number, seq))
 
     async def finish(self, number: int, seq: int) -> None:
         """Call Done(seq) at a peer."""

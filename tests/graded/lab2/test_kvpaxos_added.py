@@ -111,7 +111,7 @@ async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     check_appends('Get("k") by ck-at-0', await service.check_same(clerks, "k"), [1, 1])
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="A8 B11")
+@graded(part="B+", points=0.5, within=60.0, rules="A8 A13 B11")
 async def test_clerk_asks_others(cluster: Cluster) -> None:
     """When a server does not answer, the clerk asks another one.
 
@@ -134,7 +134,7 @@ async def test_clerk_asks_others(cluster: Cluster) -> None:
     cluster.resume(service.servers[hanging])
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A8 B10")
+@graded(part="B+", points=0.5, within=90.0, rules="A8 A13 B10")
 async def test_any_server_may_hang(cluster: Cluster) -> None:
     """Whichever server hangs, each of the others answers.
 
@@ -173,7 +173,7 @@ async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     await service.put(old, "a", "1")
     await service.check(old, "a", "1")
     for name in ("kv-1", "kv-2"):
-        cluster.tap(name, Faults(reply_lost=1.0, silent=True), sources=["kv-0"])
+        cluster.tap(name, Faults(reply_lost=1.0, silent=cluster.parameters.get("timeouts", True)), sources=["kv-0"])
     first = cluster.spawn(earlier.get("a"))
     await cluster.sleep(A_WHILE / 5)
     service.part("0", "12")
@@ -312,7 +312,7 @@ async def test_deaf_server(cluster: Cluster) -> None:
 # --- catching up -----------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B9 B11", long=True)
+@graded(part="B+", points=0.5, within=60.0, rules="A15 B9 B11", long=True)
 async def test_heal_is_noticed(cluster: Cluster) -> None:
     """When a partition ends, waiting operations are answered within three seconds.
 

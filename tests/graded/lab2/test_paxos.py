@@ -247,7 +247,7 @@ async def test_rpc_count(cluster: Cluster) -> None:
             f"5 agreements one after the other, with one proposer, took {serial} calls, expected {5 * 9} at most"
         )
     for seq in range(5, 10):
-        await cluster.gather(*(peers.propose(number, seq, f"{seq} by px-{number}") for number in range(3)))
+        await cluster.gather(*(peers.propose(number, seq, peers.value(number, seq)) for number in range(3)))
         await peers.until_decided(seq)
     await cluster.sleep(2 * A_WHILE)
     concurrent = peers.calls - serial
@@ -358,7 +358,7 @@ async def switch(cluster: Cluster, peers: Peers, unreliable: bool) -> None:
         part(cluster, "012", "34")
         await cluster.sleep(UNDER_WAY)
         for number in range(5) if unreliable else (0, 3):
-            await peers.propose(number, seq, f"{seq} by px-{number}")
+            await peers.propose(number, seq, peers.value(number, seq))
         await peers.until_decided(seq, count=3)
         await peers.expect_knowing(seq, ["px-0", "px-1", "px-2"], "px-3 and px-4 are cut off")
         part(cluster, "01", "234")

@@ -118,7 +118,7 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
             await peers.status(name, seq)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A5")
+@graded(part="A+", points=0.5, within=60.0, rules="A5 A15")
 async def test_calls_while_cut_off(cluster: Cluster) -> None:
     """A proposer that reaches nobody pauses before it retries.
 
@@ -229,7 +229,7 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A6")
+@graded(part="A+", points=0.5, within=60.0, rules="A6 A14")
 async def test_done_goes_both_ways(cluster: Cluster) -> None:
     """An agreement tells both sides what the other is done with.
 
@@ -248,7 +248,7 @@ async def test_done_goes_both_ways(cluster: Cluster) -> None:
     await peers.until_min(3)
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A6 A12")
+@graded(part="A+", points=0.5, within=90.0, rules="A6 A12 A13")
 async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     """A late message does not bring a forgotten instance back.
 
@@ -364,7 +364,7 @@ async def test_proposers_die(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=1, within=90.0, rules="A2")
+@graded(part="A+", points=1, within=90.0, rules="A2 A13")
 async def test_proposer_sleeps(cluster: Cluster) -> None:
     """A proposer that was paused between two phases does not undo a decision.
 
@@ -444,7 +444,7 @@ async def test_dead_minority(cluster: Cluster) -> None:
     await cluster.gather(*map(shrink, groups))
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A8")
+@graded(part="A+", points=0.5, within=120.0, rules="A8 A13")
 async def test_hanging_minority(cluster: Cluster) -> None:
     """Two peers that hang do not slow down the other three.
 

@@ -160,7 +160,7 @@ async def test_two_halves_wait(cluster: Cluster) -> None:
     expect_equal("the number of operations applied", len(await replicas.flush()), 3)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B2")
+@graded(part="B+", points=0.5, within=90.0, rules="A13 B2")
 async def test_holes_are_filled(cluster: Cluster) -> None:
     """Instances without a decision do not block later ones.
 
@@ -311,7 +311,7 @@ async def try_to_submit(replicas: Replicas, number: int, operation: str) -> None
         await expect_dead(replicas.cluster, replicas.names[number], f"Submit({operation!r})")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A8 B10")
+@graded(part="B+", points=0.5, within=90.0, rules="A8 A13 B10")
 async def test_replica_sleeps(cluster: Cluster) -> None:
     """A paused replica does not hold up the others.
 
