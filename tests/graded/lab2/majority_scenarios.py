@@ -86,6 +86,9 @@ class Scenarios:
         await _deliver(cluster, old, late, REPLY_WITHIN)  # the later requests of the old leader must not overtake these
         for name in rest:
             cluster.release(old, name)
+        if not cluster.parameters.get("timeouts", True):  # the old leader may wait forever for these replies
+            for held in cluster.held(old, new):
+                cluster.drop(old, new, held.number)
         await older
         await self._check(rest[0], f"{new} had answered that before late requests of {old} arrived")
         cluster.release(old, new)

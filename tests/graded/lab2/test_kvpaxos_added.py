@@ -1,6 +1,7 @@
 """The key/value service on Paxos: rules that the course's original tests do not check."""
 
 import asyncio
+import math
 
 from kvpaxos_helpers import MEGABYTE, Service, slack
 from paxos_helpers import leak_limits
@@ -533,6 +534,9 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
     """
     service = await Service.start(cluster, 3)
     ck, other = await service.clerk("ck-1", 0, 1), await service.clerk("ck-2", 0)
+    # In a course without rule A13, a clerk asks another server only when its call has failed.
+    has_timeouts = cluster.parameters.get("timeouts", True)
+    to_fail = [] if has_timeouts else cluster.trap(ck.name, "kv-0", count=math.inf, holds=False).caught
     for number in range(8):
         if number % 4 == 0:
             service.part("0", "12")
@@ -541,6 +545,8 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
         await cluster.sleep(cluster.random.uniform(0.1, 0.5))
         if number % 4 < 3:
             service.corner(ck, 1)
+            for request in to_fail:
+                request.hang_up()
         else:
             service.part("012")
         await service.finish(append, 'Append("k", …) by ck-1, which could reach a server in a majority,')
