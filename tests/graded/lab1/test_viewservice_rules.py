@@ -226,7 +226,7 @@ async def test_restarted_lone_primary(cluster: Cluster) -> None:
         players.silence("ck1")
         await players.rounds({"ck2": 0}, count=QUIET_ROUNDS)
         await players.rounds({"ck1": 0, "ck2": 0}, count=QUIET_ROUNDS // 2)
-        stays_primary(players, "ck1")
+        stays_primary(players, "ck1", or_nobody=cluster.parameters.get("restart_may_empty_view", False))
 
     await play(cluster, scenario)
 
@@ -248,10 +248,10 @@ async def test_dead_lone_primary(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-def stays_primary(players: Players, name: str) -> None:
-    """Raise `AssertionError` unless this server was primary in every view."""
+def stays_primary(players: Players, name: str, or_nobody: bool = False) -> None:
+    """Raise `AssertionError` unless this server was primary in every view. `or_nobody` allows views without one."""
     for view in players.views:
-        if view.viewnum > 0 and view.primary != name:
+        if view.viewnum > 0 and view.primary != name and (view.primary or not or_nobody):
             raise AssertionError(f"GetView() gave {view}, but only {name} ever had the data, so it must stay primary")
 
 
