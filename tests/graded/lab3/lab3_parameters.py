@@ -28,6 +28,11 @@ def calls_time_out(parameters: Parameters) -> bool:
     return bool(parameters.get("timeouts", True))
 
 
+def is_unhurried(parameters: Parameters) -> bool:
+    """Whether the added tests are `unhurried`, too. An idle replica may need long to catch up at its first request."""
+    return bool(parameters.get("unhurried"))
+
+
 def master_arguments(parameters: Parameters, alone: bool) -> dict[str, Any]:
     """Return the arguments of the role `shardmaster`, besides `servers`. `alone` means that no group is running."""
     arguments: dict[str, Any] = {"shards": shard_count(parameters)} if "shards" in parameters else {}

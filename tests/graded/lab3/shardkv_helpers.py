@@ -14,7 +14,7 @@ from functools import partial
 from itertools import chain, product
 from typing import Any, Final, Self
 
-from lab3_parameters import masters_push, plain_changes, shard_count
+from lab3_parameters import is_unhurried, masters_push, plain_changes, shard_count
 from majority_scenarios import Scenarios, store_scenarios
 
 from common.host import CallRefused
@@ -71,6 +71,7 @@ class Service(Asking):
 
     def __init__(self, cluster: Cluster, groups: int) -> None:
         super().__init__(cluster)
+        cluster.unhurried |= is_unhurried(cluster.parameters)
         self.masters = [f"sm-{number}" for number in range(3)]
         self.groups = {gid: [f"kv-{gid}-{number}" for number in range(3)] for gid in range(A, A + groups)}
         self.mck = "mck"

@@ -13,7 +13,7 @@ from contextlib import suppress
 from itertools import count, pairwise
 from typing import Final, NamedTuple
 
-from lab3_parameters import master_arguments, shard_count
+from lab3_parameters import is_unhurried, master_arguments, shard_count
 from majority_scenarios import Scenarios
 
 from common.host import CallRefused
@@ -282,6 +282,7 @@ class Masters(Waiting):
 
     def __init__(self, cluster: Cluster, count: int, prefix: str = "sm") -> None:
         super().__init__(cluster)
+        cluster.unhurried |= is_unhurried(cluster.parameters)
         self.names = [f"{prefix}-{number}" for number in range(count)]
         self.shards: int | None = None
         """The number of shards that each configuration must have. None if the test starts the masters itself."""

@@ -253,7 +253,10 @@ async def many_clerks(cluster: Cluster, masters: Masters) -> None:
 
     async def take_turns(ck: Clerk) -> None:
         for _ in range(8):
-            await turns.take(ck, within=ANSWER_WITHIN * cluster.patience)
+            if cluster.unhurried:
+                await masters.answer(turns.take(ck), f"a request by {ck.name}")
+            else:
+                await turns.take(ck, within=ANSWER_WITHIN * cluster.patience)
 
     await cluster.gather(*map(take_turns, clerks))
     for name in masters.names:
