@@ -176,6 +176,8 @@ async def shards(words: TypedCommand) -> str:
     """
     session = words.session
     await session.look()
+    if not session.picture().shards and (config := _observer(words).config):
+        return f"{config_text(config)}\n(no server reports the states of its shards with GetShards)"
     lines = ["shard  owner  " + "  ".join(f"{f'group {gid}':16}" for gid in _observer(words).groups)]
     for shard, owner, told in session.picture().shards:
         cells = [
