@@ -24,8 +24,8 @@ def steps(workers: int, seeds: int, quick: bool) -> dict[str, list[str]]:
         "types": ["mypy"],
         # An example with the same package name as a reference solution needs a run of its own.
         **{
-            f"types of {file.parent.name}": ["mypy", "--config-file", str(file.relative_to(root()))]
-            for file in sorted(root().glob("examples/*/mypy.ini"))
+            f"types of {file.parent.relative_to(root())}": ["mypy", "--config-file", str(file.relative_to(root()))]
+            for file in sorted([*root().glob("examples/*/mypy.ini"), *root().glob("tests/graded/*/solution/mypy.ini")])
         },
         "tests": [*tests.split(), *map(str, examples)] + (["--quick"] if quick else []),
     }

@@ -95,8 +95,10 @@ def _are_whole_files(options: TestOptions, items: list[GradedItem]) -> bool:
 
 
 def _whole_labs(course: Course, items: list[GradedItem]) -> set[str]:
-    """Return the labs whose original tests are all among these."""
-    labs = {item.suite.lab for item in items}
+    """Return the labs whose original tests are all among these, unless an edition has replaced some."""
+    labs = {item.suite.lab for item in items} - {
+        item.suite.lab for item in items if item.file.parent == item.suite.edition
+    }
     there = (item for suite in course.suites if suite.lab in labs for item in graded_items(course, suite).values())
     wanted = (item for item in there if item.grade.is_original and not course_tests(course).is_left_out(item))
     return labs - {item.suite.lab for item in wanted if item not in items}

@@ -142,6 +142,11 @@ def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:
         raise BadUsage(
             f"{lab.name} has no skeleton in Go. Leave out --language, or see docs/students/process-contract.md"
         )
+    if lab.edition and lab.skeleton.is_relative_to(lab.edition):
+        raise BadUsage(
+            f"our {lab.name} in Go does not fit this edition. "
+            f"Name your own skeleton under [given.{lab.name}] in course.toml"
+        )
     texts = {name: file for name, file in starting_files(course, lab).items() if name.suffix != ".py"}
     return {lab.package / name: file for name, file in texts.items()} | go.skeleton(course.used_labs(lab.package))
 

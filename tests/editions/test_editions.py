@@ -1,0 +1,63 @@
+"""Editions are data beneath the user's own settings."""
+
+import pytest
+
+from labs import starter
+from labs.course import editions, read_course
+from labs.handout import handout
+from labs.runner.selection import catalogue
+from labs.support.usage import BadUsage
+from tests.commands import lab, lab_of
+
+LABS = ["lab1", "lab2", "lab3"]
+
+
+def edition(name):
+    return read_course(str(editions.file_of(name)))
+
+
+def points(course, *names, original=False):
+    return {test.test: test.points for test in catalogue(course, names, original=original)}
+
+
+@pytest.mark.parametrize("name", ["eecs491", "mit2015"])
+def test_each_lab_has_100_points(name):
+    assert [round(sum(points(edition(name), each).values()), 2) for each in LABS] == [100] * 3
+
+
+def test_the_tests_of_2015_keep_their_points():
+    assert points(edition("mit2015"), *LABS, original=True) == points(read_course(""), *LABS, original=True)
+
+
+def test_the_settings_of_a_course_apply_on_top(tmp_path):
+    (tmp_path / "course.toml").write_text(
+        'edition = "eecs491"\nlabs = ["lab3"]\npoints.lab3 = 50\nparameters.shards = 8'
+    )
+    course = read_course(str(tmp_path))
+    halves = {test: each / 2 for test, each in points(edition("eecs491"), "lab3").items()}
+    assert points(course, "lab3") == pytest.approx(halves, abs=0.011)
+    assert course.rules("lab3_shardkv").parameters.items() >= {"shards": 8, "masters_push": True}.items()
+
+
+def test_our_go_skeleton_is_not_offered_for_another_design(tmp_path):
+    with pytest.raises(BadUsage, match="own skeleton"):
+        starter.new(edition("eecs491"), "lab3", tmp_path, "go")
+
+
+def test_a_handout_has_the_rules_and_tests_of_its_edition_but_no_solution(tmp_path):
+    handout(edition("eecs491"), tmp_path)
+    assert all((tmp_path / "mine" / package / "RULES.md").is_file() for package in ("lab1_pbservice", "lab3_shardkv"))
+    assert not [*tmp_path.glob("**/shardmaster/core.py")]
+    said = lab_of(tmp_path, "test", "shardkv::test_change_is_complete_when_it_returns", "--world", "sim").stdout
+    assert "could not reach the starting state" in said
+    assert "This test catches" not in said
+
+
+def test_the_masters_that_push_get_full_points(tmp_path, effort):
+    options = "--edition", "eecs491", "--out", tmp_path / "run", "--world", "sim", "--seeds", effort
+    assert "100/100" in lab("test", "lab3", *options, status=0).stdout
+
+
+def test_the_masters_that_push_pass_in_real_processes(tmp_path, effort):
+    tests = "lab3" if effort > 1 else "shardkv::test_change_is_complete_when_it_returns"
+    lab("test", tests, "--edition", "eecs491", "--out", tmp_path / "run", status=0)
