@@ -1,6 +1,7 @@
 """The key/value service on Paxos: rules that the course's original tests do not check."""
 
 import asyncio
+import math
 
 from kvpaxos_helpers import MEGABYTE, Service, slack
 from paxos_helpers import leak_limits
@@ -111,7 +112,7 @@ async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     check_appends('Get("k") by ck-at-0', await service.check_same(clerks, "k"), [1, 1])
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="A8 B11")
+@graded(part="B+", points=0.5, within=60.0, rules="A8 A13 B11")
 async def test_clerk_asks_others(cluster: Cluster) -> None:
     """When a server does not answer, the clerk asks another one.
 
@@ -134,7 +135,7 @@ async def test_clerk_asks_others(cluster: Cluster) -> None:
     cluster.resume(service.servers[hanging])
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A8 B10")
+@graded(part="B+", points=0.5, within=90.0, rules="A8 A13 B10")
 async def test_any_server_may_hang(cluster: Cluster) -> None:
     """Whichever server hangs, each of the others answers.
 
@@ -173,7 +174,7 @@ async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     await service.put(old, "a", "1")
     await service.check(old, "a", "1")
     for name in ("kv-1", "kv-2"):
-        cluster.tap(name, Faults(reply_lost=1.0, silent=True), sources=["kv-0"])
+        cluster.tap(name, Faults(reply_lost=1.0, silent=cluster.parameters.get("timeouts", True)), sources=["kv-0"])
     first = cluster.spawn(earlier.get("a"))
     await cluster.sleep(A_WHILE / 5)
     service.part("0", "12")
@@ -312,7 +313,7 @@ async def test_deaf_server(cluster: Cluster) -> None:
 # --- catching up -----------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B9 B11", long=True)
+@graded(part="B+", points=0.5, within=60.0, rules="A15 B9 B11", long=True)
 async def test_heal_is_noticed(cluster: Cluster) -> None:
     """When a partition ends, waiting operations are answered within three seconds.
 
@@ -533,6 +534,9 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
     """
     service = await Service.start(cluster, 3)
     ck, other = await service.clerk("ck-1", 0, 1), await service.clerk("ck-2", 0)
+    # In a course without rule A13, a clerk asks another server only when its call has failed.
+    has_timeouts = cluster.parameters.get("timeouts", True)
+    to_fail = [] if has_timeouts else cluster.trap(ck.name, "kv-0", count=math.inf, holds=False).caught
     for number in range(8):
         if number % 4 == 0:
             service.part("0", "12")
@@ -541,6 +545,8 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
         await cluster.sleep(cluster.random.uniform(0.1, 0.5))
         if number % 4 < 3:
             service.corner(ck, 1)
+            for request in to_fail:
+                request.hang_up()
         else:
             service.part("012")
         await service.finish(append, 'Append("k", …) by ck-1, which could reach a server in a majority,')

@@ -3,8 +3,8 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
 
+from lab3_parameters import calls_time_out, plain_changes
 from shardkv_helpers import (
-    KEYS,
     LARGE,
     SETTLE_WITHIN,
     A,
@@ -69,7 +69,7 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     old, new = await service.clerk("ck-old"), await service.clerk("ck-new")
     shard = await service.shard_at(A)
-    key, alone = KEYS[shard], service.groups[A][0]
+    key, alone = service.keys[shard], service.groups[A][0]
     await service.put(old, key, "1")
     service.corner(old, alone, *service.masters)
     await service.check(old, key, "1")
@@ -86,7 +86,7 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     expect_equal(f'Get("{key}") by ck-old', value, "2", f"the Get started after group {B} had answered Put 2")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B2")
+@graded(part="B+", points=1, within=90.0, rules="A13 B2")
 async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     """A server that was paused while its shard moved returns no old values.
 
@@ -97,7 +97,7 @@ async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     old, new = await service.clerk("ck-old"), await service.clerk("ck-new")
     shard = await service.shard_at(A)
-    key, (asleep, *others) = KEYS[shard], service.groups[A]
+    key, (asleep, *others) = service.keys[shard], service.groups[A]
     await service.put(old, key, "1")
     service.corner(old, asleep, *service.masters)
     await service.check(old, key, "1")
@@ -131,12 +131,14 @@ async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     shard = await service.shard_at(A)
-    key, (*majority, lagging) = KEYS[shard], service.groups[A]
+    key, (*majority, lagging) = service.keys[shard], service.groups[A]
     await service.put(ck, key, "old")
     await service.hope_for(lambda said: lagging in said and any(has.keys for has in said[lagging].shards), A_WHILE)
     service.part(majority, [lagging, *service.groups[B]])
+    if not calls_time_out(cluster.parameters):
+        cluster.cut(ck.name, lagging)
     await service.put(ck, key, "new")
-    await service.move(shard, B)
+    await service.begin_move(shard, B)
     service.corner(other, *service.masters, *service.groups[B])
     get = cluster.spawn(other.get(key))
     if await cluster.finishes(get, 4 * A_WHILE):  # a server may first wait for its leader, at each step
@@ -147,11 +149,12 @@ async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
             f"{lagging} has missed the last Put, so it must not hand the shard over",
         )
     service.part()
+    await service.finish_moves()
     value = await service.finish(get, f'Get("{key}") by ck-2, after the partition had ended,')
     expect_equal(f'Get("{key}") by ck-2', value, "new", "that was put last")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B6 B9")
+@graded(part="B+", points=1, within=90.0, rules="B6 B9 B16")
 async def test_kept_until_received(cluster: Cluster) -> None:
     """A group keeps a shard until a majority of the new group has it.
 
@@ -187,7 +190,7 @@ async def move_without_one(cluster: Cluster, gid: int) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     shard = await service.shard_at(A)
-    values = {f"{KEYS[shard]}-{number}": str(number) * 100_000 for number in range(8)}
+    values = {f"{service.keys[shard]}-{number}": str(number) * 100_000 for number in range(8)}
     for key, value in values.items():
         await service.put(ck, key, value)
 
@@ -213,7 +216,7 @@ async def move_without_one(cluster: Cluster, gid: int) -> None:
     await service.check_all(ck, values)
 
 
-@graded(part="B+", points=1, within=150.0, rules="B8")
+@graded(part="B+", points=1, within=150.0, rules="A13 B8 B16")
 async def test_giver_without_one(cluster: Cluster) -> None:
     """A group hands a shard over while one of its servers is paused or dies.
 
@@ -224,7 +227,7 @@ async def test_giver_without_one(cluster: Cluster) -> None:
     await move_without_one(cluster, A)
 
 
-@graded(part="B+", points=1, within=150.0, rules="B6 B8")
+@graded(part="B+", points=1, within=150.0, rules="A13 B6 B8 B16")
 async def test_receiver_without_one(cluster: Cluster) -> None:
     """A group takes a shard over while one of its servers is paused or dies.
 
@@ -250,7 +253,7 @@ async def test_server_without_memory(cluster: Cluster) -> None:
     await service.put_all(ck)
     config = await service.config()
     (shard, stays, *_), restarted = shards_of(config, A, 2), service.groups[A][0]
-    key = f"{KEYS[stays]}-too"
+    key = f"{service.keys[stays]}-too"
     append = await service.write_unheard(unheard, A, key, Clerk.append)
     service.corner(unheard)
     await cluster.kill(restarted)
@@ -267,7 +270,7 @@ async def test_server_without_memory(cluster: Cluster) -> None:
         service.corner(each, restarted, *service.masters)
 
     async def read() -> None:
-        for one, gid in zip(KEYS, config.shards, strict=True):
+        for one, gid in zip(service.keys, config.shards, strict=True):
             if gid == A:
                 expect_equal(f'Get("{one}") by ck-1', await ck.get(one), one, f"{restarted} has lost its memory")
 
@@ -283,7 +286,7 @@ async def test_server_without_memory(cluster: Cluster) -> None:
     await service.check(ck, key, "D", f"there was one Append, and {restarted} may have handed the shard over")
 
 
-@graded(part="B+", points=1, within=120.0, rules="B3 B8")
+@graded(part="B+", points=1, within=120.0, rules="A13 B3 B8 B14")
 async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     """A server that was cut off during many changes catches up.
 
@@ -298,7 +301,9 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     *others, away = service.groups[B]
     shard, new = await service.shard_at(B), await service.shard_at(A)
     service.corner(loyal, away, *service.masters)
-    await service.check(loyal, KEYS[shard], KEYS[shard], f"{away} is the only one of its group that ck-loyal reaches")
+    await service.check(
+        loyal, service.keys[shard], service.keys[shard], f"{away} is the only one of its group that ck-loyal reaches"
+    )
     service.free(loyal)
     everybody = [*service.masters, *service.servers()]
     service.part([away], [name for name in everybody if name != away])
@@ -308,9 +313,9 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     await service.leave(A)
     await service.settle(away)
     await service.check(
-        loyal, KEYS[new], KEYS[new], f"{away} does not have shard {new}, but the rest of its group does"
+        loyal, service.keys[new], service.keys[new], f"{away} does not have shard {new}, but the rest of its group does"
     )
-    for key in KEYS:
+    for key in service.keys:
         await service.append(ck, key, "+")
     await service.join(A)
     await service.settle(away)
@@ -321,13 +326,13 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     service.corner(ck, away, *service.masters)
     for other in others:
         service.part([away], [other])
-        for key, gid in zip(KEYS, config.shards, strict=True):
+        for key, gid in zip(service.keys, config.shards, strict=True):
             if gid == B:
                 await service.check(ck, key, f"{key}+", f"ck-1 reaches {away}, which has a majority without {other}")
         service.part()
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B3 B13")
+@graded(part="B+", points=0.5, within=90.0, rules="A15 B3 B13")
 async def test_group_that_missed_configurations(cluster: Cluster) -> None:
     """A group that was cut off during many changes catches up at once.
 
@@ -357,7 +362,7 @@ async def test_group_that_missed_configurations(cluster: Cluster) -> None:
 # --- masters ---------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B8")
+@graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
 async def test_master_cut_off(cluster: Cluster) -> None:
     """A master that is cut off from the others holds up nothing.
 
@@ -381,7 +386,7 @@ async def test_master_cut_off(cluster: Cluster) -> None:
     await service.check_all(ck)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B8")
+@graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
 async def test_masters_sleep_and_die(cluster: Cluster) -> None:
     """Two of three masters are enough.
 
@@ -416,9 +421,9 @@ async def test_no_master_is_needed(cluster: Cluster) -> None:
     for name in service.masters:
         await cluster.kill(name)
     await service.check_all(ck)
-    for key in KEYS:
+    for key in service.keys:
         await service.append(ck, key, "+")
-    await service.check_all(ck, {key: f"{key}+" for key in KEYS})
+    await service.check_all(ck, {key: f"{key}+" for key in service.keys})
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B10")
@@ -465,9 +470,9 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     ck, waiting, lost, outside = [await service.clerk(f"ck-{name}") for name in ("1", "waiting", "lost", "outside")]
     await service.put_all(ck)
     shard = await service.shard_at(A)
-    await service.put(ck, f"{KEYS[shard]}-long", "x" * LARGE)
+    await service.put(ck, f"{service.keys[shard]}-long", "x" * LARGE)
     for each in (waiting, lost, outside):
-        await service.check(each, KEYS[shard], KEYS[shard])
+        await service.check(each, service.keys[shard], service.keys[shard])
     servers, everybody = service.servers(), [*service.masters, *service.servers()]
     to_masters = [(name, master) for name in servers for master in service.masters]
     between = [(a, b) for a in servers for b in servers if service.group_of(a) != service.group_of(b)]
@@ -478,7 +483,7 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     for name in everybody:
         cluster.tap(name)
         cluster.tap(name, Faults(request_lost=1.0), sources=[outside.name])
-    cluster.spawn(outside.get(KEYS[shard]))
+    cluster.spawn(outside.get(service.keys[shard]))
     retrying = cluster.spawn(expect_retries(cluster, outside.name, everybody, 10 * A_WHILE))
     await expect_pauses(*to_masters, *between)
 
@@ -493,16 +498,18 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     of_lost = [(lost.name, name) for name in everybody]
     for src, dst in (*to_masters, *of_lost):
         cluster.tap(dst, Faults(request_lost=1.0), sources=[src])
-    appends = [cluster.spawn(each.append(KEYS[shard], "+")) for each in (waiting, lost)]
+    appends = [cluster.spawn(each.append(service.keys[shard], "+")) for each in (waiting, lost)]
     await expect_pauses(*to_masters, *between, *of_lost, *((waiting.name, name) for name in everybody))
     if cluster.world == "sim":
         await cluster.sleep(60.0)
     for name in everybody:
         cluster.tap(name, sources=[*everybody, waiting.name, lost.name])
     for each, append in zip((waiting, lost), appends, strict=True):
-        await service.finish(append, f'Append("{KEYS[shard]}", "+") by {each.name}, after all links were repaired,')
+        await service.finish(
+            append, f'Append("{service.keys[shard]}", "+") by {each.name}, after all links were repaired,'
+        )
     await service.settle()
-    await service.check(ck, KEYS[shard], f"{KEYS[shard]}++")
+    await service.check(ck, service.keys[shard], f"{service.keys[shard]}++")
 
     service.part_groups(A, B)
     await service.move(shard, A)
@@ -519,7 +526,7 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     await expect_pauses(*between)
     await service.leave(A, B)
     new = await service.clerk("ck-new")
-    cluster.spawn(new.get(KEYS[shard]))
+    cluster.spawn(new.get(service.keys[shard]))
     await expect_pauses((new.name, "sm-0"))
     await retrying
 
@@ -575,7 +582,7 @@ class Courier:
             self.cluster.deliver(*request)
 
 
-@graded(part="B+", points=1, within=150.0, rules="B4 B6")
+@graded(part="B+", points=1, within=150.0, rules="A13 B4 B6 B16")
 async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     """A late message from an earlier move has no effect.
 
@@ -587,7 +594,7 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     shard = await service.shard_at(A)
-    await service.put(ck, KEYS[shard], "old")
+    await service.put(ck, service.keys[shard], "old")
     courier = Courier(service)
     taker, *others = cluster.random.sample(service.groups[B], 3)
     service.part_one_way(others, service.groups[A])
@@ -608,7 +615,7 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
     await service.settle(giver)
     await service.move(shard, A)
     await service.settle(giver)
-    await service.put(ck, KEYS[shard], "new")
+    await service.put(ck, service.keys[shard], "new")
     late = [(taker, name, each.number) for name in service.groups[A] for each in cluster.held(taker, name)]
     for src, dst in courier.links:
         cluster.hold(dst, src)
@@ -628,7 +635,10 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
         cluster.release(dst, src)
     await service.settle()
     await service.check(
-        ck, KEYS[shard], "new", f"group {A} still had that value when the late messages of {giver} and {taker} arrived"
+        ck,
+        service.keys[shard],
+        "new",
+        f"group {A} still had that value when the late messages of {giver} and {taker} arrived",
     )
 
 
@@ -643,11 +653,11 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck, writer = await service.clerk("ck-1"), await service.clerk("ck-2")
     shard = await service.shard_at(A)
-    key, links = KEYS[shard], service.links_between(A, B)
+    key, links = service.keys[shard], service.links_between(A, B)
     await service.put(ck, key, "old")
     for link in links:
         cluster.hold(*link)
-    await service.move(shard, B)
+    await service.begin_move(shard, B)
     service.corner(writer, *service.masters, *service.groups[B])
     put = cluster.spawn(writer.put(key, "new"))
     end = cluster.now() + 4 * A_WHILE
@@ -661,17 +671,18 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
         for link in links:
             cluster.release(*link)
         await service.finish(put, f'Put("{key}", "new") by ck-2, after the move to group {B},')
-    await service.move(shard, A)
+    await service.begin_move(shard, A)
     await cluster.sleep(A_WHILE)  # time for both groups to learn of the move
     get = cluster.spawn(ck.get(key))
     await cluster.finishes(get, A_WHILE / 2)
     for link in links:
         cluster.release(*link)
+    await service.finish_moves()
     what = f'Get("{key}") by ck-1'
     expect_equal(what, await service.finish(get, what), "new", f"that was put while group {B} had the shard")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B4")
+@graded(part="B+", points=1, within=90.0, rules="A13 B1 B4 B16")
 async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     """A second copy of a shard's data replaces no newer value.
 
@@ -682,7 +693,7 @@ async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     ck = await service.clerk("ck-1")
     shard = await service.shard_at(A)
-    key, (first, *others) = KEYS[shard], service.groups[B]
+    key, (first, *others) = service.keys[shard], service.groups[B]
     await service.put(ck, key, "old")
     service.part_groups(A, B)
     await service.move(shard, B)
@@ -699,7 +710,7 @@ async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     await service.check(ck, key, "new", hint)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B8")
+@graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
 async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
     """A clerk does not keep asking a server that cannot help it.
 
@@ -713,7 +724,7 @@ async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
     await service.put_all(old)
     config = await service.config()
     shards = shards_of(config, A, 4)
-    stays = {A: KEYS[shards[3]], B: KEYS[shards_of(config, B)[0]]}
+    stays = {A: service.keys[shards[3]], B: service.keys[shards_of(config, B)[0]]}
 
     async def use(name: str) -> None:
         key = stays[service.group_of(name)]
@@ -731,7 +742,7 @@ async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
         await service.move(shards[number], B)
         await service.settle(away)
         for ck in (old, await service.clerk(f"ck-{number}")):
-            key = KEYS[shards[number]]
+            key = service.keys[shards[number]]
             await service.check(
                 ck, key, key, f"{away} is cut off, but the other two servers of group {B} have the shard"
             )
@@ -764,13 +775,17 @@ async def share_keys(
     for name in changing:
         await service.master_clerk(name)
     over = asyncio.Event()
-    busy = [cluster.spawn(use_shared_keys(ck, over, KEYS[:4])) for ck in clerks]
+    busy = [cluster.spawn(use_shared_keys(ck, over, service.keys[:4])) for ck in clerks]
     busy += [cluster.spawn(change_at_random(service, name, over)) for name in changing]
     await during()
     over.set()
     for name, task in zip([*(ck.name for ck in clerks), *changing], busy, strict=True):
         await service.finish(task, f"the last request of {name}", within=(1 + patience) * ANSWER_WITHIN)
-    await service.settle(within=(1 + patience) * SETTLE_WITHIN)
+    if plain_changes(cluster.parameters):  # a late copy of a Move may still change the configuration
+        for key in service.keys:
+            await service.answer(clerks[0].get(key), f'Get("{key}") by ck-0', (1 + patience) * SETTLE_WITHIN)
+    else:
+        await service.settle(within=(1 + patience) * SETTLE_WITHIN)
     return clerks
 
 
@@ -808,7 +823,7 @@ async def test_storm(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A, B)
     storm = Storm(cluster, service.masters, *service.groups.values(), deaths=3)
     clerks = await share_keys(service, 2, lambda: storm.rage(6.0), patience=2)
-    for key in KEYS[:4]:
+    for key in service.keys[:4]:
         await service.check_same([*clerks[:2], await service.clerk(f"ck-after-{key}")], key)
 
 
@@ -832,13 +847,13 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     over = asyncio.Event()
     changing = [cluster.spawn(change_at_random(service, name, over)) for name in ("mck", "mck-1")]
     clerks = [await service.clerk(f"ck-{number}") for number in range(3)]
-    busy = [cluster.spawn(use_shared_keys(ck, over, KEYS[:4])) for ck in clerks]
+    busy = [cluster.spawn(use_shared_keys(ck, over, service.keys[:4])) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()
     reader = await service.clerk("reader")
     if any(len(attack.killed & set(group)) > 1 for group in everybody):
         # Data may be lost, so the Get may stay unanswered. But any answer must be correct.
-        get = cluster.spawn(reader.get(KEYS[0]))
+        get = cluster.spawn(reader.get(service.keys[0]))
         await cluster.finishes(get, A_WHILE)
         cluster.cancel(get, *changing, *busy)
         return
@@ -847,5 +862,5 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
             task, "the last request of a clerk, after all failures had ended,", within=2 * ANSWER_WITHIN
         )
     await service.settle(*attack.killed, within=2 * SETTLE_WITHIN)
-    for key in KEYS[:4]:
+    for key in service.keys[:4]:
         await service.get(reader, key)

@@ -2,6 +2,7 @@
 
 import asyncio
 
+from lab3_parameters import shard_count
 from shardmaster_helpers import (
     BUSY_LOOP,
     MEGABYTE,
@@ -16,7 +17,7 @@ from shardmaster_helpers import (
     said,
 )
 
-from common.protocol import DEFAULT_SHARDS, Config, Join, Leave, Move
+from common.protocol import Config, Join, Leave, Move
 from labs.testing import (
     A_LONG_WHILE,
     A_WHILE,
@@ -278,7 +279,7 @@ async def test_fresh_query_after_a_partition(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=60.0, rules="A5")
+@graded(part="A+", points=1, within=60.0, rules="A5 A13")
 async def test_master_that_slept(cluster: Cluster) -> None:
     """A master that was paused returns no old configuration.
 
@@ -308,7 +309,7 @@ async def test_master_that_slept(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A8")
+@graded(part="A+", points=0.5, within=60.0, rules="A8 A14")
 async def test_lagging_master_catches_up(cluster: Cluster) -> None:
     """A master that was cut off catches up without any requests.
 
@@ -322,8 +323,9 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
     await ck.join(2)
     masters.part("01", "2")
     before = await masters.lowest("sm-0")
+    shards = shard_count(cluster.parameters)
     for turn in range(30):
-        await ck.move(turn % DEFAULT_SHARDS, 2 - turn // DEFAULT_SHARDS % 2)
+        await ck.move(turn % shards, 2 - turn // shards % 2)
         await ck.join(100 + turn)
         await ck.leave(100 + turn)
     masters.part("012")
@@ -331,7 +333,7 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
         await masters.until_forgotten(name, before + 30, "sm-2 is connected again, and has to catch up by itself")
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A10")
+@graded(part="A+", points=0.5, within=60.0, rules="A10 A13")
 async def test_masters_die(cluster: Cluster) -> None:
     """Two of five masters die, and clerks find the others.
 
