@@ -100,7 +100,7 @@ def outdated_by(new: list[Adjustment], ledger: Ledger) -> list[Adjustment]:
     students = {(each.student, reason_key(each.reason)) for each in new}
     teams = {(each.team, reason_key(each.reason)) for each in new if each.team}
     return [
-        replace(old, points=0, team="")
+        replace(old, points=0)
         for name, student in ledger.students.items()
         for reason, old in student.adjustments.items()
         if old.points and (name, reason) not in exact

@@ -234,19 +234,14 @@ def _facts(ledger: rules.Ledger, request: GradeOptions, there: list[Submission],
     """Return what this call adds to the folder before any test runs. Raises `BadUsage`."""
     deadline = request.deadline.applied_to(ledger)
     earlier_list = request.out / result_files.ROSTER if request.roster else None
-    facts = receiving.facts(request.course, ledger, there, request.sources, has_labels, earlier_list)
-    facts += [deadline] * (deadline != ledger.deadline)
-    if request.handed_in:
+    facts: list[Fact] = [deadline] * (deadline != ledger.deadline)
+    time = lateness.time(request.handed_in) if request.handed_in else ""
+    facts += receiving.facts(
+        request.course, ledger.after(*facts), there, request.sources, has_labels, earlier_list, time
+    )
+    if time:
         lateness.need_due_date(deadline)
-        facts.append(
-            Dated(
-                [],
-                dict.fromkeys(
-                    receiving.without_time(ledger, ledger.after(*facts), there), lateness.time(request.handed_in)
-                ),
-                now(),
-            )
-        )
+        facts.append(Dated([], dict.fromkeys(receiving.to_date(ledger, ledger.after(*facts), there), time), now()))
     return facts
 
 

@@ -1,7 +1,10 @@
 """Turn the submissions of one `lab grade` into facts, and tell staff what each of them does."""
 
 from collections.abc import Iterator, Sequence
+from functools import reduce
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from labs.course import Course
 from labs.grade.intake import roster
@@ -12,6 +15,7 @@ from labs.grade.ledger.rules import Ledger
 from labs.grade.running import submissions
 from labs.grade.running.submissions import Submission, Works
 from labs.support.text import visible
+from labs.support.usage import BadUsage
 
 
 def facts(
@@ -21,12 +25,18 @@ def facts(
     sources: Sequence[Path],
     has_labels: bool,
     earlier_list: Path | None,
+    handed_in: str,
 ) -> list[Fact]:
     """Return the new facts. If this call has a class list, `earlier_list` is the folder's copy of the last one."""
     assert ledger.header
     graded = {suite.package for test in ledger.header.catalogue if (suite := course.suite_named(test.suite))}
     attempts = {each.entry.id: [one.work(graded) for one in (*each.others, each)] for each in there}
-    found = {name: max(reversed(works), key=lambda work: work.is_usable) for name, works in attempts.items()}
+    found = {name: _newest(works) for name, works in attempts.items()}
+    found |= {
+        name: replace(work, dated=handed_in)
+        for name, work in found.items()
+        if _needs_time(work) and not _number(work, ledger)
+    }
     gone = {name for name, student in ledger.students.items() if student.dropped}
     dropped = _dropped(there, ledger, gone, earlier_list) if earlier_list else gone
     labels = {_file(work) for name in dropped for work in ledger.students[name].history}
@@ -39,7 +49,7 @@ def facts(
     for old in submissions.withdrawn(works, known, sources) if has_labels else ():
         print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
         new.append(Withdrawn(old.id, time))
-    several = (work for name in found for work in attempts[name] if work is not found[name])
+    several = (work for name in found for work in attempts[name] if not hand_ins.are_same(work, found[name]))
     if others := [work for work in several if not _number(work, ledger)]:
         new.append(SetAside(others, time))
     if changed := [work for name, work in works.items() if work != known.get(name)]:
@@ -48,14 +58,31 @@ def facts(
     return [*new, aside] if aside.works else new
 
 
-def without_time(before: Ledger, after: Ledger, there: list[Submission]) -> Iterator[str]:
-    """Yield the students whose work in this call counts, has no time, and is new or may be late."""
-    for each in there:
-        student = after.students.get(each.entry.id)
-        if student and each.digest and each.digest == student.work.digest and not student.work.time:
-            is_new = not _number(student.work, before) and student.work.platform != "Canvas"
-            if is_new or rules.days_late(after, student, student.number) is None:
-                yield each.entry.id
+def to_date(before: Ledger, after: Ledger, there: list[Submission]) -> list[str]:
+    """Return the students whose known work gets the time of `--handed-in`. Raises `BadUsage` if it has no effect.
+
+    That is work which may be late. If the call has neither such work nor new work, it corrects an earlier time.
+    """
+    works = [work for each in there if _needs_time(work := each.work()) and work.id in after.students]
+    students = [student for work in works if hand_ins.are_same(work, (student := after.students[work.id]).work)]
+    unknown = [each.work.id for each in students if rules.days_late(after, each, each.number) is None]
+    if unknown or not all(_number(work, before) for work in works):
+        return unknown
+    if dated := [each.work.id for each in students if each.number in each.times]:
+        return dated
+    raise BadUsage("no work here needs --handed-in. To change a time, use lab regrade with --student and --handed-in")
+
+
+def _needs_time(work: Work) -> bool:
+    return bool(work.digest) and not work.time and (work.late or work.platform != "Canvas")
+
+
+def _newest(attempts: list[Work]) -> Work:
+    """Return the attempt that would count if each had been graded in its turn."""
+    return reduce(
+        lambda old, new: old if hand_ins.objection(new, old, [old], {}) or (old.digest and not new.digest) else new,
+        attempts,
+    )
 
 
 def _file(work: Work) -> str:

@@ -92,7 +92,7 @@ def regrade(again: RegradeOptions) -> int:
         again = replace(again, students=names.ids(again.students, again.teams), teams=())
         if again.hand_ins:
             choosing.show(old[name] for name in again.students or old)
-            return PASSED
+            return _unchanged(journal, again.out)
         if again.choose:
             return _choose(journal, again, again.choose)
         if again.points:
@@ -119,6 +119,13 @@ def _apply(
         journal.add(fact)
     journal.add_places()
     return publish(terminal(), again.out, journal, efforts)
+
+
+def _unchanged(journal: Journal, out: Path) -> int:
+    """End a command that has changed nothing with the open questions. Return the exit status."""
+    grades = grades_with_questions(journal.ledger).values()
+    show_decisions(terminal(), out, journal.ledger, journal.ledger, grades)
+    return INCONCLUSIVE if any(grade.questions for grade in grades) else PASSED
 
 
 def _choose(journal: Journal, again: RegradeOptions, number: int) -> int:
@@ -170,7 +177,7 @@ def _reweight(journal: Journal, opened: JournalHeader, again: RegradeOptions) ->
         raise BadUsage(f"there are no results for new tests, such as {min(added)}. Leave out --points to run them")
     if not scale.differ(opened, header):
         print(f"The points have not changed: {scale.described(opened)}")
-        return PASSED
+        return _unchanged(journal, again.out)
     print(f"Today's scale has {scale.described(header)} (before: {scale.described(opened)})")
     return _apply(journal, [Regraded({}, now(), header)], again, journal.grades)
 
@@ -239,7 +246,7 @@ def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions, o
         wanted = {name: new for name, tests in wanted.items() if (new := tests - set(opened.settings.tests))}
     if not wanted and header is opened:
         print("nothing to grade again")
-        return PASSED
+        return _unchanged(journal, again.out)
     trial, console = _Trial(journal.ledger, header, wanted, again.best), terminal()
     with interruptible():
         try:

@@ -96,6 +96,11 @@ def test_a_correction_needs_attention_after_its_team_has_changed(office):
     assert "bob: has left team red" in said
     office.follow(said)
     assert column() == ["8", "6", "6", "8"]
+    Path("list.csv").write_text("id,team\nann,red\nbob,red\ncy,blue\ndee,blue\n")
+    for _ in range(2):
+        assert "bob: has joined team red" in (said := office.lab(f"grade class {OUT} --roster list.csv", 3))
+    office.follow(said)
+    assert column() == ["8", "8", "6", "6"]
 
 
 def test_identical_work_with_other_points_needs_attention(office, monkeypatch):
@@ -185,6 +190,21 @@ def test_an_attempt_past_the_limit_does_not_hide_one_in_time(office):
     office.follow(said)
     office.lab(f"grade class {OUT}")
     assert column() == ["6"]
+
+
+def test_times_order_work_from_different_sources(office):
+    hand_in(office, "mailed/ann", GOOD, f"{DUE} --handed-in '2026-03-05 09:00'")
+    office.lab(f"grade mailed {OUT} --handed-in '2026-03-03 09:00'")
+    hand_in(office, "class/Lab_ann_attempt_2026-03-03-05-00-00_lab", WEAK)
+    hand_in(office, "older/ann", Code([1], 4, False), "--handed-in 2026-02-20")
+    assert column() == ["9"]
+
+
+def test_a_second_upload_of_the_same_files_is_not_late_and_a_new_due_date_can_be_undone(office):
+    write(Path("class/Lab_ann_attempt_2026-03-02-12-00-00_lab"), GOOD, "the same author")
+    hand_in(office, "class/Lab_ann_attempt_2026-03-04-12-00-00_lab", GOOD, DUE)
+    office.follow(office.lab("regrade out --due 2026-03-01"))
+    assert (column(), column("days_late")) == (["10"], ["0"])
 
 
 def test_the_progress_line_has_no_sixtieth_second():

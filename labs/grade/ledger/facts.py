@@ -74,11 +74,13 @@ class Work(msgspec.Struct, frozen=True):
     labs: tuple[str, ...] | None = None
     """The graded packages in which it has more than the skeleton. None if this is not known."""
     has_other_lab: bool = False
+    dated: str = ""
+    """The time that staff named when they first graded it, or ""."""
 
     @property
     def label(self) -> str:
         """A short name by which staff recognise it."""
-        return self.part or "/".join(PurePath(self.source).parts[-2:])
+        return self.part if self.attempt else "/".join(PurePath(self.source, self.part).parts[-2:])
 
     @property
     def is_usable(self) -> bool:

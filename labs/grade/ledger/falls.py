@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from labs.grade.ledger import rules
-from labs.grade.ledger.facts import reason_key
+from labs.grade.ledger.facts import Deadline, reason_key
 from labs.grade.ledger.grades import Grade, points
 from labs.grade.ledger.questions import option
 from labs.grade.ledger.rules import Ledger, Student
@@ -30,8 +30,26 @@ def falls(before: Ledger, after: Ledger) -> Iterator[Fall]:
         earlier = before.students.get(name)
         old = (rules.grade(before, name) or earlier.last_grade) if earlier else None
         if earlier and old and new.points < _on_scale(old, new) - ROUNDING:
-            reason, *undo = _explain(old, new, earlier, after.students[name])
-            yield Fall(old, new, reason, [f"{option('student', name)} {each}" for each in undo])
+            reason, *own = _explain(old, new, earlier, after.students[name])
+            undo = [f"{option('student', name)} {each}" for each in own]
+            if new.penalty and before.deadline != after.deadline:
+                undo.append(_options_of(before.deadline))
+            yield Fall(old, new, reason, undo or [f"{option('student', name)} --extension DAYS"] * bool(new.penalty))
+
+
+def _options_of(deadline: Deadline) -> str:
+    if not deadline.due:
+        return "--due none"
+    due, days = option("due", f"{deadline.due} {deadline.zone}"), str(deadline.most_days).lower()
+    return f"{due} --late-penalty {100 * deadline.penalty:g}% --late-days {days}"
+
+
+def _earlier_times(earlier: Student, now: Student) -> Iterator[str]:
+    """Yield the options that bring back a student's extension, and the time of the hand-in."""
+    if (extension := earlier.extension) != now.extension:
+        yield option("extension", (extension.until or f"{extension.days:g}") if extension else 0)
+    if earlier.times != now.times:
+        yield option("handed-in", earlier.times.get(now.number) or now.work.time or "TIME")
 
 
 def _explain(old: Grade, new: Grade, earlier: Student, now: Student) -> list[str]:
@@ -47,7 +65,7 @@ def _explain(old: Grade, new: Grade, earlier: Student, now: Student) -> list[str
         undo = (f"{option('reason', reason)} --add {had.get(key, 0)}" for key, reason in reasons.items())
         return [f"the correction {', '.join(map(repr, reasons.values()))}", *undo]
     if new.penalty and (points(old.tests), old.max_points) == (points(new.tests), new.max_points):
-        return [new.penalty.reason, _give_back(old, new, "penalty waived")]
+        return [new.penalty.reason, *_earlier_times(earlier, now)]
     had_status = {test.id: test.status for test in old.tests}
     worse = [test.title for test in new.tests if test.status != "passed" == had_status.get(test.id, "passed")]
     more = f" and {len(worse) - 1} more" * (len(worse) > 1)

@@ -42,6 +42,8 @@ def _about_hand_ins(ledger: Ledger, student: Student, grade: Grade) -> Iterator[
         yield Question(f"{student.question}. Hand-in {student.number} counts for now", f"{who} --choose NUMBER")
     if ledger.deadline.due and grade.digest and grade.days_late is None:
         why = "is marked as late" if grade.late else "was first seen after the due date"
+        if student.work.platform is None:
+            why = "is from an earlier release (grading its download again may be enough)"
         yield Question(f"the hand-in {why}, but has no time", f"{who} --handed-in TIME")
     if deadlines.is_too_late(grade.days_late, ledger.deadline) and not student.is_chosen:
         usable = [each for each in grade.hand_ins if student.history[each.number - 1].is_usable]
@@ -56,8 +58,13 @@ def _about_reasons(student: Student, grade: Grade) -> Iterator[Question]:
         again = f"{option('student', grade.id)} {option('reason', reason)} --add"
         if each.points and (first := seen.setdefault(reason_key(reason), reason)) != reason:
             yield Question(f"the corrections {first!r} and {reason!r} both count", f"{again} POINTS")
-        if each.points < 0 and grade.penalty and re.search(r"(?i)\blate\b", reason):
-            yield Question(f"the correction {reason!r} comes on top of the penalty for days late", f"{again} 0")
+        if (
+            each.points < 0
+            and grade.penalty
+            and reason not in student.deliberate
+            and re.search(r"(?i)\blate\b", reason)
+        ):
+            yield Question(f"the correction {reason!r} adds to the penalty. Repeat it, or remove it", f"{again} 0")
 
 
 def _about_team(student: Student, team: list[Student]) -> Iterator[Question]:
@@ -68,7 +75,8 @@ def _about_team(student: Student, team: list[Student]) -> Iterator[Question]:
             yield _repeat(f"has left team {each.team}, but still has its {what}", each, student)
     of_partners = {what: each for partner in team for what, each in _decisions(partner).items() if each.team}
     for what, each in of_partners.items():
-        if what not in own and each.team == student.work.team and _has_effect(each):
+        is_decided = what in own and (_has_effect(own[what]) or not own[what].team)
+        if not is_decided and each.team == student.work.team and _has_effect(each):
             yield _repeat(f"has joined team {each.team}, but does not have its {what}", each, student)
 
 

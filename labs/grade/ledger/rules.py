@@ -87,6 +87,8 @@ class Student:
     question: str = ""
     """Why another hand-in should perhaps count, or ""."""
     extension: Extension | None = None
+    deliberate: frozenset[str] = frozenset()
+    """The reasons of the corrections that staff made while the work had a penalty for days late."""
     dropped: bool = False
     wanted: Collection[str] | None = None
     """In a regrade, the ids of the chosen tests. None means all tests."""
@@ -105,6 +107,7 @@ class Student:
         number = hand_ins.number_of(work, self.history) or len(self.history) + 1
         self.history = (*self.history[: number - 1], work, *self.history[number:])
         self.found = {number: time, **self.found}
+        self.times = {number: work.dated, **self.times} if work.dated else self.times
 
     def take(self, work: Work, time: float, is_chosen: bool = False) -> None:
         """Let this work count."""
@@ -123,7 +126,8 @@ class Student:
             self.is_chosen = is_chosen
         if work.content != self.work.content:
             self.shelved = {**self.shelved, self.work.digest: self.results} if self.results else self.shelved
-            self.results = self.shelved.get(work.digest) if is_chosen else None
+            kept = self.shelved.get(work.digest) if is_chosen else None
+            self.results = kept if kept and kept.version == (self.results or kept).version else None
             self.before = self.released = None
         if work.source and not is_chosen and (is_other or work.source not in self.places):
             self.places = {**self.places, work.source: work}
@@ -244,7 +248,10 @@ class Ledger:
         for student in self.students.values():  # a team's new extension also replaces that of former members
             student.extension = None if student.extension and student.extension.team in teams else student.extension
         for each in fact.extensions:
-            self.students[each.student].extension = replace(each, members=self.members(each.team))
+            student = self.students[each.student]
+            student.extension = replace(each, members=self.members(each.team))
+            if student.is_chosen and student.number < len(student.history):
+                student.question = "an earlier hand-in was chosen before this extension"
         for team in _teams(self.students.values()):
             for time in (fact.times[each.work.id] for each in team if each.work.id in fact.times):
                 for student in team:
@@ -288,6 +295,7 @@ class Ledger:
         for each in adjustments:
             student, had = self.students[each.student], old[each.student]
             team = each.team if each.team is not None else self._team_in(adjustments, each)
+            student.deliberate |= {each.reason} if had and had.penalty else set()
             earlier = student.adjustments.get(each.reason)
             student.adjustments = {
                 **student.adjustments,
@@ -455,7 +463,7 @@ def days_late(ledger: Ledger, student: Student, number: int) -> int | None:
     work, found = student.history[number - 1], student.found[number]
     if time := student.times.get(number) or work.time:
         return deadlines.days_late(time, ledger.deadline, student.extension)
-    if not work.late and (found <= ledger.collected or work.platform == "Canvas"):
+    if work.platform is not None and not work.late and (found <= ledger.collected or work.platform == "Canvas"):
         return 0
     latest = datetime.fromtimestamp(found, UTC).isoformat()
     was_here = found and not deadlines.days_late(latest, ledger.deadline, student.extension)

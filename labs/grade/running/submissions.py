@@ -15,10 +15,10 @@ from labs.archives.apart import SubmissionRefused, apart
 from labs.course import Course
 from labs.course.submission import packages
 from labs.grade.intake.entry import StudentEntry
-from labs.grade.ledger import hand_ins
+from labs.grade.ledger import deadlines, hand_ins
 from labs.grade.ledger.facts import Work
 from labs.grade.ledger.grades import joined
-from labs.grade.ledger.rules import Ledger
+from labs.grade.ledger.rules import Ledger, Student, days_late
 from labs.grade.output import result_files
 from labs.grade.running import shelf
 from labs.support.text import readable, shown_part
@@ -135,14 +135,36 @@ def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: b
 
 def staying(new: Work, ledger: Ledger, teams: Teams) -> tuple[Work, hand_ins.Objection] | None:
     """If the student or the team has work that this hand-in does not replace, return that work and the reason."""
-    partners = map(ledger.students.get, ledger.members(new.team))
+    partners = (ledger.students[name] for name in ledger.members(new.team) if teams.get(name, new.team) == new.team)
     for student in filter(None, (ledger.students.get(new.id), *partners)):
         now = student.work
         if now.is_missing or now.unmatched or (_spoils(new, now) and now.doubt and not student.is_chosen):
             continue
-        why = hand_ins.objection(new, now, student.history, student.places)
+        if now.team not in ("", new.team) and now.team in teams.values():  # this work stays with the former team
+            continue
+        why = hand_ins.objection(new, now, student.history, student.places) or _by_time(new, student, ledger)
         if why and not _is_parted(_handed_to(new, now), ledger.works, teams):
             return now, why
+    return None
+
+
+def _by_time(new: Work, student: Student, ledger: Ledger) -> hand_ins.Objection | None:
+    """Compare a new hand-in with the one that counts, if no platform has received both."""
+    now, deadline = student.work, ledger.deadline
+    if (
+        not (new.digest and now.is_usable)
+        or new.content == now.content
+        or (new.platform and new.platform == now.platform)
+    ):
+        return None
+    times = new.time or new.dated, student.times.get(student.number) or now.time
+    if deadline.due and all(times):
+        is_earlier = deadlines.local(times[0], deadline) < deadlines.local(times[1], deadline)
+        return hand_ins.Objection("was handed in earlier") if is_earlier else None
+    platforms = (work.platform for each in ledger.students.values() for work in each.history)
+    is_first_download = new.platform and now.platform is not None and {new.platform, None}.isdisjoint(platforms)
+    if is_first_download or (new.platform == "Canvas" and not new.late and days_late(ledger, student, student.number)):
+        return hand_ins.Objection("may be older than the work that counts", is_certain=False)
     return None
 
 
@@ -212,7 +234,8 @@ def _kept(old: Work, new: Work, known: Works, teams: Teams) -> Work:
         )
         return replace(old, doubt=doubt)
     by = old.by if old.team else old.id
-    return replace(old, name=old.name if new.name == new.id else new.name, team=new.team, doubt="", by=by)
+    team = old.team if new.team and new.team == new.part else new.team  # Gradescope names a team after its hand-in
+    return replace(old, name=old.name if new.name == new.id else new.name, team=team, doubt="", by=by)
 
 
 def _with_team(work: Work, everybody: Works, known: Works) -> Work:
