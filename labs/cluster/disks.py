@@ -80,6 +80,8 @@ class ServerDisk:
         """The number of syncs that have succeeded."""
         self.life: MemoryDisk | None = None
         """The disk as the running server sees it, or None if the server is dead."""
+        self.hangs_until = 0.0
+        """No sync ends before this time of the cluster, not even one that has begun."""
         self._cluster = cluster
         self._name = name
         self._random = Random(f"disk {cluster.seed} {name}")
@@ -231,6 +233,8 @@ class MemoryDisk:
         until, now = disk.files.changes, disk.now()
         self._busy_until = max(now, self._busy_until) + disk.sync_seconds()
         await self._sleep(self._busy_until - now)
+        while disk.now() < disk.hangs_until and not self.is_closed:  # the test may change this time
+            await self._sleep(SYNC_SECONDS[1])
         self._check()
         if disk.faults.sync_fails:
             self._fail("a sync failed")

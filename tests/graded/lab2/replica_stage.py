@@ -75,6 +75,17 @@ class Replicas(Stage, ABC):
         return [self.the_slow_server_restarts, self.a_rival_answers_and_its_voter_restarts]
 
     @property
+    def crashes(self) -> list[Routine]:
+        """Further meanwhiles for replicas with disks. A crash loses all that was not synced."""
+        return [
+            self.the_sender_crashes,
+            self.the_receiver_crashes,
+            self.all_servers_crash,
+            self.the_peers_crash_and_go_on_alone,
+            self.a_rival_answers_and_its_voter_crashes_twice,
+        ]
+
+    @property
     def voters(self) -> list[str]:
         """The replicas that have not lost their memory."""
         return [name for name in self.names if name != self._restarted]
@@ -153,6 +164,44 @@ class Replicas(Stage, ABC):
         await self.release()
         await self.read(self.at[slow], 3 * MOMENT)
         await self.read(self.at[self._restarted], MOMENT)
+
+    async def the_sender_crashes(self) -> None:
+        await self.crash(self.ends_with_disks()[0])
+        await self.release()
+        await self.others_write_and_read()
+
+    async def the_receiver_crashes(self) -> None:
+        await self.crash(self.ends_with_disks()[1])
+        await self.others_write_and_read()
+
+    async def all_servers_crash(self) -> None:
+        await self._crash_and_go_on_without_the_slow_server(*self.names)
+
+    async def the_peers_crash_and_go_on_alone(self) -> None:
+        await self._crash_and_go_on_without_the_slow_server(*self._cast[1:])
+
+    async def a_rival_answers_and_its_voter_crashes_twice(self) -> None:
+        slow, _, witness = self._cast
+        await self._change_unannounced()
+        await self.crash_twice(witness)
+        await self.release()
+        await self.is_answered(CLERK, SOON)
+        await self.read(self.at[slow], SOON)
+
+    async def crash_twice(self, *names: str) -> None:
+        """Crash replicas twice. Many read their log after the first crash, and a snapshot of it after the second."""
+        await self.crash(*names)
+        await self.cluster.sleep(3 * MOMENT)
+        await self.crash(*names)
+
+    async def _crash_and_go_on_without_the_slow_server(self, *names: str) -> None:
+        """The stopped step may still lead to an answer. The two others must then know the change from their disks."""
+        slow, *others = self._cast
+        self.cluster.partition([slow], others)
+        await self.crash(*names)
+        await self.release()
+        await self.is_answered(CLERK, MOMENT)
+        await self.others_write_and_read()
 
     async def _restart(self, name: str) -> None:
         await self.cluster.kill(name)
