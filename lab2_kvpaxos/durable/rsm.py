@@ -33,6 +33,8 @@ class DurableRSM(PaxosRSM[Op]):
     async def open(self) -> None:
         """Restore the state from the disk."""
         await self.paxos.open()
+        if not self._others:  # `_care` does not run, and the disk may have a vote without its decision.
+            self._fill_holes()
         self._opened.set()
 
     def save(self) -> tuple[int, bytes]:
