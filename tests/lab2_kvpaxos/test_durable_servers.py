@@ -12,6 +12,7 @@ from labs.cluster import Cluster
 from labs.cluster.disks import DiskFaults, ServerDisk
 from labs.cluster.faults import EVIL
 from labs.cluster.operations import ANSWER_WITHIN, append_tokens, use_shared_keys
+from labs.cluster.sweep import Stage
 from tests.simulating import run
 
 pytestmark = pytest.mark.simulated("lab2_kvpaxos")
@@ -47,6 +48,20 @@ async def recovered(cluster: Cluster, name: str) -> None:
 
 
 # --- deaths ----------------------------------------------------------------------------------------------------------
+
+
+async def test_a_crash_loses_a_sync_that_hangs(cluster: Cluster) -> None:
+    service = await DurableService.start_with_disks(cluster, 1)
+    ck, disk = await service.clerk("ck-1"), cluster.disks["kv-0"]
+    disk.hangs_until = cluster.now() + 1.0
+    put = cluster.spawn(ck.put("k", "unsynced"))
+    assert not await cluster.finishes(put, 0.5)
+    assert disk.unsynced
+    service.corner(ck)
+    await Stage(cluster).crash("kv-0")
+    await service.check(await service.clerk("ck-2"), "k", "")
+    assert disk.faults == DiskFaults()
+    cluster.cancel(put)
 
 
 @pytest.mark.parametrize("who", ["all", "one", "one, with its disk"])

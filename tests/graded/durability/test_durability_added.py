@@ -241,7 +241,7 @@ class Writers:
         check_appends(f'Get("k") by {self.clerks[0].name}', value, self.counts)
 
 
-@graded(part="B+", points=1.5, within=120.0, rules="D1 D3")
+@graded(part="B+", points=1, within=120.0, rules="D1 D3")
 async def test_server_alone(cluster: Cluster) -> None:
     """A single server dies again and again.
 
@@ -304,7 +304,7 @@ async def test_server_alone(cluster: Cluster) -> None:
     await writers.stop()
 
 
-@graded(part="B+", points=1.5, within=120.0, rules="D1 D3 D4")
+@graded(part="B+", points=1, within=120.0, rules="D1 D3 D4")
 async def test_all_die_at_once(cluster: Cluster) -> None:
     """All servers die at once, under load.
 

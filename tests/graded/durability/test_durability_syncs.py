@@ -7,7 +7,7 @@ from labs.testing import A_LONG_WHILE, A_WHILE, Cluster, DiskFaults, graded
 SUITE = "durability"
 
 
-@graded(part="B+", points=2, within=60.0, rules="D2", essential=True)
+@graded(part="B+", points=1.5, within=60.0, rules="D2", essential=True)
 async def test_only_disks_are_needed(cluster: Cluster) -> None:
     """The data survives the death of all servers and clerks.
 
@@ -27,7 +27,7 @@ async def test_only_disks_are_needed(cluster: Cluster) -> None:
     await notebook.check("all servers have restarted with their disks", at=await service.clerk("ck-after-restart"))
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="D2 D14", essential=True)
+@graded(part="B+", points=1, within=60.0, rules="D2 D14", essential=True)
 async def test_any_two_disks(cluster: Cluster) -> None:
     """Any two of three disks have the data.
 

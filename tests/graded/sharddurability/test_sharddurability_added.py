@@ -92,7 +92,7 @@ async def die_during_moves(cluster: Cluster, *, old: bool = False, new: bool = F
     check_appends(f'Get("{key}") by ck-1', await service.get(ck, key), [len(Stage)])
 
 
-@graded(part="A+", points=1, within=180.0, rules="D2 D3")
+@graded(part="A+", points=0.5, within=180.0, rules="D2 D3")
 async def test_old_group_dies_during_a_move(cluster: Cluster) -> None:
     """The old group of a shard dies during the move.
 
@@ -104,7 +104,7 @@ async def test_old_group_dies_during_a_move(cluster: Cluster) -> None:
     await die_during_moves(cluster, old=True)
 
 
-@graded(part="A+", points=1, within=180.0, rules="D2 D3 D4")
+@graded(part="A+", points=0.5, within=180.0, rules="D2 D3 D4")
 async def test_new_group_dies_during_a_move(cluster: Cluster) -> None:
     """The new group of a shard dies during the move.
 

@@ -9,7 +9,7 @@ from labs.testing import A_WHILE, ANSWER_WITHIN, UNRELIABLE, Clerk, Cluster, Dis
 SUITE = "sharddurability"
 
 
-@graded(part="A+", points=2, within=120.0, rules="D1 D6", essential=True)
+@graded(part="A+", points=1, within=120.0, rules="D1 D6", essential=True)
 async def test_only_disks_are_needed(cluster: Cluster) -> None:
     """Moved shards are on the disks of their new group.
 
