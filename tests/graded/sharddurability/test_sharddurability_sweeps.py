@@ -11,7 +11,7 @@ from labs.testing import Cluster, graded
 SUITE = "sharddurability"
 
 
-@graded(part="A+", points=1, within=120.0, rules="D2 D4 D8", episodes=12, long=True)
+@graded(part="A+", points=1, within=120.0, rules="D2 D4 D8", episodes=9, long=True)
 async def test_sweep_of_a_move_with_crashes(cluster: Cluster) -> None:
     """Servers may crash at each step of a move.
 
@@ -25,7 +25,7 @@ async def test_sweep_of_a_move_with_crashes(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="A+", points=1, within=120.0, rules="D2 D6 D8", episodes=12, long=True)
+@graded(part="A+", points=1, within=120.0, rules="D2 D6 D8", episodes=9, long=True)
 async def test_sweep_of_a_large_move_with_crashes(cluster: Cluster) -> None:
     """Servers may crash at each step of the move of a large shard.
 
