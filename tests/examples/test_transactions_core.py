@@ -12,7 +12,18 @@ from labs.course import inherited_course
 
 with patch.object(sys, "path", [str(inherited_course().known["transactions"].solution), *sys.path]):
     from transactions.core import Attempt, Group
-    from transactions.messages import Decide, Execute, Finish, Given, NextConfig, Refused, Result, TxPrepare
+    from transactions.messages import (
+        Decide,
+        Execute,
+        Finish,
+        Given,
+        NextConfig,
+        Refused,
+        Reminded,
+        Result,
+        TxForget,
+        TxPrepare,
+    )
     from transactions.shards import Store
 
 SERVERS = {1: ["one"], 2: ["two"]}
@@ -50,6 +61,36 @@ def test_the_data_outlasts_a_configuration_without_groups(groups):
     one.apply(NextConfig(Config(2, [0, 0], {})))
     one.apply(NextConfig(Config(3, [2, 2], SERVERS)))
     assert [give.values for give in one.ready_to_move()] == [{"a": "a", "c": "c"}]
+
+
+def test_an_operation_waits_until_its_last_abort_is_confirmed(groups):
+    one, _ = groups
+    swap = Execute(7, 1, "swap", ["a", "b"], [])
+    one.apply(Decide(one.apply(swap).number, None))
+    assert one.apply(swap) == Refused()
+    assert not one.locked
+    one.apply(Finish(0))
+    assert isinstance(one.apply(swap), Attempt)
+
+
+def test_an_operation_does_not_wait_for_a_group_that_it_no_longer_needs(groups):
+    one, _ = groups
+    swap = Execute(7, 1, "swap", ["a", "b"], [])
+    one.apply(Decide(one.apply(swap).number, None))
+    one.apply(NextConfig(Config(2, [3, 1], {1: ["one"], 3: ["three"]})))
+    assert isinstance(one.apply(swap), Attempt)
+
+
+def test_the_coordinator_owes_a_reminder_as_long_as_a_participant_has_a_record(groups):
+    one, two = groups
+    _, newer = (one.apply(Execute(client, 1, "swap", [*keys], [])) for client, keys in enumerate(["ab", "cd"]))
+    one.apply(Decide(newer.number, None))
+    two.apply(one.decision(newer, *newer.participants))
+    for decided_below, left in (newer.number, 1), (newer.number + 1, 0):
+        two.apply(TxForget(1, decided_below))
+        one.apply(Reminded(2, decided_below))
+        assert two.records() == len(one.reminders) == left
+        assert two.apply(TxPrepare(1, newer.number, ["d"])) == Refused()
 
 
 @pytest.mark.parametrize("seed", range(10))

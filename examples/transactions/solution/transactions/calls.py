@@ -25,7 +25,10 @@ class GroupCaller:
         self._contacts: dict[str, int] = {}
 
     async def call(self, servers: list[str], request: Request[R], within: float = inf) -> R | None:
-        """Ask one server after another. Return the first reply, or None after about `within` seconds."""
+        """Ask one server after another. Return the first reply, or None.
+
+        No call begins after `within` seconds. The last one can take much longer if its server was slow before.
+        """
         deadline, index = self.host.now() + within, self._contacts.get(servers[0], 0)
         pause = PAUSE
         while self.host.now() < deadline:

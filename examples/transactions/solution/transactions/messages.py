@@ -58,6 +58,13 @@ class TxAbort(Request[Done], tag=True):
     decided_below: int
 
 
+class TxForget(Request[Done], tag=True):
+    """Forget the ended attempts below `decided_below`."""
+
+    coordinator: int
+    decided_below: int
+
+
 class Give(Request[Done | Refused], tag=True):
     """Take over a shard that moves in the configuration `num`."""
 
@@ -80,6 +87,13 @@ class Finish(Record, tag=True):
     attempt: int
 
 
+class Reminded(Record, tag=True):
+    """The group `gid` has confirmed a `TxForget` with this number."""
+
+    gid: int
+    decided_below: int
+
+
 class NextConfig(Record, tag=True):
     """Adopt this configuration, if it is the next one."""
 
@@ -93,4 +107,4 @@ class Given(Record, tag=True):
     shard: int
 
 
-Entry = Execute | TxPrepare | TxCommit | TxAbort | Give | Decide | Finish | NextConfig | Given
+Entry = Execute | TxPrepare | TxCommit | TxAbort | TxForget | Give | Decide | Finish | Reminded | NextConfig | Given
