@@ -5,26 +5,22 @@ a < b < c, group A coordinates every operation on a.
 """
 
 import asyncio
-from collections.abc import Callable, Sequence
 from functools import partial
-from itertools import count, permutations
-from typing import Any, Final, NamedTuple
+from itertools import count
+from typing import Any
 
-from shardkv_helpers import A, B, C, Service, state_of
-from transactions_messages import GetLocks, Locks, MultiGet, MultiPut, Swap
+from shardkv_helpers import A, B, C, state_of
+from transactions_helpers import A_MOMENT, Gate, Store, multi_get, multi_put, shard, start, swap
 
-from common.protocol import DEFAULT_SHARDS, shard_of
 from labs.testing import (
     A_LONG_WHILE,
     A_WHILE,
-    ANSWER_WITHIN,
     EVIL,
     NONE,
     Clerk,
     Cluster,
     Faults,
     expect_equal,
-    fixture,
     graded,
     live_memory,
     random_text,
@@ -32,168 +28,6 @@ from labs.testing import (
 )
 
 SUITE = "transactions"
-A_MOMENT: Final = 0.4
-"""Seconds that a group gets to act on a message."""
-
-
-async def multi_get(ck: Clerk, *keys: str) -> list[str]:
-    """Read several keys, and return their values in the same order."""
-    cluster = ck.cluster
-    operation = cluster.history.begin_transaction(ck.name, cluster.now(), reads=keys)
-    reply = await cluster.peek(ck.name, MultiGet(list(keys)), timeout=None)
-    cluster.history.end_transaction(operation, cluster.now(), reply.values)
-    return [reply.values[key] for key in keys]
-
-
-async def multi_put(ck: Clerk, values: dict[str, str]) -> None:
-    """Write several keys."""
-    cluster = ck.cluster
-    operation = cluster.history.begin_transaction(ck.name, cluster.now(), writes=values)
-    await cluster.peek(ck.name, MultiPut(values), timeout=None)
-    cluster.history.end_transaction(operation, cluster.now())
-
-
-async def swap(ck: Clerk, first: str, second: str) -> None:
-    """Exchange two values."""
-    cluster = ck.cluster
-    operation = cluster.history.begin_swap(ck.name, cluster.now(), first, second)
-    await cluster.peek(ck.name, Swap(first, second), timeout=None)
-    cluster.history.end_transaction(operation, cluster.now())
-
-
-def shard(key: str) -> int:
-    """Return the shard of a key."""
-    return shard_of(key, DEFAULT_SHARDS)
-
-
-class Store(Service):
-    """The service of lab 3, with a clerk `ck` for operations that must be answered soon."""
-
-    ck: Clerk
-
-    async def key_at(self, gid: int, letters: str) -> str:
-        """Return the first of these letters that belongs to the group."""
-        config = await self.config()
-        keys = [key for key in letters if config.shards[shard(key)] == gid]
-        assert keys, f"group {gid} has no shard, although the master must divide them: {config}"
-        return keys[0]
-
-    async def write(self, values: dict[str, str]) -> None:
-        """Do a MultiPut."""
-        await self.answer(multi_put(self.ck, values), f"MultiPut of {list(values)}")
-
-    async def read(self, *keys: str) -> list[str]:
-        """Do a MultiGet."""
-        return await self.answer(multi_get(self.ck, *keys), f"MultiGet of {list(keys)}")
-
-    async def swap(self, first: str, second: str) -> None:
-        """Do a Swap."""
-        await self.answer(swap(self.ck, first, second), f"Swap of {first!r} and {second!r}")
-
-    async def expect(self, values: dict[str, str]) -> None:
-        """Do a MultiGet that must return these values."""
-        expect_equal(f"MultiGet of {list(values)}", await self.read(*values), list(values.values()))
-
-    async def begin_swap(self, first: str, second: str) -> "asyncio.Task[None]":
-        """Start the clerk `swapper`, and let it begin a Swap."""
-        return self.cluster.spawn(swap(await self.clerk("swapper"), first, second))
-
-    async def abandon(self, swapping: "asyncio.Task[None]") -> None:
-        """Kill the clerk of `begin_swap`."""
-        self.cluster.cancel(swapping)
-        await self.cluster.kill("swapper")
-
-    async def until_locks(self, names: Sequence[str], holds: Callable[[Locks], bool], what: str) -> None:
-        """Wait until the answers to GetLocks meet a condition at all of these servers that run."""
-        wrong: dict[str, Locks] = {}
-
-        async def look() -> bool:
-            nonlocal wrong
-            said = {name: await self.cluster.call(name, GetLocks()) for name in names if self.cluster.running(name)}
-            wrong = {name: locks for name, locks in said.items() if not holds(locks)}
-            return not wrong
-
-        await self.cluster.until(look, ANSWER_WITHIN, lambda: f"{what} (GetLocks gave {wrong})", every=0.1)
-
-    async def until_locked(self, gid: int, key: str) -> None:
-        """Wait until a group has locked a key."""
-        await self.until_locks(self.groups[gid], lambda locks: key in locks.keys, f"group {gid} to hold {key!r} locked")
-
-    async def until_unlocked(self) -> None:
-        """Wait until no key is locked."""
-        await self.until_locks(self.servers(), lambda locks: not locks.keys, "all keys to be unlocked")
-
-
-@fixture
-async def start(cluster: Cluster, groups: int = 2) -> tuple[Store, list[str]]:
-    """Start the groups, and Put one key in each. Return the service, and the keys a, b and so on."""
-    store = await Store.start(cluster, groups, *(A, B, C)[:groups])
-    store.ck = await store.clerk("ck")
-    keys: list[str] = []
-    for gid, letters in zip(store.groups, ("ABCDEFGHIJ", "KLMNOPQRST", "abcdefghij"), strict=False):
-        keys.append(await store.key_at(gid, letters))
-        await store.put(store.ck, keys[-1], str(len(keys)))
-    return store, keys
-
-
-class Message(NamedTuple):
-    """A request from one group to another."""
-
-    src: str
-    dst: str
-    number: int
-    method: str
-
-
-class Gate:
-    """Passes on the requests between groups, but keeps those whose name contains one of the words in `stops`."""
-
-    def __init__(self, store: Store, *stops: str) -> None:
-        self.cluster = store.cluster
-        self.stops = list(stops)
-        self.kept: list[Message] = []
-        self._links = [(x, y) for x, y in permutations(store.servers(), 2) if store.group_of(x) != store.group_of(y)]
-        for link in self._links:
-            self.cluster.hold(*link)
-        self._task = self.cluster.spawn(self._run())
-
-    async def _run(self) -> None:
-        while True:
-            for message in self._waiting():
-                if message in self.kept:
-                    continue
-                if any(word in message.method for word in self.stops):
-                    self.kept.append(message)
-                else:
-                    self.cluster.deliver(*message[:3])
-            await self.cluster.sleep(0.02)
-
-    def _waiting(self) -> list[Message]:
-        return [Message(*link, each.number, each.method) for link in self._links for each in self.cluster.held(*link)]
-
-    def named(self, word: str) -> list[Message]:
-        """Return the kept requests with this word in their name."""
-        return [message for message in self.kept if word in message.method]
-
-    async def catch(self, word: str) -> Message:
-        """Wait until such a request is kept, and return the first."""
-        what = f"a request between groups with {word} in its name"
-        return (await self.cluster.until(lambda: self.named(word), ANSWER_WITHIN, what))[0]
-
-    async def deliver(self, *messages: Message) -> None:
-        """Let kept requests arrive, and give their receivers a moment."""
-        for message in messages:
-            self.kept.remove(message)
-            self.cluster.deliver(*message[:3])
-        await self.cluster.sleep(A_MOMENT)
-
-    def open(self, lose: bool = False) -> None:
-        """Remove the gate. The kept requests arrive now, or are lost."""
-        self.cluster.cancel(self._task)
-        for message in self._waiting() if lose else []:
-            self.cluster.drop(*message[:3])
-        for link in self._links:
-            self.cluster.release(*link)
 
 
 # --- part A: transactions without faults -----------------------------------------------------------------------------
@@ -285,9 +119,21 @@ async def test_concurrent_swaps(cluster: Cluster) -> None:
 async def test_forgetting(cluster: Cluster) -> None:
     """Finished transactions are forgotten.
 
+    Some attempts abort, because their key is locked. Others only read, and others write large values.
+
     Catches: a coordinator or participant that keeps a record, or the values, of each attempt.
     """
     store, (a, b) = await start(cluster)
+    readers = [await store.clerk(f"reader-{number}") for number in range(4)]
+    gate = Gate(store, "Commit")
+    reading = cluster.spawn(cluster.gather(*(multi_get(ck, a + ck.name, b) for ck in readers)))
+    await cluster.sleep(2 * A_MOMENT)
+    gate.open()
+    await store.finish(reading, "a MultiGet", 30)
+    for name in store.servers():
+        cluster.untap(name)
+    for _ in range(8):
+        await store.read(a, b)
     before = await live_memory(cluster, store.servers())
     for _ in range(40):
         await store.write({a: "large", b: random_text(cluster, 200_000)})
@@ -300,7 +146,7 @@ async def test_forgetting(cluster: Cluster) -> None:
 # --- part B: locks ---------------------------------------------------------------------------------------------------
 
 
-@graded(part="B", points=5, within=60, rules="T5 T3")
+@graded(part="B", points=4, within=60, rules="T5 T3")
 async def test_separated_groups(cluster: Cluster) -> None:
     """Separated groups work alone, and commit together only after healing.
 
@@ -317,7 +163,7 @@ async def test_separated_groups(cluster: Cluster) -> None:
     await store.expect({a: "3", b: "4", a + "1": "x", b + "2": "y"})
 
 
-@graded(part="B", points=5, within=60, rules="T7 T9")
+@graded(part="B", points=4, within=60, rules="T7 T9")
 async def test_locks_until_decision(cluster: Cluster) -> None:
     """A participant keeps its locks until the decision arrives.
 
@@ -402,7 +248,7 @@ async def test_one_death_each(cluster: Cluster) -> None:
     await store.expect({a: "y", b: "z", c: "x"})
 
 
-@graded(part="C", points=4, within=60, rules="T9")
+@graded(part="C", points=3, within=60, rules="T9")
 async def test_coordinator_dies_undecided(cluster: Cluster) -> None:
     """A coordinator's server and the clerk die before the decision.
 
@@ -422,7 +268,7 @@ async def test_coordinator_dies_undecided(cluster: Cluster) -> None:
     expect_equal("sorting the values", sorted(await store.read(a, b)), ["1", "2"])
 
 
-@graded(part="C", points=4, within=60, rules="T9")
+@graded(part="C", points=3, within=60, rules="T9")
 async def test_coordinator_dies_committing(cluster: Cluster) -> None:
     """A coordinator's server and the clerk die when only one participant has the Commit.
 
@@ -629,7 +475,7 @@ async def test_doubled_swap(cluster: Cluster) -> None:
 # --- part E: shards move ---------------------------------------------------------------------------------------------
 
 
-@graded(part="E", points=4, within=60, rules="T11")
+@graded(part="E", points=2.5, within=60, rules="T11")
 async def test_move_of_locked_key(cluster: Cluster) -> None:
     """A participant's shard waits for its locks before it moves, and grants no new ones.
 
@@ -657,7 +503,7 @@ async def test_move_of_locked_key(cluster: Cluster) -> None:
     await store.expect({a: "2", b: "1", a + "1": "x", b + "1": "y"})
 
 
-@graded(part="E", points=3, within=90, rules="T11 T7")
+@graded(part="E", points=2, within=90, rules="T11 T7")
 async def test_coordinator_leaves(cluster: Cluster) -> None:
     """The coordinator leaves in the middle of a transaction.
 
@@ -678,7 +524,7 @@ async def test_coordinator_leaves(cluster: Cluster) -> None:
     await store.expect({a: "2", b: "1"})
 
 
-@graded(part="E", points=4, within=60, rules="T3")
+@graded(part="E", points=2.5, within=60, rules="T3")
 async def test_retry_after_move(cluster: Cluster) -> None:
     """A Swap whose reply was lost is not executed again by the next coordinator.
 
@@ -702,7 +548,7 @@ async def test_retry_after_move(cluster: Cluster) -> None:
     await store.expect({a: "2", b: "1"})
 
 
-@graded(part="E", points=2, within=60, rules="T8")
+@graded(part="E", points=1.5, within=60, rules="T8")
 async def test_shard_on_its_way(cluster: Cluster) -> None:
     """A participant does not vote yes for a shard that has not arrived.
 
@@ -719,7 +565,7 @@ async def test_shard_on_its_way(cluster: Cluster) -> None:
     await store.expect({a: "2", b: "1"})
 
 
-@graded(part="E", points=2, within=60, rules="T11 T9")
+@graded(part="E", points=1.5, within=60, rules="T11 T9")
 async def test_coordinator_leaves_and_dies(cluster: Cluster) -> None:
     """A coordinator that has left takes over the attempts of its dead server.
 
@@ -785,7 +631,7 @@ async def disturb(store: Store, kind: str, name: str, key: str) -> None:
             cluster.heal()
 
 
-@graded(part="E", points=5, within=180, rules="T2 T4 T11")
+@graded(part="E", points=4, within=180, rules="T2 T4 T11")
 async def test_attack(cluster: Cluster) -> None:
     """An attack without rules.
 
