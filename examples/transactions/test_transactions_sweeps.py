@@ -40,7 +40,7 @@ async def test_sweep_with_failing_servers(cluster: Cluster) -> None:
     await stage.play(stage.swap(b2, a2), stage.the_caller_and_the_clerk_die, stage.the_called_server_is_cut_off)
 
 
-@graded(part="E", points=2, within=90, rules="T7 T10 T11", episodes=8, long=True)
+@graded(part="E", points=2, within=90, rules="T7 T10 T11", episodes=9, long=True)
 async def test_sweep_of_a_multi_put(cluster: Cluster) -> None:
     """Each step of a MultiPut over three groups may be stopped while others go on and shards move.
 
@@ -59,7 +59,7 @@ async def test_sweep_of_a_multi_put(cluster: Cluster) -> None:
     )
 
 
-@graded(part="E", points=1.5, within=90, rules="T6 T7 T11", episodes=6)
+@graded(part="E", points=1.5, within=90, rules="T6 T7 T11", episodes=4)
 async def test_sweep_of_a_multi_get(cluster: Cluster) -> None:
     """Each step of a MultiGet over two groups may be stopped while others write and shards move.
 

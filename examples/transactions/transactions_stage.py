@@ -20,7 +20,7 @@ FIRST: Final = {
     "others_use_the_keys": ("vote", "Commit", "move"),
     "later_transactions_overtake_it": ("vote", "Commit"),
     "the_coordinator_leaves": ("vote",),
-    "a_participant_leaves": ("Prepare", "Commit"),
+    "a_participant_leaves": ("Prepare", "vote", "Commit"),
     "the_smallest_key_moves": ("answer",),
     "the_largest_key_moves": ("answer",),
     "the_groups_are_apart_for_long": ("vote",),

@@ -2,14 +2,18 @@
 
 import shutil
 from collections import Counter
+from random import Random
 
 import pytest
 from shardkv_helpers import A, B, C
 
+from labs.cluster.grading import in_episode
 from labs.course import inherited_course
 from labs.runner.discovery import graded_items
+from labs.simulation.sim_cluster import SimCluster
 from labs.testing import NONE, Edit, Faults
 from tests.commands import ROOT, lab
+from tests.lab_helpers.test_senseless_replies import LIES
 from tests.simulating import run
 
 COURSE = inherited_course()
@@ -117,3 +121,23 @@ def test_a_solution_of_another_design_gets_all_points(design, tmp_path):
         file.write_text(edit.apply(file.read_text()))
     done = lab("test", "transactions", "--submission", ".", "--world", "sim", "--seeds", "1", folder=tmp_path, status=0)
     assert "100/100" in done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["Config", "Shards", "Values", "Locks"])
+def test_senseless_replies_crash_no_episode(kind, monkeypatch):
+    """The lies begin when the step is stopped, so they reach the meanwhiles and the checks that watch."""
+    monkeypatch.syspath_prepend(LAB.solution)
+    peek, random = SimCluster.peek, Random(1)
+
+    async def lie(cluster, address, request, timeout):
+        reply = await peek(cluster, address, request, timeout)
+        return random.choice(LIES[kind](reply)) if cluster.episode_arose and type(reply).__name__ == kind else reply
+
+    monkeypatch.setattr(SimCluster, "peek", lie)
+    for item in (each for each in graded_items(COURSE, *LAB.suites).values() if each.grade.episodes):
+        episodes = run(item.function, "transactions").episodes
+        assert episodes
+        for episode in episodes[: item.grade.episodes]:
+            outcome = run(in_episode(item.function, episode), "transactions", limit=item.grade.within)
+            assert outcome.status != "error", f"{episode}: {outcome.message}"
