@@ -6,6 +6,7 @@ from typing import Final
 
 from raft_messages import Applied, GetReport, GetState, Report, State, Submit
 
+from common.wire import Record
 from labs.testing import ANSWER_WITHIN, CallFailed, Cluster, Faults, NotInTime, shown
 
 ELECTION_WITHIN: Final = 5.0
@@ -15,6 +16,15 @@ TRY: Final = 2.0
 POLL: Final = 0.02
 PAUSED: Final = 0.2
 """In a storm, a peer that does not answer the test in this many seconds may be paused."""
+
+
+def expect_sensible(name: str, message: Record) -> None:
+    """Check that the terms and indexes in a peer's state or request are numbers with which a test can go on."""
+    for field in message.__struct_fields__:
+        value = getattr(message, field)
+        assert not isinstance(value, int) or 0 <= value < 2**62, (
+            f"{name} has {field}={value} in its {type(message).__name__}. Terms and indexes count up from 0 (Figure 2)"
+        )
 
 
 class Watch:
@@ -31,6 +41,7 @@ class Watch:
 
     def digest(self, index: int) -> str:
         """Return the state of a machine at an index that was applied."""
+        assert index in self._digests, f"no machine was given index {index} (rule B1)"
         return self._digests[index][1]
 
     def expects(self, index: int, digest: str) -> None:
@@ -125,7 +136,9 @@ class Group:
 
     async def state(self, name: str) -> State:
         """Return the state of a peer."""
-        return await self.cluster.peek(name, GetState(), ANSWER_WITHIN)
+        state = await self.cluster.peek(name, GetState(), ANSWER_WITHIN)
+        expect_sensible(name, state)
+        return state
 
     def leader_now(self) -> str:
         """Return the connected leader with the highest term at the last look, or ""."""
@@ -222,6 +235,17 @@ class Group:
             self._reports.pop(name, None)
             await self.cluster.restart(name)
         await self.look()
+
+
+async def leader_among(cluster: Cluster, servers: Sequence[str]) -> str:
+    """Wait until the servers of a service have a leader, and return it. All of them must run."""
+
+    async def found() -> str:
+        states = {name: await cluster.peek(name, GetState(), ANSWER_WITHIN) for name in servers}
+        newest = max(state.term for state in states.values())
+        return next((name for name, state in states.items() if (state.role, state.term) == ("leader", newest)), "")
+
+    return await cluster.until(found, ELECTION_WITHIN, "a leader (§5.2)", POLL)
 
 
 @asynccontextmanager

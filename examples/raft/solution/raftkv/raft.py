@@ -144,7 +144,11 @@ class Raft:
             self._has_news.set()
 
     async def _save(self) -> None:
+        saved = self.core.log
         await self._storage.save(lambda: self.core.stable)
+        if not self.core.others:  # no reply will come that could commit these entries
+            self.core.commit_alone(saved)
+            self._apply()
 
     def _apply(self) -> None:
         """Give the machine all that is committed. There is no `await` here, so each entry comes once, and in order."""

@@ -12,6 +12,8 @@ from raftkv.store import Execute, Op, Store
 WAIT: Final = 1.0
 """Seconds for which a request waits for its entry. A new leader may have removed that."""
 SNAPSHOT_EVERY: Final = 50
+LOG_SIZE: Final = 2_000_000
+"""Characters of applied commands that cause an earlier snapshot. Also the limit for those that wait for a majority."""
 
 
 class Server:
@@ -21,6 +23,8 @@ class Server:
         self.host = host
         self.raft = Raft(host, servers, self)
         self.store = Store({}, {})
+        self._applied_size = 0
+        """Characters of the commands that were applied since the last snapshot."""
         self._waiting: list[tuple[Op, asyncio.Future[str]]] = []
 
     def handlers(self) -> dict[Any, Any]:
@@ -29,6 +33,8 @@ class Server:
 
     async def execute(self, request: Execute) -> str | None:
         """Add an operation to the log, and wait for it. Do not wait for its index: another one may be put there."""
+        if self._is_congested():
+            return None
         index = self.raft.submit(msgspec.json.encode(request.op).decode())
         if index is None:
             return await self._pass_on(request)
@@ -38,6 +44,13 @@ class Server:
         await asyncio.wait([result], timeout=WAIT)
         self._waiting.remove(waiter)
         return result.result() if result.done() else None
+
+    def _is_congested(self) -> bool:
+        """Whether too much waits for a majority. Each retry adds an entry, which would fill a cut-off leader's disk."""
+        core = self.raft.core
+        # Entries of earlier terms do not count, because only a new entry can commit them.
+        own = (entry.command or "" for entry in core.log.after(core.commit_index) if entry.term == core.term)
+        return sum(map(len, own)) >= LOG_SIZE
 
     async def _pass_on(self, request: Execute) -> str | None:
         leader = self.raft.core.leader
@@ -56,9 +69,12 @@ class Server:
             for wanted, result in self._waiting:
                 if wanted == op and not result.done():
                     result.set_result(value)
-        if index % SNAPSHOT_EVERY == 0:
+        self._applied_size += len(command or "")
+        if index % SNAPSHOT_EVERY == 0 or self._applied_size >= LOG_SIZE:
+            self._applied_size = 0
             self.raft.compact(index, msgspec.msgpack.encode(self.store))
 
     def restore(self, index: int, data: bytes) -> None:
         """Replace the state by a snapshot that includes the commands up to this index."""
         self.store = msgspec.msgpack.decode(data, type=Store)
+        self._applied_size = 0
