@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Any, Final
 
-from raft_helpers import ELECTION_WITHIN, POLL, Group
+from raft_helpers import ELECTION_WITHIN, POLL, Group, expect_sensible
 from raft_messages import (
     Answer,
     Appended,
@@ -33,6 +33,8 @@ MOMENT: Final = 0.4
 FORGETFUL: Final = DiskFaults(loses_unsynced=True)
 SLOW: Final = DiskFaults(delay=0.05, loses_unsynced=True)
 
+PeerRequest = RequestVote | AppendEntries | InstallSnapshot
+
 
 @dataclass(slots=True)
 class Call:
@@ -40,7 +42,7 @@ class Call:
 
     puppet: str
     number: int
-    request: RequestVote | AppendEntries | InstallSnapshot
+    request: PeerRequest
     is_answered: bool = False
 
     def carries(self, command: str) -> bool:
@@ -127,6 +129,7 @@ class Stage:
             for heard in await self.cluster.peek(name, GetHeard(len(known)), ANSWER_WITHIN):
                 request = heard.vote or heard.append or heard.snapshot
                 assert request is not None
+                expect_sensible(REAL, request)
                 known.append(Call(name, len(known), request))
         return [call for name in puppets or self.puppets for call in self._calls[name]]
 
@@ -174,7 +177,7 @@ class Stage:
                     and request.term == term
                     and not (call.is_answered or holds(call))
                 ):
-                    retry_from = _take(log, request)
+                    retry_from = take_entries(log, request)
                     await self.answer(call, not retry_from, retry_from=retry_from)
             return until()
 
@@ -204,7 +207,7 @@ class Stage:
         await self.cluster.until(reached, ELECTION_WITHIN, f"{REAL} to apply the committed index {index} (§5.3)", POLL)
 
 
-def _take(log: list[Entry], request: AppendEntries) -> int:
+def take_entries(log: list[Entry], request: AppendEntries) -> int:
     """Add a request's entries to a puppet's log. Return 0, or `retry_from` if the logs do not match."""
     terms, prev = [0, *(entry.term for entry in log)], request.prev_log_index
     if not 0 <= prev <= len(log):

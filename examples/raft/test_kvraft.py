@@ -3,8 +3,7 @@
 import asyncio
 
 from kvpaxos_helpers import Service
-from raft_helpers import ELECTION_WITHIN, POLL
-from raft_messages import GetState
+from raft_helpers import leader_among
 
 from labs.testing import (
     A_WHILE,
@@ -35,13 +34,7 @@ globals().update({name: test for name, test in reuse("kvpaxos", part="E").items(
 
 async def leader_of(service: Service) -> int:
     """Return the number of the leader. All servers must run."""
-
-    async def found() -> list[int]:
-        states = [await service.cluster.peek(name, GetState(), ANSWER_WITHIN) for name in service.servers]
-        newest = max(state.term for state in states)
-        return [number for number, state in enumerate(states) if (state.role, state.term) == ("leader", newest)]
-
-    return (await service.cluster.until(found, ELECTION_WITHIN, "a leader (§5.2)", POLL))[0]
+    return service.servers.index(await leader_among(service.cluster, service.servers))
 
 
 async def restart_all(service: Service) -> None:
@@ -77,7 +70,7 @@ async def write_much(service: Service, *numbers: int) -> None:
         await service.put(ck, "much", random_text(service.cluster, 1000))
 
 
-@graded(part="E", points=2, within=90.0, rules="E1", essential=True)
+@graded(part="E", points=1.5, within=90.0, rules="E1", essential=True)
 async def test_old_leader_answers_no_get(cluster: Cluster) -> None:
     """A leader that is cut off returns no old value.
 
@@ -96,7 +89,7 @@ async def test_old_leader_answers_no_get(cluster: Cluster) -> None:
     expect_equal('Get("a")', await service.finish(get, 'Get("a") after the partition'), "new", "§8")
 
 
-@graded(part="E", points=2, within=90.0, rules="E2")
+@graded(part="E", points=1.5, within=90.0, rules="E2")
 async def test_index_is_taken(cluster: Cluster) -> None:
     """An operation whose index goes to another one is not reported as done.
 
@@ -123,7 +116,7 @@ async def test_index_is_taken(cluster: Cluster) -> None:
     check_appends(what, await service.get(other, "k"), [1, 1, 1])
 
 
-@graded(part="E", points=1.5, within=90.0, rules="E3")
+@graded(part="E", points=1, within=90.0, rules="E3")
 async def test_late_copies(cluster: Cluster) -> None:
     """A late copy of an old Append has no effect.
 
@@ -139,7 +132,7 @@ async def test_late_copies(cluster: Cluster) -> None:
     check_appends('Get("k"), after each Append has come twice (§8),', await service.get(ck, "k"), [5])
 
 
-@graded(part="E", points=1.5, within=180.0, rules="E3 E4")
+@graded(part="E", points=1, within=180.0, rules="E3 E4")
 async def test_retry_after_a_snapshot(cluster: Cluster) -> None:
     """A retry is still a duplicate after a snapshot and a restart of all servers.
 

@@ -12,7 +12,7 @@ SUITE = "raft"
 # --- real peers ------------------------------------------------------------------------------------------------------
 
 
-@graded(part="A", points=3, within=60.0, rules="A1 A4")
+@graded(part="A", points=2, within=60.0, rules="A1 A4")
 async def test_first_election(cluster: Cluster) -> None:
     """Three peers elect a leader, and keep it.
 
@@ -26,7 +26,7 @@ async def test_first_election(cluster: Cluster) -> None:
         assert later <= term + 2, f"without any failure, the term rose from {term} to {later} (§5.2: heartbeats)"
 
 
-@graded(part="A", points=3, within=60.0, rules="A1 A3", essential=True)
+@graded(part="A", points=2, within=60.0, rules="A1 A3", essential=True)
 async def test_no_leader_without_a_majority(cluster: Cluster) -> None:
     """Only a majority elects a leader.
 

@@ -161,7 +161,7 @@ async def test_long_wrong_logs(cluster: Cluster) -> None:
 # --- a follower among puppets ----------------------------------------------------------------------------------------
 
 
-@graded(part="B", points=2, within=60.0, rules="B2")
+@graded(part="B", points=1.5, within=60.0, rules="B2")
 async def test_logs_are_compared(cluster: Cluster) -> None:
     """A follower refuses whatever does not continue its log.
 
@@ -186,7 +186,7 @@ async def test_logs_are_compared(cluster: Cluster) -> None:
                 expect_equal("commit_index", state.commit_index, 0, "a refused request commits nothing (Figure 2)")
 
 
-@graded(part="B", points=2, within=60.0, rules="B2")
+@graded(part="B", points=1.5, within=60.0, rules="B2")
 async def test_late_request(cluster: Cluster) -> None:
     """A late request removes no entries, and a conflict removes all that follow it.
 
@@ -277,7 +277,7 @@ def has_entry_of(term: int, call: Call) -> bool:
     return isinstance(call.request, AppendEntries) and any(entry.term == term for entry in call.request.entries)
 
 
-@graded(part="B", points=3, within=60.0, rules="B5")
+@graded(part="B", points=2, within=60.0, rules="B5")
 async def test_figure_8(cluster: Cluster) -> None:
     """Figure 8: an entry of an earlier term is not committed by counting its copies.
 
@@ -393,7 +393,7 @@ async def test_refusal_about_the_term(cluster: Cluster) -> None:
                 )
 
 
-@graded(part="B", points=2, within=90.0, rules="B7")
+@graded(part="B", points=1, within=90.0, rules="B7")
 async def test_backing_up(cluster: Cluster) -> None:
     """The leader skips a whole term of wrong entries at a time.
 
@@ -412,5 +412,9 @@ async def test_backing_up(cluster: Cluster) -> None:
             requests = (call.request for call in it.heard("p2"))
             return len({each.prev_log_index for each in requests if isinstance(each, AppendEntries)})
 
-        await it.follow("p2", log, lambda: tried() > 10 or log[1].term == 3, f"{REAL} to repair the log of p2 (§5.3)")
-        assert log[1].term == 3, f"{REAL} has tried {tried()} indexes for one term of wrong entries (end of §5.3)"
+        await it.follow(
+            "p2", log, lambda: tried() > 10 or "b" in commands_of(log), f"{REAL} to repair the log of p2 (§5.3)"
+        )
+        assert "b" in commands_of(log), (
+            f"{REAL} has tried {tried()} indexes for one term of wrong entries (end of §5.3)"
+        )

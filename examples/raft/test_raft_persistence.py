@@ -14,7 +14,7 @@ SUITE = "raft"
 # --- real peers ------------------------------------------------------------------------------------------------------
 
 
-@graded(part="C", points=2, within=120.0, rules="C1")
+@graded(part="C", points=1.5, within=120.0, rules="C1")
 async def test_restarts(cluster: Cluster) -> None:
     """The log survives when any peers restart, or all.
 
@@ -157,7 +157,7 @@ async def test_storm_with_a_bad_network(cluster: Cluster) -> None:
 # --- one peer among puppets ------------------------------------------------------------------------------------------
 
 
-@graded(part="C", points=2, within=60.0, rules="C1")
+@graded(part="C", points=1, within=60.0, rules="C1")
 async def test_vote_survives(cluster: Cluster) -> None:
     """A peer that restarts still knows its term and its vote.
 
@@ -178,7 +178,7 @@ async def test_vote_survives(cluster: Cluster) -> None:
         )
 
 
-@graded(part="C", points=2, within=60.0, rules="C1")
+@graded(part="C", points=1.5, within=60.0, rules="C1")
 async def test_acknowledged_entries_survive(cluster: Cluster) -> None:
     """A follower that restarts has all entries that it has acknowledged.
 

@@ -21,7 +21,7 @@ async def many(group: Group, count: int, length: int = 8) -> None:
     await group.agree(random_text(group.cluster, length), within=20.0)
 
 
-@graded(part="D", points=2, within=120.0, rules="D1")
+@graded(part="D", points=1, within=120.0, rules="D1")
 async def test_log_stays_short(cluster: Cluster) -> None:
     """Snapshots keep the log and the disk small.
 
@@ -116,7 +116,7 @@ async def expect_after_snapshot(it: Stage, index: int, commands: str, hint: str)
     expect_equal(what, (state.snapshot_index, commands_of(state.log)), (index, [*commands]), hint)
 
 
-@graded(part="D", points=2, within=60.0, rules="D3")
+@graded(part="D", points=1.5, within=60.0, rules="D3")
 async def test_old_snapshot(cluster: Cluster) -> None:
     """A late snapshot does not move a peer backwards.
 
@@ -137,7 +137,7 @@ async def test_old_snapshot(cluster: Cluster) -> None:
         await expect_after_snapshot(it, 20, "", "a late snapshot must not replace a newer one (§7)")
 
 
-@graded(part="D", points=2, within=60.0, rules="D3")
+@graded(part="D", points=1.5, within=60.0, rules="D3")
 async def test_entries_around_a_snapshot(cluster: Cluster) -> None:
     """Entries stay if they continue a snapshot, and go if they do not.
 

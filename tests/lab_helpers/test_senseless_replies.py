@@ -5,7 +5,8 @@ from unittest.mock import patch
 
 import pytest
 import shardkv_helpers
-from msgspec.structs import replace
+from msgspec import Struct
+from msgspec.structs import asdict, replace
 from pbservice_helpers import Service
 
 from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Decided, Forgotten, Pending, Ping, Place, Shard, View
@@ -16,7 +17,28 @@ from tests.simulating import run
 
 COURSE = inherited_course()
 STATES = [Decided(""), Decided("unknown"), Pending(), Forgotten()]
+
+
+def distorted(real):
+    """Return wrong versions of a value. In a record, one field is wrong. In a list, all items are, or their number."""
+    match real:
+        case bool():
+            return [not real]
+        case int():
+            return [-7, 0, real - 1, real + 1, 10**12, 2**64 - 1]
+        case "follower" | "candidate" | "leader":
+            return ["follower", "candidate", "leader"]
+        case str() | bytes():
+            return [real[:0]]
+        case list() if real:
+            return [[], real[1:], real[::-1], *map(list, zip(*map(distorted, real), strict=False))]
+        case Struct():
+            return [replace(real, **{field: lie}) for field, value in asdict(real).items() for lie in distorted(value)]
+    return []
+
+
 LIES = {
+    **dict.fromkeys(["Vote", "Appended", "Installed", "State", "Report", "Heard", "int"], distorted),  # Raft
     "View": lambda real: [
         *(View(real.viewnum, *pair) for pair in [("", ""), (real.backup, real.primary), ("vs", "ck-1")]),
         *(replace(real, primary=name) for name in ("", "nobody")),
@@ -45,7 +67,7 @@ LIES = {
     "Values": lambda real: [type(real)(each) for each in ({}, {"": ""})],
     "Locks": lambda real: [type(real)(["", ""], -1)],
 }
-"""For each type of reply, a function that returns lies in place of a real reply."""
+"""For each type of reply, a function that returns lies in place of a real reply. A list counts as its items."""
 SLOW = {"durability", "sharddurability", "transactions", "raft"}
 
 
@@ -66,7 +88,7 @@ def liar(random):
 
     def change(reply):
         nonlocal honest
-        lies = LIES.get(type(reply).__name__)
+        lies = LIES.get(type(reply[0] if isinstance(reply, list) and reply else reply).__name__)
         honest -= bool(lies)
         if not lies or honest > 0 or random.random() > share:
             return reply
@@ -75,9 +97,7 @@ def liar(random):
     return change
 
 
-@pytest.mark.parametrize(
-    "suite", [suite for suite in COURSE.suites if suite.name != "raft"], ids=lambda suite: suite.name
-)
+@pytest.mark.parametrize("suite", COURSE.suites, ids=lambda suite: suite.name)
 def test_senseless_replies_crash_no_test(suite, effort, monkeypatch):
     COURSE.load_modules()
     monkeypatch.syspath_prepend(COURSE.known[suite.lab].solution)

@@ -12,6 +12,7 @@ from pathlib import Path
 from labs.course import inherited_course
 from labs.course.mistakes import Edit, load_all
 from labs.mistakes.measuring import expected_tests
+from tests.solutions.raft_variants import RAFT
 from tests.solutions.variant import Variant
 
 HERE = Path(__file__).parent
@@ -198,7 +199,7 @@ TEXTBOOK = [
     for suite in inherited_course().find_suites("lab2")
 ]
 PLANTED = list(planted())
-VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *UNPLANNED, *TUTORIAL, *INDEPENDENT, *TEXTBOOK, *PLANTED]
+VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *UNPLANNED, *TUTORIAL, *INDEPENDENT, *TEXTBOOK, *RAFT, *PLANTED]
 QUICK = [*NOT_REPLICATED, *UNPLANNED]
 QUICK += [group[0] for group in (WRONG, UNUSUAL, TUTORIAL, INDEPENDENT, TEXTBOOK, PLANTED)]
 """The variants that run without `--full`."""

@@ -270,4 +270,60 @@ MISTAKES = [
             "self.raft.compact(index, msgspec.msgpack.encode(Store(self.store.values, {})))",
         ),
     ),
+    mistake(
+        "a refusal cuts the log at the commit index",
+        "A request that overtakes another removes acknowledged entries.",
+        "test_history_of_logs",
+        (
+            "core.py",
+            "return Appended(self.term, False, self._retry_from(prev))",
+            "retry_from = self._retry_from(prev)\n"
+            "self.log = self.log.continued(self.commit_index, [])\n"
+            "return Appended(self.term, False, retry_from)",
+        ),
+    ),
+    mistake(
+        "the leader commits the upper median",
+        "Two of four copies commit an entry.",
+        "test_history_of_four_peers",
+        ("core.py", "shared = copies[self.majority - 1]", "shared = sorted(copies)[len(copies) // 2]"),
+    ),
+    mistake(
+        "a snapshot clears the vote",
+        "The peer votes twice in a term.",
+        "test_history_with_snapshots",
+        ("core.py", "self.commit_index = index", "self.commit_index, self.voted_for = index, None"),
+    ),
+    mistake(
+        "a mismatch is answered without a sync",
+        "After a restart, the peer has forgotten the term of its reply.",
+        "test_history_with_restarts",
+        (
+            "raft.py",
+            "reply = self.core.on_append_entries(request)",
+            "reply = self.core.on_append_entries(request)\n"
+            "if reply.retry_from:\n"
+            "    self._restart_timer()\n"
+            "    return reply",
+        ),
+    ),
+    mistake(
+        "the term in the reply to a snapshot is ignored",
+        "A deposed leader believes that its snapshot was installed.",
+        "test_history_with_snapshots",
+        ("core.py", "self._adopt(reply.term)", "if not isinstance(reply, Installed):\n    self._adopt(reply.term)"),
+    ),
+    mistake(
+        "a restored snapshot answers all waiting requests",
+        "An Append whose entry was replaced is reported as done.",
+        "test_sweep_of_an_append",
+        (
+            "server.py",
+            "self.store = msgspec.msgpack.decode(data, type=Store)",
+            "self.store = msgspec.msgpack.decode(data, type=Store)\n"
+            "for op, result in self._waiting:\n"
+            "    if not result.done():\n"
+            "        result.set_result(self.store.values.get(op.key, ''))",
+        ),
+    ),
 ]
