@@ -109,10 +109,10 @@ class Cast:
         self.led[self.term] = self.logs[self.leader] = log + new
 
     def commit(self) -> None:
-        """Copy a part of the leader's log to a majority. Commit it if it ends in this term."""
+        """Copy a part of the leader's log to its voters. Commit it if it ends in this term."""
         log = self.logs[self.leader]
         part = log[: self.random.randint(self.commit_index, len(log))]
-        for name in self.random.sample(self.names, self.majority):
+        for name in [name for name, vote in self._votes.items() if vote == self.leader]:
             self.logs[name] = merged(self.logs[name], part)
         if end_of(part)[0] == self.term:
             self.commit_index = len(part)

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from itertools import cycle, product
 from typing import Final, NamedTuple
 
-from raft_cast import begins_with, end_of, reach
+from raft_cast import begins_with, end_of, reach, shared
 from raft_helpers import ELECTION_WITHIN, POLL
 from raft_messages import AppendEntries, InstallSnapshot, RequestVote
 from raft_play import Play
@@ -45,6 +45,7 @@ class Following:
         """Each of these requests may arrive at any later time, also more than once."""
         self._met: Counter[Situation] = Counter()
         self._restarts: Counter[Situation] = Counter()
+        self._by_snapshot = cycle([play.has_snapshots, False])
         methods = [AppendEntries, InstallSnapshot if play.has_snapshots else RequestVote]
         self._overlaps = cycle(product(["same term", "next term", "copy", "old term"], methods))
 
@@ -90,13 +91,13 @@ class Following:
         async def has_all() -> bool:
             self._elect()
             cast.submit(self.play.has_log)
-            log = cast.led[cast.term]
-            if self.play.has_snapshots and self.random.random() < 0.5:
+            log = cast.led[cast.term] if self.play.has_log else []
+            if next(self._by_snapshot):
                 while cast.commit_index < len(log):
                     cast.commit()
                 await self.play.send(cast.snapshot(len(log)))
             else:
-                await self.play.send(cast.append(referee.state.commit_index or referee.state.snapshot_index, len(log)))
+                await self.play.send(cast.append(len(shared(log, referee.log)), len(log)))
             return referee.log == log or not self.play.has_log
 
         await self.play.cluster.until(has_all, ELECTION_WITHIN, f"{REAL} to take its leader's entries (rule B2)", POLL)

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from raft_cast import end_of
 from raft_following import Following
 from raft_helpers import ELECTION_WITHIN, POLL
 from raft_messages import AppendEntries, InstallSnapshot, RequestVote
@@ -83,9 +84,11 @@ class Leading:
             await self.play.look()
             return self.referee.state.role == "candidate" and self.referee.state.term > self.cast.term
 
-        self.straggler, *self.enough = self.play.random.sample(self.cast.names, self.cast.majority)
-        self.too_few = self.enough[1:]
         await self.following.catch_up()
+        # The oldest log comes first, so that the new leader has to repair it before it has committed anything.
+        by_log = sorted(self.cast.names, key=lambda name: end_of(self.cast.logs[name]))
+        *self.enough, self.straggler = by_log[: self.cast.majority]
+        self.too_few = self.enough[:-1]
         what = f"{REAL} to start an election. Requests of old terms must not restart its timer (rule A4)"
         await self.cluster.until(has_begun, ELECTION_WITHIN, what, 2 * POLL)
         await self.play.submit()
@@ -101,7 +104,7 @@ class Leading:
         for names in self.too_few, random.sample(self.cast.names, 2), self.cast.names:
             for _ in range(random.randint(0, 2)):
                 await play.submit()
-            await play.connect_for(names, ROUND / 2)
+            await play.connect_for(names, ROUND if names is self.too_few else ROUND / 2)
             if random.random() < 0.5:
                 await self.following.ask_for_second_vote()
 
@@ -124,15 +127,18 @@ class Leading:
     async def _depose(self, kind: type[PeerRequest]) -> None:
         """Show a higher term only in replies to one kind of request. A reply that was late may be ignored."""
         play, cluster, referee = self.play, self.cluster, self.referee
+        await play.answer(lambda call: call.request.term < referee.state.term)
         self.cast.adopt(term := referee.state.term + 100)
-        prompt, previous, end = 0, 0.0, cluster.now() + ELECTION_WITHIN
+        was_prompt, previous, end = False, 0.0, cluster.now() + ELECTION_WITHIN
         while referee.state.term < term and (began := cluster.now()) < end:
             await play.listen()
-            if await play.answer(lambda call: isinstance(call.request, kind)):
-                prompt += cluster.now() < previous + PROMPT
+            if not was_prompt and cluster.now() > previous + PROMPT / 2:
+                play.calls.clear()  # wait for a fresh request
+            elif await play.answer(lambda call: isinstance(call.request, kind)):
+                was_prompt |= cluster.now() < previous + PROMPT
             previous = began
             await cluster.sleep(POLL / 2)
-        is_ignored = referee.state.term < term and prompt >= 3
+        is_ignored = was_prompt and referee.state.term < term
         referee.require(not is_ignored, "A3", f"ignores the higher term {term} in the replies to {kind.__name__}")
         referee.require((referee.state.role, referee.state.term) != ("candidate", term), "A3", "is still a candidate")
         await self.following.old_requests()

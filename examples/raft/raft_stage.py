@@ -101,7 +101,13 @@ class Stage:
             assert reply.term >= request.term, f"{REAL} answered term {request.term} with term {reply.term} (§5.1)"
             if reply.term == request.term:
                 return reply
-            await self.new_term()
+            await self._overtake(reply.term)
+
+    async def _overtake(self, shown: int) -> None:
+        """Move to a new term, because a reply has shown that the real peer has left the old one."""
+        term = (await self.state()).term
+        assert shown <= term, f"{REAL} replied with term {shown}, but is only in term {term} (rule A3)"
+        await self.new_term()
 
     async def give(self, log: Sequence[Entry], commit: int = 0) -> None:
         """Let the real peer have this log."""
@@ -112,9 +118,10 @@ class Stage:
         """Send InstallSnapshot as the current leader."""
         while True:
             request = InstallSnapshot(self.term or await self.new_term(), "p2", index, term, data.encode())
-            if (await self.cluster.call(REAL, request)).term <= request.term:
+            reply = await self.cluster.call(REAL, request)
+            if reply.term <= request.term:
                 return
-            await self.new_term()
+            await self._overtake(reply.term)
 
     async def ask_vote(self, term: int, candidate: str, last: tuple[int, int] = (0, 0)) -> Vote:
         """Send RequestVote. `last` is the index and the term of the candidate's last entry."""

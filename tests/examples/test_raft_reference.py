@@ -41,6 +41,7 @@ def test_large_values_do_not_fill_the_disk():
     expect_to_pass(scenario)
 
 
+@pytest.mark.slow
 def test_retries_do_not_fill_the_disk_of_a_leader_that_is_cut_off():
     async def scenario(cluster):
         service = await Service.start(cluster, 3, disks=True)
