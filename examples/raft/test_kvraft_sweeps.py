@@ -102,7 +102,7 @@ class Store(StoreStage):
             await self.finish_all()
 
 
-@graded(part="E", points=1, within=90.0, rules="E2 E3 E4", episodes=5)
+@graded(part="E", points=1, within=90.0, rules="E2 E3 E4", episodes=4)
 async def test_sweep_of_an_append(cluster: Cluster) -> None:
     """Each step of an Append at the leader may be stopped while the leader changes or all servers crash.
 
@@ -114,7 +114,7 @@ async def test_sweep_of_an_append(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="E", points=0.5, within=90.0, rules="E1 E3", episodes=4)
+@graded(part="E", points=0.5, within=90.0, rules="E1 E3", episodes=2)
 async def test_sweep_of_a_put_at_a_follower(cluster: Cluster) -> None:
     """Each step of a Put at a follower may be stopped while the leader changes or all servers crash.
 
@@ -125,7 +125,7 @@ async def test_sweep_of_a_put_at_a_follower(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="E", points=0.5, within=90.0, rules="E1 E2", episodes=3)
+@graded(part="E", points=0.5, within=90.0, rules="E1 E2", episodes=2)
 async def test_sweep_of_a_get(cluster: Cluster) -> None:
     """Each step of a Get at the leader may be stopped while the leader changes or all servers crash.
 

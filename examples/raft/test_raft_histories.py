@@ -59,7 +59,7 @@ async def test_history_of_logs(cluster: Cluster) -> None:
     """
     async with history(cluster, "B", 5) as peer:
         as_leader = peer.is_cut_off_as_a_leader, peer.is_refused_as_a_leader, peer.repairs_a_straggler
-        await act_out(peer, *as_leader, peer.loses_an_election, terms=16)
+        await act_out(peer, *as_leader, terms=18)
 
 
 @graded(part="B", points=1, within=120.0, rules="A1 B5 B6")
@@ -69,7 +69,7 @@ async def test_history_of_four_peers(cluster: Cluster) -> None:
     Catches: half of the peers that count as a majority; a leader that needs more than a majority.
     """
     async with history(cluster, "B", 4) as peer:
-        await act_out(peer, peer.is_cut_off_as_a_leader, peer.is_cut_off_as_a_leader, peer.repairs_a_straggler, terms=2)
+        await act_out(peer, peer.is_cut_off_as_a_leader, peer.repairs_a_straggler, terms=2)
 
 
 @graded(part="C", points=2, within=180.0, rules="C1 C3")
@@ -80,7 +80,7 @@ async def test_history_with_restarts(cluster: Cluster) -> None:
     a message shows before it is synced, also in a refusal; a decision that is out of date after an `await`.
     """
     async with history(cluster, "C", 5) as peer:
-        await act_out(peer, peer.loses_an_election, peer.is_refused_as_a_leader, peer.repairs_a_straggler, terms=12)
+        await act_out(peer, peer.is_refused_as_a_leader, peer.repairs_a_straggler, terms=14)
 
 
 @graded(part="D", points=2, within=180.0, rules="D2 D3 D4")

@@ -12,8 +12,8 @@ def before(file, line, new):
     return Edit(file, line, f"{new}\n{line}")
 
 
-def without(*methods):
-    return [Edit("raft.py", "", f"Raft.{method} = None") for method in methods]
+def unwritten(*lines):
+    return [Edit("raft.py", line, "raise NotImplementedError") for line in lines]
 
 
 SEND = "return AppendEntries(self.term, self.me, prev, prev_term, [*log.after(prev)[:MOST_ENTRIES]], self.commit_index)"
@@ -23,11 +23,11 @@ DESIGNS = {
     "no-op entries": [before("core.py", "self._match_index = dict.fromkeys(self.others, 0)", "self.submit(None)")],
     "pipelining": [before("core.py", SEND, "self._next_index[peer] = min(log.last_index, prev + MOST_ENTRIES) + 1")],
 }
-STEP_C = without("compact", "install_snapshot")
+STEP_C = unwritten("self.core.compact(index, data)", "reply = self.core.on_install_snapshot(request)")
 STEP_B = [*STEP_C, Edit("raft.py", "self._storage = Storage(host.disk)", "self._storage = Storage(None)")]
 STEP_A = [
     *STEP_B,
-    *without("submit"),
+    *unwritten("index = self.core.submit(command)"),
     before("core.py", "prev = request.prev_log_index", "return Appended(self.term, True)"),
 ]
 RAFT = [
