@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Any, Final
 
-from raft_helpers import ELECTION_WITHIN, POLL, Group
+from raft_helpers import ELECTION_WITHIN, POLL, Group, expect_sensible
 from raft_messages import (
     Answer,
     Appended,
@@ -33,6 +33,8 @@ MOMENT: Final = 0.4
 FORGETFUL: Final = DiskFaults(loses_unsynced=True)
 SLOW: Final = DiskFaults(delay=0.05, loses_unsynced=True)
 
+PeerRequest = RequestVote | AppendEntries | InstallSnapshot
+
 
 @dataclass(slots=True)
 class Call:
@@ -40,7 +42,7 @@ class Call:
 
     puppet: str
     number: int
-    request: RequestVote | AppendEntries | InstallSnapshot
+    request: PeerRequest
     is_answered: bool = False
 
     def carries(self, command: str) -> bool:
@@ -99,7 +101,13 @@ class Stage:
             assert reply.term >= request.term, f"{REAL} answered term {request.term} with term {reply.term} (§5.1)"
             if reply.term == request.term:
                 return reply
-            await self.new_term()
+            await self._overtake(reply.term)
+
+    async def _overtake(self, shown: int) -> None:
+        """Move to a new term, because a reply has shown that the real peer has left the old one."""
+        term = (await self.state()).term
+        assert shown <= term, f"{REAL} replied with term {shown}, but is only in term {term} (rule A3)"
+        await self.new_term()
 
     async def give(self, log: Sequence[Entry], commit: int = 0) -> None:
         """Let the real peer have this log."""
@@ -110,9 +118,10 @@ class Stage:
         """Send InstallSnapshot as the current leader."""
         while True:
             request = InstallSnapshot(self.term or await self.new_term(), "p2", index, term, data.encode())
-            if (await self.cluster.call(REAL, request)).term <= request.term:
+            reply = await self.cluster.call(REAL, request)
+            if reply.term <= request.term:
                 return
-            await self.new_term()
+            await self._overtake(reply.term)
 
     async def ask_vote(self, term: int, candidate: str, last: tuple[int, int] = (0, 0)) -> Vote:
         """Send RequestVote. `last` is the index and the term of the candidate's last entry."""
@@ -127,6 +136,7 @@ class Stage:
             for heard in await self.cluster.peek(name, GetHeard(len(known)), ANSWER_WITHIN):
                 request = heard.vote or heard.append or heard.snapshot
                 assert request is not None
+                expect_sensible(REAL, request)
                 known.append(Call(name, len(known), request))
         return [call for name in puppets or self.puppets for call in self._calls[name]]
 
@@ -174,7 +184,7 @@ class Stage:
                     and request.term == term
                     and not (call.is_answered or holds(call))
                 ):
-                    retry_from = _take(log, request)
+                    retry_from = take_entries(log, request)
                     await self.answer(call, not retry_from, retry_from=retry_from)
             return until()
 
@@ -204,7 +214,7 @@ class Stage:
         await self.cluster.until(reached, ELECTION_WITHIN, f"{REAL} to apply the committed index {index} (§5.3)", POLL)
 
 
-def _take(log: list[Entry], request: AppendEntries) -> int:
+def take_entries(log: list[Entry], request: AppendEntries) -> int:
     """Add a request's entries to a puppet's log. Return 0, or `retry_from` if the logs do not match."""
     terms, prev = [0, *(entry.term for entry in log)], request.prev_log_index
     if not 0 <= prev <= len(log):
