@@ -22,11 +22,12 @@ from typing import IO, Final, NamedTuple, NoReturn
 
 from common import platforms
 from labs.archives.apart import SubmissionRefused, is_fault_of_machine
-from labs.course import Course, go
+from labs.course import Course, given, go
 from labs.course.submission import FILE
 from labs.starter.update import HARNESS, LIST
 from labs.support.files import LEFT_OUT
 from labs.support.text import readable, shown_part
+from labs.support.usage import BadUsage
 
 MOST_BYTES: Final = 100 * 2**20
 """The greatest total size of an unpacked submission."""
@@ -421,12 +422,22 @@ def _labs_in(course: Course, tree: Path) -> list[tuple[Path, str]]:
     found = {folder: name for folder, name in found.items() if not (folder / LIST).is_file()}  # official solutions
     ranked = sorted((len(folder.parts), name != "", folder, name) for folder, name in found.items())
     nearest = [each[2:] for each in ranked if each[:2] == ranked[0][:2]]
+    if not any(name for _, name in nearest) and (tops := _with_given_labs(course, tree)):
+        return [(Path(os.path.commonpath([*tops, *(folder for folder, _ in nearest)])), "")]
     if len({name for _, name in nearest}) < len(nearest):
-        if len(course.given) > 1:  # each skeleton has a folder of its own, and `given` finds them
-            return [(Path(os.path.commonpath([folder for folder, _ in nearest])), "")]
         told = ", ".join(shown_part(str(folder.relative_to(tree))) for folder, _ in nearest[:MOST_SHOWN])
         raise SubmissionRefused(f"it has labs in several folders ({told}): hand in one of them")
     return nearest
+
+
+def _with_given_labs(course: Course, tree: Path) -> set[Path]:
+    """Return the folders in which `lab test` would find the labs that have given files. Raises `SubmissionRefused`."""
+    try:
+        found = given.own_files(course.given, tree)
+    except BadUsage as error:
+        raise SubmissionRefused(str(error)) from None
+    tops = {file.parents[len(name.parts) - 1] for files in found.values() for name, file in files.items()}
+    return {top if top.is_relative_to(tree) else tree for top in tops}  # a loose file lacks its folders
 
 
 def _other_copies(course: Course, tree: Path, labs: list[tuple[Path, str]]) -> str:

@@ -36,6 +36,11 @@ def adapt(lab: Lab, edition: Path) -> Lab:
     )
 
 
+def has_own_skeleton(lab: Lab) -> bool:
+    """Whether the edition has replaced the skeleton in Python. Ours in Go then does not fit either."""
+    return lab.edition is not None and lab.skeleton.is_relative_to(lab.edition)
+
+
 def rules(lab: Lab) -> dict[Path, Path]:
     """Return the page with the rules that differ, by its name in a student's package. It is empty if none differ."""
     return {Path(RULES): page for page in lab.edition.glob(f"{lab.name}.md")} if lab.edition else {}

@@ -8,7 +8,7 @@ import os
 import shutil
 import tempfile
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
@@ -48,6 +48,11 @@ class Given(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         """The editable files of the skeleton."""
         return set(filter(self.is_editable, self.files))
 
+    @property
+    def empty_folders(self) -> list[Path]:
+        """The empty folders of the skeleton, which a build may need."""
+        return [each.relative_to(self.skeleton) for each in self.skeleton.glob("**/") if not any(each.iterdir())]
+
     def is_editable(self, name: Path) -> bool:
         """Whether students may change or add this file."""
         return _patterns(self.editable).match_file(name)
@@ -61,28 +66,37 @@ def own_files(given: Mapping[str, Given], submission: Path) -> dict[str, Files]:
     files = _files(submission) if given else {}
     owners = Counter(name for each in given.values() for name in each.stubs)
     signs = {package: {name for name in each.stubs if owners[name] == 1} for package, each in given.items()}
-    found = {package: _find(each, signs[package] or each.stubs, files) for package, each in given.items()}
+    unique = set().union(*signs.values())
+    found = {
+        package: _find(each, signs[package] or each.stubs, files, unique - signs[package])
+        for package, each in given.items()
+    }
     for package, each in given.items():
         if not any(found.values()):
-            found[package] = _find(each, each.stubs, files)
+            found[package] = _find(each, each.stubs, files, set())
     for package, each in given.items():
         if not any(found.values()):
             found[package] = _loose(each, files)
     return {package: own for package, own in found.items() if own}
 
 
-def _find(given: Given, signs: set[Path], files: Files) -> Files:
-    """Return the files of the folder that has the signs. It may lie at any depth."""
-    roots: dict[Path, list[bool]] = {}
-    for name, sign in (
-        (name, sign) for name in files for sign in signs if name.parts[-len(sign.parts) :] == sign.parts
-    ):
-        roots.setdefault(name.parents[len(sign.parts) - 1], []).append(_differ(files[name], given.skeleton / sign))
+def _find(given: Given, signs: set[Path], files: Files, foreign: set[Path]) -> Files:
+    """Return the files of the folder that has the signs. It may lie at any depth.
+
+    Of several folders, prefer one without the `foreign` signs of other labs, then one with work, and then the top one.
+    """
+    stubs = given.stubs
+
+    def rank(root: Path) -> tuple[bool, bool, int]:
+        has_work = any(_differ(files[root / stub], given.skeleton / stub) for stub in stubs if root / stub in files)
+        return any(root / sign in files for sign in foreign), not has_work, len(root.parts)
+
+    endings = {sign.parts for sign in signs}
+    roots = {name.parents[len(end) - 1] for name in files for end in endings if name.parts[-len(end) :] == end}
     if not roots:
         return {}
-    ranks = {root: (not any(changed), len(root.parts)) for root, changed in roots.items()}
-    first, *others = (root for root in sorted(roots) if ranks[root] == min(ranks.values()))
-    if others and any(roots[first]):
+    first, *others = sorted(sorted(roots), key=rank)
+    if others and rank(first) == rank(others[0]) and not rank(first)[1]:
         raise BadUsage(visible(f"both {first} and {others[0]} have this lab's files. Keep one of them"))
     return {name.relative_to(first): file for name, file in files.items() if name.is_relative_to(first)}
 
@@ -99,22 +113,46 @@ def _loose(given: Given, files: Files) -> Files:
     return found
 
 
-def combined(given: Given, own: Files, submission: Path) -> Path:
-    """Return a folder with the skeleton and the editable files: the submission itself if it has exactly these."""
-    files = given.files | {name: file for name, file in own.items() if given.is_editable(name)}
-    if own == {name: submission / name for name in files} and not any(_differ(own[name], files[name]) for name in own):
+def combined(given: Mapping[str, Given], submission: Path, packages: Sequence[str]) -> Path | None:
+    """Return a folder with the files that count for `packages[0]`, or None if the student's are missing.
+
+    The other packages are those that it imports. The folder is the submission itself if that has exactly these files.
+    """
+    found, everything = own_files(given, submission), _files(submission)
+
+    def counting(package: str) -> Files:
+        if package not in found:
+            return {} if package in given else everything
+        editable = {name: file for name, file in found[package].items() if given[package].is_editable(name)}
+        return given[package].files | editable
+
+    main, *imported = packages
+    if not (files := counting(main)):
+        return None
+    for package in imported:
+        others = {name: file for name, file in files.items() if name.parts[0] != package}
+        theirs = {name: file for name, file in counting(package).items() if name.parts[0] == package}
+        if Path(package, "__init__.py") in theirs and (main not in given or others == files):
+            files = others | theirs
+    code = {name for name in everything if name in files or name.suffix not in (".md", ".svg")}
+    if code == files.keys() and all(everything[name].read_bytes() == files[name].read_bytes() for name in code):
         return submission
+    return _written(files, found.get(main, everything), given[main].empty_folders if main in given else [])
+
+
+def _written(files: Files, own: Files, empty_folders: list[Path]) -> Path:
+    """Return a folder with copies of these files. It stays until this process ends."""
     key = tuple((name, file.absolute(), file.stat().st_ctime_ns) for name, file in files.items())
     if key not in _combined:
         folder = Path(tempfile.mkdtemp(prefix="lab-given-")).resolve()  # only this user can enter it
         atexit.register(shutil.rmtree, folder, ignore_errors=True)
-        for empty in (each for each in given.skeleton.glob("**/") if not any(each.iterdir())):
-            (folder / "code" / empty.relative_to(given.skeleton)).mkdir(parents=True)
+        for empty in empty_folders:
+            (folder / "code" / empty).mkdir(parents=True)
         for name, file in files.items():
             copy = folder / "code" / name
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy2(file, copy)
-            _origins[str(copy)] = _origins[short(copy)] = own.get(name, name)
+            _origins[str(copy)] = _origins[short(copy)] = own.get(name, file)
         _combined[key] = folder / "code"
     return _combined[key]
 
@@ -136,7 +174,7 @@ def remark(given: Given, own: Files) -> str:
         and (_differ(file, files[name]) if name in files else name.suffix in kinds and name.parent in _folders(files))
     ]
     names = visible(shown_part(", ".join(unused)))
-    return names and f"Only your {', '.join(given.editable)} count. The tests do not use your version of {names}"
+    return names and f"Your course lets you change only some files. The tests do not use your version of {names}"
 
 
 def _folders(files: Files) -> set[Path]:
@@ -144,7 +182,7 @@ def _folders(files: Files) -> set[Path]:
 
 
 def _differ(one: Path, other: Path) -> bool:
-    return one != other and one.read_bytes() != other.read_bytes()
+    return one.read_bytes().splitlines() != other.read_bytes().splitlines()
 
 
 def _files(top: Path, follow_links: bool = False) -> Files:

@@ -46,7 +46,8 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
             _add_tutorial(lab, start, folder / place(lab))
             continue
         copy_all(start, folder / place(lab) / "start" / lab.package)  # for `lab new`
-        copy_all(matching(lab.folder / "go"), folder / place(lab) / "go")
+        parts = ["roles/*", "variants/*"] if editions.has_own_skeleton(lab) else ["**/*"]
+        copy_all(matching(lab.folder / "go", parts), folder / place(lab) / "go")
         if lab.name in references:
             _add_solution(course, lab, folder / lab.package, compiled)
         elif chosen := starter.language_of(lab, language):
@@ -66,7 +67,8 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
             settings["given"][name]["skeleton"] = places.setdefault(given.skeleton, f"tests/given/{name}")
             copy_all(given.files, folder / places[given.skeleton])
             if name not in references:  # these files must stay as they are, so they come last
-                copy_all(starter.files_for(course, course.known[name], language), folder / "mine")
+                files = starter.files_for(course, course.known[name], language).items()
+                copy_all({name: file for name, file in files if file.is_relative_to(given.skeleton)}, folder / "mine")
         _write_toml(folder / COURSE, settings)
 
 

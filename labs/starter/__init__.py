@@ -151,25 +151,30 @@ def files_for(course: Course, lab: Lab, language: Language) -> dict[Path, Path]:
     if own := course.given.get(lab.package):
         if not lab.tutorial:
             _check_no_solution(lab, (own.skeleton / name for name in own.stubs))
-        return {_place_of_given(course, lab) / name: file for name, file in own.files.items()}
+        files = {_place_of_given(course, lab) / name: file for name, file in own.files.items()}
+        return (_texts(course, lab) if lab.edition else {}) | files  # the added tests name the edition's rules
     if language == "python":
         return {lab.package / name: file for name, file in starting_files(course, lab).items()}
     if not has_go(lab):
         raise BadUsage(
             f"{lab.name} has no skeleton in Go. Leave out --language, or see docs/students/process-contract.md"
         )
-    if lab.edition and lab.skeleton.is_relative_to(lab.edition):
+    if editions.has_own_skeleton(lab):
         raise BadUsage(
             f"our {lab.name} in Go does not fit this edition. "
             f"Name your own skeleton under [given.{lab.name}] in course.toml"
         )
-    texts = {name: file for name, file in starting_files(course, lab).items() if name.suffix != ".py"}
-    return {lab.package / name: file for name, file in texts.items()} | go.skeleton(course.used_labs(lab.package))
+    return _texts(course, lab) | go.skeleton(course.used_labs(lab.package))
+
+
+def _texts(course: Course, lab: Lab) -> dict[Path, Path]:
+    return {lab.package / name: file for name, file in starting_files(course, lab).items() if name.suffix != ".py"}
 
 
 def usual_language(course: Course, folder: Path) -> Language:
     """Return the language for a new skeleton in a submission, which need not exist yet."""
-    return "go" if go.is_root(folder) else course.settings.language
+    folders = folder, *(each.skeleton for each in course.given.values())
+    return "go" if any(map(go.is_root, folders)) else course.settings.language
 
 
 def language_of(lab: Lab, wish: Language) -> Language | None:
@@ -181,7 +186,7 @@ def language_of(lab: Lab, wish: Language) -> Language | None:
 
 def has_go(lab: Lab) -> bool:
     """Whether students can write a lab with the Go kit."""
-    return (lab.folder / "go").is_dir()
+    return (lab.folder / "go/start").is_dir()
 
 
 def starting_files(course: Course, lab: Lab) -> dict[Path, Path]:

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from labs import starter
+from labs.archives import unpacking
 from labs.course import read_course
 from labs.course.submission import code_of, commands, packages, unused_changes
 from labs.handout.course_files import add_course
@@ -50,6 +51,27 @@ def test_only_editable_files_are_taken(course, tmp_path, inside):
 @pytest.mark.parametrize("name", ["paxos/paxos_impl.go", "paxos_impl.go"])
 def test_one_file_is_enough(course, tmp_path, name):
     assert taken(course, write(tmp_path / "mine", [name], "own"), LAB2) == {"paxos/paxos_impl.go"}
+
+
+@pytest.mark.parametrize("work", [".", "work"])
+def test_an_untouched_copy_of_the_skeleton_is_not_graded(course, tmp_path, work):
+    shutil.copytree(tmp_path / "lab2", tmp_path / "sent/starter")
+    write(write(tmp_path / "sent" / work, ["kvpaxos/server_impl.go"], "given"), ["paxos/paxos_impl.go"], "own")
+    unpacking.take(course, tmp_path / "sent", tmp_path / "mine")
+    assert taken(course, tmp_path / "mine", LAB2) == {"paxos/paxos_impl.go"}
+
+
+@pytest.mark.parametrize("labs", [["lab2"], ["lab3"], ["lab2", "lab3"]])
+def test_lab_3_in_python_gets_the_lab_2_that_counts(tmp_path, labs):
+    for name in labs:
+        starter.new(read_course(""), name, tmp_path / name)
+    tables = (f'[given.{name}]\nskeleton = "{name}"\neditable = ["server.py"]\n' for name in labs)
+    course = read_course(str(write(tmp_path, ["course.toml"], "".join(tables))))
+    starter.new(course, "lab3", tmp_path / "mine")
+    write(starter.new(course, "lab2", tmp_path / "mine"), ["paxos/server.py", "roles.py"], "own")
+    lab2 = code_of(course, tmp_path / "mine", LAB3) / LAB2
+    assert (lab2 / "paxos/server.py").read_text() == "own"
+    assert ((lab2 / "roles.py").read_text() == "own") == ("lab2" not in labs)
 
 
 def test_two_copies_are_refused(course, tmp_path):

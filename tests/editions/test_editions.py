@@ -47,7 +47,7 @@ def test_our_go_skeleton_is_not_offered_for_another_design(tmp_path):
 def test_a_handout_has_the_rules_and_tests_of_its_edition_but_no_solution(tmp_path):
     handout(edition("eecs491"), tmp_path)
     assert all((tmp_path / "mine" / package / "RULES.md").is_file() for package in ("lab1_pbservice", "lab3_shardkv"))
-    assert not [*tmp_path.glob("**/shardmaster/core.py")]
+    assert not [*tmp_path.glob("**/shardmaster/core.py"), *tmp_path.glob("**/shardkv/server.go")]
     said = lab_of(tmp_path, "test", "shardkv::test_change_is_complete_when_it_returns", "--world", "sim").stdout
     assert "could not reach the starting state" in said
     assert "This test catches" not in said

@@ -98,7 +98,8 @@ def test_a_correction_needs_attention_after_its_team_has_changed(office):
     assert column() == ["8", "6", "6", "8"]
     Path("list.csv").write_text("id,team\nann,red\nbob,red\ncy,blue\ndee,blue\n")
     for _ in range(2):
-        assert "bob: has joined team red" in (said := office.lab(f"grade class {OUT} --roster list.csv", 3))
+        said = office.lab(f"grade class {OUT} --roster list.csv", 3)
+        assert "bob: has joined team red" in said
     office.follow(said)
     assert column() == ["8", "8", "6", "6"]
 

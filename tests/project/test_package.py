@@ -37,7 +37,7 @@ def test_setup_cfg_lists_every_package(config: configparser.ConfigParser) -> Non
             "examples/raft",
         )
         for file in ROOT.glob(f"{top}/**/*.py")
-        if not file.is_relative_to(ROOT / "tests") or not {"start", "mistakes"} & {*file.parts}  # these are data
+        if not file.is_relative_to(ROOT / "tests") or not {"start", "mistakes", "solution"} & {*file.parts}  # data
     }
     there = {".".join(folder.relative_to(ROOT).parts) for folder in folders}
     moved = {name.replace("tests.graded", "labs.graded").replace("examples.counter", "labs.tutorial") for name in there}

@@ -154,7 +154,10 @@ def _is_submission(course: Course, folder: Path) -> bool:
     """
     packages = course.packages
     if course.given:
-        tops = {name.parts[0] for each in course.given.values() for name in each.files} | {*course.settings.given}
+        tops = {name.parts[0] for each in course.given.values() for name in each.files} | {
+            *course.settings.given,
+            *packages,
+        }
         inside = {path.name for path in folder.iterdir() if isdir(path) or unpacking.is_archive(path)}
         if inside & tops and all(map(_is_ignored, inside - tops)):
             return True

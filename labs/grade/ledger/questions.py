@@ -73,10 +73,12 @@ def _about_team(student: Student, team: list[Student]) -> Iterator[Question]:
     for what, each in own.items():
         if each.team and each.team != student.work.team and set(each.members) != members and _has_effect(each):
             yield _repeat(f"has left team {each.team}, but still has its {what}", each, student)
-    of_partners = {what: each for partner in team for what, each in _decisions(partner).items() if each.team}
+    of_partners = {
+        what: each for partner in team for what, each in _decisions(partner).items() if each.team and _has_effect(each)
+    }
     for what, each in of_partners.items():
         is_decided = what in own and (_has_effect(own[what]) or not own[what].team)
-        if not is_decided and each.team == student.work.team and _has_effect(each):
+        if not is_decided and each.team == student.work.team:
             yield _repeat(f"has joined team {each.team}, but does not have its {what}", each, student)
 
 

@@ -250,7 +250,7 @@ class Ledger:
         for each in fact.extensions:
             student = self.students[each.student]
             student.extension = replace(each, members=self.members(each.team))
-            if student.is_chosen and student.number < len(student.history):
+            if student.is_chosen and any(work.is_usable for work in student.history[student.number :]):
                 student.question = "an earlier hand-in was chosen before this extension"
         for team in _teams(self.students.values()):
             for time in (fact.times[each.work.id] for each in team if each.work.id in fact.times):
