@@ -132,7 +132,7 @@ def combined(given: Mapping[str, Given], submission: Path, packages: Sequence[st
     for package in imported:
         others = {name: file for name, file in files.items() if name.parts[0] != package}
         theirs = {name: file for name, file in counting(package).items() if name.parts[0] == package}
-        if Path(package, "__init__.py") in theirs and (main not in given or others == files):
+        if Path(package, "__init__.py") in theirs and not (main in given and (given[main].skeleton / package).is_dir()):
             files = others | theirs
     code = {name for name in everything if name in files or name.suffix not in (".md", ".svg")}
     if code == files.keys() and all(everything[name].read_bytes() == files[name].read_bytes() for name in code):
