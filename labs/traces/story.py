@@ -52,16 +52,30 @@ class Line(NamedTuple):
     weight: int
     """If there are too many lines, those with the least weight are left out."""
     text: str
+    calls: tuple[int, ...] = ()
+    """The ids of the calls that the line describes."""
+
+
+class Story(NamedTuple):
+    """How a run came to its failure."""
+
+    rows: list[str]
+    calls: list[int]
+    """The ids of the calls that the rows describe, in order. Of a repeated request, only the first is listed."""
+    end: float
+    """The time of the failure."""
 
 
 def tell(header: Header, events: Sequence[Event]) -> list[str]:
-    """Return the story of a failed run.
+    """Return the rows of the story of a failed run."""
+    return story_of(header, events).rows
 
-    Return an empty list if the run passed, or if the trace does not have all messages.
-    """
+
+def story_of(header: Header, events: Sequence[Event]) -> Story:
+    """Return the story of a failed run. It has no rows if the run passed, or if the trace lacks messages."""
     verdict = events[-1] if events and events[-1].kind == "verdict" else None
     if verdict is None or not verdict.text or not header.complete:
-        return []
+        return Story([], [], events[-1].t if events else 0.0)
     events = named_run(events)
     subject = subject_of(events, verdict)
     end = subject.answer.t if subject.answer is not None else verdict.t
@@ -72,8 +86,9 @@ def tell(header: Header, events: Sequence[Event]) -> list[str]:
     else:
         lines += [*_missing(before, subject), Line(end, 11, _answer(before, subject.answer))]
     folded = _folded(before)
-    rows = [row for line in _chosen(lines, LINES - len(folded)) for row in _rows(line)]
-    return rows and rows + folded
+    chosen = _chosen(lines, LINES - len(folded))
+    rows = [row for line in chosen for row in _rows(line)]
+    return Story(rows and rows + folded, sorted({call for line in chosen for call in line.calls}), end)
 
 
 def _rows(line: Line) -> list[str]:
@@ -122,7 +137,7 @@ def _messages(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
         elif _is_try(exchange, subject):
             weight = 6 if last_tries[request.method] is exchange else min(weight, 3)
         if weight > 1 or not (is_routine or is_aside):
-            yield Line(request.t, weight, describe(exchange, subject))
+            yield Line(request.t, weight, describe(exchange, subject), tuple(call.id for call in exchange.calls))
 
 
 def _stopped(events: Sequence[Event], exchanges: Sequence[Exchange]) -> Exchange | None:
