@@ -64,6 +64,7 @@ class Story(NamedTuple):
     """The ids of the calls that the rows describe, in order. Of a repeated request, only the first is listed."""
     end: float
     """The time of the failure."""
+    lines: Sequence[Line] = ()
 
 
 def tell(header: Header, events: Sequence[Event]) -> list[str]:
@@ -88,7 +89,7 @@ def story_of(header: Header, events: Sequence[Event]) -> Story:
     folded = _folded(before)
     chosen = _chosen(lines, LINES - len(folded))
     rows = [row for line in chosen for row in _rows(line)]
-    return Story(rows and rows + folded, sorted({call for line in chosen for call in line.calls}), end)
+    return Story(rows and rows + folded, sorted({call for line in chosen for call in line.calls}), end, chosen)
 
 
 def _rows(line: Line) -> list[str]:
