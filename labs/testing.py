@@ -48,6 +48,7 @@ from labs.cluster.traps import Message, Trap
 from labs.course.mistakes import Edit, Mistake, MistakeKind
 from labs.support.text import shown
 from labs.traces.history import HarnessCall, History, Operation
+from labs.traces.state_table import Cell, SeenCall, StateTable, records_in
 
 __all__ = [  # noqa: RUF022  # the reference page has this order, and these headings
     # Tests
@@ -104,6 +105,11 @@ __all__ = [  # noqa: RUF022  # the reference page has this order, and these head
     "History",
     "Operation",
     "HarnessCall",
+    # State tables
+    "StateTable",
+    "Cell",
+    "SeenCall",
+    "records_in",
     # Failures
     "CallFailed",
     "NotInTime",

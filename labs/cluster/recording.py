@@ -52,6 +52,8 @@ class Recording(Timing):
         self.shapes: list[Shape] = []
         """The shapes of the messages. The first `start` event carries them into the trace."""
         self._has_started = False
+        self.started_as: dict[str, str] = {}
+        """The role of each server and clerk."""
         self.seen = MessageCounts()
         """What the simulated network has counted, such as `repeated` and `duplicates`."""
 
@@ -59,6 +61,8 @@ class Recording(Timing):
         self, kind: Kind, src: str, dst: str = "", number: int = 0, method: str = "", body: Any = None, text: str = ""
     ) -> None:
         """Add an event to the trace, with the current time. See `labs.traces.events.Event`."""
+        if kind == "start":
+            self.started_as[src] = text
         if self.recorder is not None:
             if kind == "start" and not self._has_started:
                 body, self._has_started = self.shapes or None, True

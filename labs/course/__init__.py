@@ -65,6 +65,8 @@ class Rules:
     questions: Sequence[Request[Any]] = tuple(protocol.QUESTIONS)
     """The requests that ask the servers of a stuck test for their state."""
     parameters: Mapping[str, Any] = field(default_factory=dict)
+    table: Callable[[], Any] | None = None
+    """The lab's subclass of `StateTable`."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -193,7 +195,24 @@ class Course:
             check,
             [question for module in modules for question in getattr(module, "QUESTIONS", ())],
             dict(defaults or {}) | self.edition.parameters | self.settings.parameters,
+            self.table(package),
         )
+
+    def table(self, package: str) -> Callable[[], Any] | None:
+        """Import and return the class of a package's state table. Raises `BadUsage`.
+
+        A lab without one has that of our lab with the same package, or else of the last lab that it builds on.
+        """
+        labs = self.used_labs(package)[:1]
+        for lab in labs:
+            if lab.table:
+                helpers.install(self.helper_folders)
+                if not isinstance(table := getattr(lab.load(lab.table), "TABLE", None), type):
+                    raise BadUsage(f"{lab.table} of the lab {lab.name} needs TABLE = CLASS. See docs/authors/tables.md")
+                return table
+            ours = [each for each in built_in() if each.package == lab.package]
+            labs += [each for each in (*ours, *(self.known[name] for name in lab.builds_on[::-1])) if each not in labs]
+        return None
 
 
 def inherited_course() -> Course:

@@ -86,6 +86,8 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     """The module or file with the official messages. Tests and servers import the file `x.py` as `x`."""
     layout: str = ""
     """The module or file that describes the lab's servers for `lab up`."""
+    table: str = ""
+    """The module or file whose `TABLE` shows the state of the servers. By default, that of a lab that it builds on."""
     history: str = ""
     """The module or file whose `check(history)` raises `AssertionError`. By default, histories must be linearizable."""
     mistakes: Path
@@ -105,11 +107,11 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
         return {self.name, *(table.name for table in self.suite_tables)}
 
     def file(self, module: str) -> Path | None:
-        """Return the file that `messages`, `layout` or `history` names, or None if it names no file."""
+        """Return the file that `messages`, `layout`, `table` or `history` names, or None if it names no file."""
         return self.folder / module if module.endswith(".py") else None
 
     def load(self, module: str) -> ModuleType:
-        """Import the value of `messages`, `layout` or `history`. The latter two can import the messages.
+        """Import the value of `messages`, `layout`, `table` or `history`. The others can import the messages.
 
         Raises `BadUsage`.
         """
@@ -138,7 +140,7 @@ def read_lab(file: Path) -> Lab:
     for suite in lab.suites:
         if not suite.name.isalnum():  # an underscore ends the suite's name in test_SUITE_TOPIC.py
             raise BadUsage(f"{file}: the name of the suite {suite.name!r} may only have letters and digits.")
-    for code in filter(None, map(lab.file, (lab.messages, lab.layout, lab.history))):
+    for code in filter(None, map(lab.file, (lab.messages, lab.layout, lab.table, lab.history))):
         if not code.is_file():
             raise BadUsage(f"{file} names {code}, but there is no such file.")
     if (messages := lab.file(lab.messages)) and messages.stem == lab.package:

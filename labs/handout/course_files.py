@@ -108,12 +108,12 @@ def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
     files = [file for suite in lab.suites for file in suite.files if lab in course.labs]
     for file in (file for file in files if not file.is_file()):
         raise BadUsage(f"{file} is missing. Write it, or correct the suites in {lab.folder / MANIFEST}")
-    for key in ("messages", "layout", "history"):
+    for key in ("messages", "layout", "table", "history"):
         if code := lab.file(manifest[key]):
             manifest[key] = code.name
             files.append(code)
     _write_toml(target / MANIFEST, manifest)
-    modules = (manifest[key] for key in ("messages", "layout", "history"))
+    modules = (manifest[key] for key in ("messages", "layout", "table", "history"))
     for file in helpers.needed_by([*files, *helpers.files_of(modules, course.helper_folders)], course.helper_folders):
         copied = (target if file in files and file.parent != lab.edition else folder / _home(course, file)) / file.name
         if copied.exists() and copied.read_bytes() != file.read_bytes():

@@ -15,6 +15,7 @@ from labs.cluster import Held, Link
 from labs.cluster.disks import SOUND
 from labs.cluster.faults import NONE, Faults
 from labs.traces.history import Operation
+from labs.traces.tables import Grid
 
 State = Literal["running", "paused", "dead"]
 
@@ -70,6 +71,8 @@ class ClusterPicture(msgspec.Struct):
     """If the data is sharded, the number of the newest known configuration."""
     shards: list[list[Any]] = []
     """If the data is sharded, a row for each shard: its number, its owner, and its state at each server."""
+    table: Grid | None = None
+    """The lab's state table. The harness fills it in."""
 
 
 @dataclass(slots=True)
@@ -127,6 +130,7 @@ class ServerView:
     leaders: Sequence[str] = ()
     operations: Sequence[Operation] = ()
     holding_replies: Collection[tuple[str, str]] = ()
+    table: Grid | None = None
 
 
 def picture(sight: ServerView) -> ClusterPicture:
@@ -134,6 +138,7 @@ def picture(sight: ServerView) -> ClusterPicture:
     servers = [_server(sight, name, role) for name, role in sight.roles.items()]
     links = [_link(sight, *pair) for pair in sight.links if pair[0] != pair[1]]
     found = ClusterPicture(sight.now, _headline(sight, servers), servers, links, list(sight.operations[-RECENT:]))
+    found.table = sight.table
     sight.observer.describe(found, sight.observed)
     for server in servers:
         if server.name in sight.leaders and server.state != "dead":

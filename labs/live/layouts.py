@@ -15,6 +15,7 @@ from labs.live.cluster_state import Observer
 from labs.prompt.grammar import BadCommand, Command
 from labs.support.paths import short
 from labs.support.usage import BadUsage
+from labs.traces.state_table import StateTable
 
 FIRST_CLERKS: Final = ("ck-1", "ck-2")
 """The clerks that are started with the cluster. Other clerks are started when a command first names them."""
@@ -72,6 +73,7 @@ class Layout:
 
     lab: Lab = field(init=False)
     suite: Suite = field(init=False)
+    table: Callable[[], StateTable] = field(init=False, default=StateTable)
     options: tuple[str, ...] = field(init=False, default=())
     """The options that the user gave, such as `--servers 5`."""
     keeps_data: bool = field(init=False, default=False)
@@ -112,6 +114,7 @@ def shape(
     if not isinstance(layout, Layout):
         raise BadUsage(f"the function for {suite.name} in LAYOUTS must return a Layout. See docs/authors/layouts.md")
     layout.lab, layout.suite = course.known[suite.lab], suite
+    layout.table = course.table(suite.package) or StateTable
     layout.options = tuple(f"--{option} {number}" for option, number in asked.items())
     if disks:
         layout.opening = tuple(map(_with_disk, layout.opening))

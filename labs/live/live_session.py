@@ -19,14 +19,17 @@ from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import KeeperFailed, PackageNotImported
 from labs.prompt.grammar import BadCommand
 from labs.support.text import shown
-from labs.traces.events import Event
+from labs.traces.events import Event, LastAnswer
 from labs.traces.history import Operation, OperationKind
 from labs.traces.recorder import Recorder
+from labs.traces.tables import TableFeed, fields_of
 
 LOOK_EVERY: Final = 0.25
 """Seconds between two updates of the state of all servers."""
 LOOK_WITHIN: Final = 0.5
 """Seconds to wait for a server to report its state. Like all time limits, this is multiplied by the patience."""
+TABLE_COLUMNS: Final = 20
+"""The panel shows this many numbered columns of the state table."""
 RESTART_AFTER: Final = 2.0
 """With `--data`, a server that has ended by itself is restarted after this many seconds."""
 PATIENCE: Final = 1.0
@@ -103,6 +106,8 @@ class LiveSession:
         self._groups = [Leadership(peers) for peers in shape.peers]
         self._requests: Counter[tuple[str, str]] = Counter()
         """The number of requests on each link."""
+        self.table = TableFeed(shape.table)
+        recorder.subscribe(self.table.see)
         recorder.subscribe(self._count)
         self._watching: asyncio.Task[None] | None = None
 
@@ -148,6 +153,7 @@ class LiveSession:
                 self.cluster.spawn(self._restart(name))
         await asyncio.gather(*(self._look_at(name, start.role) for name, start in self.starts.items()))
         self.shape.observer.update(self.cluster.now(), self._observed)
+        self.table.take_changes(0)  # nobody needs them, and they would pile up
 
     async def _restart(self, name: str) -> None:
         """Restart a server that has ended by itself. If this fails, the next `look` tries again."""
@@ -167,16 +173,22 @@ class LiveSession:
         seen.disk = disk
         seen.state = "paused" if name in self.paused else "running"
         if seen.state == "running":
-            for question in self.shape.observer.questions(role):
-                await self._ask(name, seen, question)
+            for question in (observed := self.shape.observer.questions(role)):
+                await self._ask(name, seen, question, seen.answers)
+            for question in self.table.questions(name):
+                if question not in observed and not (observed and seen.silent):
+                    await self._ask(name, seen, question, {})
+                if seen.silent:
+                    break
 
-    async def _ask(self, name: str, seen: Observed, question: Request[Any]) -> None:
+    async def _ask(self, name: str, seen: Observed, question: Request[Any], answers: dict[str, Any]) -> None:
         asked = type(question).__name__
         if (name, asked) in self._refused:
             return
         try:
-            seen.answers[asked] = await self.cluster.peek(name, question, LOOK_WITHIN * self.cluster.patience)
+            answers[asked] = await self.cluster.peek(name, question, LOOK_WITHIN * self.cluster.patience)
             seen.silent = False
+            self.table.hear(LastAnswer(name, fields_of(question), fields_of(answers[asked])))
         except CallRefused:
             self._refused.add((name, asked))
         except (CallFailed, ServerStopped):
@@ -213,6 +225,7 @@ class LiveSession:
                 [group.leader for group in self._groups if group.leader and self.cluster.running(group.leader)],
                 self.cluster.history.operations,
                 [pair for pair in pairs if self.cluster.holds_replies(*pair)],
+                self.table.grid(TABLE_COLUMNS),
             )
         )
 

@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import secrets
 from collections import deque
+from collections.abc import Sequence
 from importlib import resources
 from typing import Any, Final
 
@@ -23,6 +24,7 @@ from labs.live.server_commands import SERVERS
 from labs.support.paths import LABS
 from labs.traces.events import Event
 from labs.traces.recorder import Recorder
+from labs.traces.tables import Role
 
 SHOW_EVERY: Final = 0.25
 """Seconds between two updates of the page."""
@@ -68,8 +70,8 @@ class Panel:
         self._session = session
         self._header = recorder.header
         self._pages: set[web.WebSocketResponse] = set()
-        self._events: deque[Event] = deque(maxlen=KEPT_EVENTS)
-        self._fresh: list[Event] = []
+        self._events: deque[tuple[Event, list[Role]]] = deque(maxlen=KEPT_EVENTS)
+        self._fresh: list[tuple[Event, list[Role]]] = []
         """Events that were not sent to the pages yet."""
         self._transcript: deque[dict[str, Any]] = deque(maxlen=KEPT_LINES)
         self._files = _files()
@@ -178,7 +180,7 @@ class Panel:
                 "experiments": [msgspec.to_builtins(each) for each in self._session.shape.experiments],
                 "transcript": list(self._transcript),
                 "header": self._header,
-                "events": [*self._events],
+                **_with_roles(self._events),
             },
             **self._shown(),
         }
@@ -213,8 +215,8 @@ class Panel:
     # --- updates -----------------------------------------------------------------------------------------------------
 
     def _happened(self, event: Event) -> None:
-        self._events.append(event)
-        self._fresh.append(event)
+        self._events.append((event, self._session.table.take_roles(0)))
+        self._fresh.append(self._events[-1])
 
     def _done(self, entry: GivenCommand) -> None:
         self._note({"at": entry.began, "line": entry.line, "said": entry.said, "failed": entry.failed})
@@ -238,7 +240,7 @@ class Panel:
             shown["picture"].now = 0.0
             encoded = self._encode(shown)
             shown["picture"].now = now
-            self._tell({"now": now, "events": fresh, **(shown if encoded != before else {})})
+            self._tell({"now": now, **_with_roles(fresh), **(shown if encoded != before else {})})
             before = encoded
 
     def _tell(self, what: dict[str, Any]) -> None:
@@ -248,6 +250,12 @@ class Panel:
 
     async def _send(self, socket: web.WebSocketResponse, what: dict[str, Any]) -> None:
         await _send_text(socket, self._encode(what).decode())
+
+
+def _with_roles(events: Sequence[tuple[Event, list[Role]]]) -> dict[str, Any]:
+    """Return events for a page, and the labels that they give to the lines of the diagram."""
+    roles = [role._replace(event=place) for place, (_, new) in enumerate(events) for role in new]
+    return {"events": [event for event, _ in events], "roles": roles}
 
 
 async def _send_text(socket: web.WebSocketResponse, text: str) -> None:

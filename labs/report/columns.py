@@ -5,7 +5,6 @@ from typing import Any, Final, get_args
 
 import msgspec
 
-from labs.traces.configurations import sightings
 from labs.traces.events import Event, Kind
 from labs.traces.wording import NamedEvent, content, is_below, said
 
@@ -30,7 +29,7 @@ class _Table:
 
 
 def meanings(events: Sequence[Event]) -> dict[str, Any]:
-    """Return more columns, for events that have names: each message in words, its layer, and new configurations."""
+    """Return more columns, for events that have names: each message in words, and its layer."""
     words = _Table()
     words.place("", "")
 
@@ -44,7 +43,6 @@ def meanings(events: Sequence[Event]) -> dict[str, Any]:
         "said": [*map(place, events)],
         "words": words.values,
         "below": [int(is_below(event)) for event in events],
-        "configurations": [each[:3] for each in sightings(events)],
     }
 
 

@@ -20,7 +20,7 @@ from labs.report.columns import columns, meanings
 from labs.report.gathering import FailedTest, ReportedRun
 from labs.support.html import render
 from labs.support.paths import LABS, command, short
-from labs.traces import events, story
+from labs.traces import events, story, tables
 from labs.traces.events import Event, Header
 from labs.traces.naming import named_run
 
@@ -94,7 +94,8 @@ def _sections(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[S
             try:
                 header, found = events.read(scene.trace)
                 found = named_run(found, course)
-                section.data, section.story = pack(header, found), story.tell(header, found)
+                told = story.story_of(header, found)
+                section.data, section.story = pack(header, found, told, course), told.rows
                 section.parting = found[-1].body.get("parting", "") if section.story else ""
             except (events.Unreadable, OSError) as error:
                 section.problem = f"The trace cannot be shown: {error}"
@@ -117,7 +118,9 @@ def _script() -> str:
     return f'"use strict";\n{{\n{"".join(parts)}}}\n'
 
 
-def pack(header: Header, found: list[Event]) -> str:
+def pack(header: Header, found: list[Event], told: story.Story, course: Course | None) -> str:
     """Return a trace as base64 text, which is safe inside HTML."""
-    whole = msgspec.json.encode({"header": header, "columns": columns(found) | meanings(found)})
+    history = tables.follow(header, found, course)
+    data = {"header": header, "columns": columns(found) | meanings(found), "story": told._asdict()}
+    whole = msgspec.json.encode(data | {"table": history and history.for_page()})
     return b64encode(gzip.compress(whole, COMPRESSION, mtime=0)).decode()

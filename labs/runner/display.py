@@ -42,7 +42,7 @@ from labs.scoring.results import (
 from labs.support import jsonlines
 from labs.support.paths import command, runs_folder, short
 from labs.support.usage import BadUsage, discard
-from labs.traces import events, story
+from labs.traces import events, story, table_text, tables
 
 Simplify = Callable[[str, Failure, Callable[[str], object]], Failure | None]
 """Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
@@ -327,14 +327,17 @@ class Reporter:
         return first.failure
 
     def _explain(self, attempt: Attempt) -> None:
-        """Replace the failure by the one of the simplest run, and add the story of this run."""
+        """Replace the failure by the one of the simplest run, and add the story and the state table of this run."""
         assert attempt.failure
         if attempt.world == "sim" and attempt.status == "failed" and self._simplify and not self.interrupted:
             test = attempt.test.removesuffix("[sim]")
             with self.console.status("looking for the simplest run that fails") as status, suppress(KeyboardInterrupt):
                 attempt.failure = self._simplify(test, attempt.failure, status.update) or attempt.failure
         with suppress(OSError, events.Unreadable):
-            attempt.failure.story = story.tell(*events.read(Path(attempt.failure.folder) / events.FILE))
+            trace = events.read(Path(attempt.failure.folder) / events.FILE)
+            attempt.failure.story = story.tell(*trace)
+            if history := tables.follow(*trace):
+                attempt.failure.table = table_text.at_the_end(history.feed, max(40, self.console.width - 4))
         jsonlines.write(self.folder / ATTEMPTS, self.attempts())
 
     def _commands(self, failure: Failure) -> None:

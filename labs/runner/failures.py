@@ -16,7 +16,7 @@ from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Cause, Failure, Status
 from labs.simulation.one_run import NOT_IMPORTED, Outcome
 from labs.traces import events, saved_calls
-from labs.traces.events import Event, Header, RunVerdict
+from labs.traces.events import Event, Header, LastAnswer, RunVerdict
 from labs.traces.history import History, Operation
 
 LOG_LINES: Final = 8
@@ -77,9 +77,11 @@ def header_of(item: GradedItem, world: World, seed: int, replay: str = "", compl
     )
 
 
-def verdict_of(status: Status, time: float, failure: Failure, operations: Iterable[Operation]) -> Event:
+def verdict_of(
+    status: Status, time: float, failure: Failure, operations: Iterable[Operation], answers: Iterable[LastAnswer] = ()
+) -> Event:
     """Make the last event of a trace. It contains the verdict."""
-    verdict = RunVerdict(status)
+    verdict = RunVerdict(status, answers=list(answers))
     if status == "passed":
         return Event(time, "verdict", body=verdict)
     verdict.where, verdict.parting = failure.where, failure.parting

@@ -119,6 +119,9 @@ def panel(attempt: Attempt) -> Panel:
             parts += [Text(f"\n{name} wrote", "bold"), Text(tail)]
     if failure.parting:
         parts.append(Text(failure.parting))
+    if failure.table:
+        heading, *rows = failure.table
+        parts += [Text(f"\n{heading}", "bold"), *(Text(row, no_wrap=True, overflow="ellipsis") for row in rows)]
     title = f"{attempt.suite} ({attempt.world}): {attempt.title}"
     colour = COLOURS[attempt.status]
     return Panel(Group(*parts), title=Text(title), border_style=colour, title_align="left")

@@ -69,6 +69,8 @@ class Failure(msgspec.Struct):
     """A random delay or fault without which the run passes, as in `RunVerdict`."""
     story: list[str] = []
     """What happened in the run (`labs/traces/story.py`). Only the failure that is shown first has a story."""
+    table: list[str] = []
+    """The lab's state table at the end, below a heading. Only the failure that is shown first has one."""
     again: str = ""
     """A failed test runs again to record all messages. If the second run fails in another way, this is its failure.
 

@@ -59,6 +59,14 @@ Kind = Literal[
 ]
 
 
+class LastAnswer(msgspec.Struct):
+    """A question of the lab's state table, and a server's reply. Both are in the form that `SeenCall` describes."""
+
+    server: str
+    request: Any
+    reply: Any
+
+
 class RunVerdict(msgspec.Struct, omit_defaults=True):
     """How a run ended. This is the body of the last event."""
 
@@ -70,6 +78,8 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     """The ids of the operations that prove that the history is not linearizable."""
     parting: str = ""
     """A random delay or fault without which the run passes. Empty if there is none, or if none was looked for."""
+    answers: list[LastAnswer] = []
+    """What the servers have said about their state after the test."""
 
 
 class Event(msgspec.Struct, omit_defaults=True):

@@ -1,0 +1,132 @@
+"""The state table of the Raft lab: entries by peers.
+
+A leader shows its entries by sending them, and a follower by acknowledging them. No message has a follower's commit
+index, so only `GetState` shows it.
+"""
+
+from collections.abc import Iterable
+from typing import Any, Final
+
+from raft_messages import GetState
+
+from common.wire import Request
+from labs.testing import Cell, SeenCall, StateTable
+
+BETWEEN_PEERS: Final = ("RequestVote", "AppendEntries", "InstallSnapshot")
+
+
+class Logs(StateTable):
+    """Each peer's role, term and commit index, and the term of each of its entries."""
+
+    title = "Logs"
+    legend = "Under each index: the term of the entry, with * if the peer has shown that it is committed."
+    facts = ("role", "term", "vote", "commit", "snapshot")
+
+    def questions(self, server: str) -> Iterable[Request[Any]]:
+        """Ask each real peer for its state."""
+        return [] if self.roles[server] in ("clerk", "puppet") else [GetState()]
+
+    def sent(self, call: SeenCall) -> None:
+        """Note what a request shows about a candidate or a leader."""
+        peer = call.src
+        if call.method not in BETWEEN_PEERS or not self._is_current(peer, call.request):
+            return
+        term = call.request["term"]
+        if call.method != "RequestVote":
+            self._enter(peer, term, "leader")
+            self._holds(peer, call.request)
+        elif term > self.number(peer, "term"):  # in the same term, it may have won or lost by now
+            self._enter(peer, term, "candidate")
+        match call.request:
+            case {"last_log_index": int(index), "last_log_term": int(last)} if index not in self.row(peer):
+                self._entry(peer, index, last)
+            case {"leader_commit": int(index)} if index > self.number(peer, "commit"):
+                self._commit(peer, index)
+            case {"last_included_index": int(index)}:
+                self.put(peer, "snapshot", index)
+
+    def answered(self, call: SeenCall) -> None:
+        """Note what a reply shows about its sender."""
+        peer = call.dst
+        if call.method == "GetState":
+            self._reported(peer, call.reply)
+        if call.method not in BETWEEN_PEERS or not self._is_current(peer, call.reply):
+            return
+        term, reply = call.reply["term"], call.reply
+        if term == call.request.get("term") and reply.get("granted", True):
+            self._enter(peer, term, "follower")
+        elif term > self.number(peer, "term"):
+            self._enter(peer, term, "")
+        if reply.get("granted"):
+            self.put(peer, "vote", call.request.get("candidate"))
+        if reply.get("success"):
+            self._holds(peer, call.request)
+            if call.request.get("leader_commit") != self.number(peer, "commit"):
+                self.put(peer, "commit", None)
+        elif call.method == "InstallSnapshot" and term == call.request.get("term"):
+            self._drop(peer, 0)  # the reply does not say what it has kept
+            self.put(peer, "commit", None)
+            self.put(peer, "snapshot", None)
+
+    def _is_current(self, peer: str, message: Any) -> bool:
+        """Whether a peer has made this message in its newest term. It may have waited for its disk since."""
+        match message:
+            case {"term": int(term)}:
+                return peer in self.roles and term >= self.number(peer, "term")
+        return False
+
+    def _reported(self, peer: str, state: Any) -> None:
+        match state:
+            case {"role": role, "term": term, "commit_index": commit, "snapshot_index": snapshot, "log": list(log)}:
+                self._enter(peer, term, role)
+                self._drop(peer, 0)
+                self.put(peer, "snapshot", snapshot or None)
+                self.put(peer, "commit", commit)
+                self._entries(peer, snapshot + 1, log)
+
+    def _enter(self, peer: str, term: int, role: str) -> None:
+        if term != self.number(peer, "term"):
+            self.put(peer, "vote", None)
+        self.put(peer, "term", Cell(str(term), term))
+        if self.roles.get(peer) == "puppet":
+            self.put(peer, "role", Cell("(the test)", mark="faint"))
+            return
+        self.put(peer, "role", role or None)
+        self.label(peer, f"{role} of term {term}" if role else f"term {term}", "leads" if role == "leader" else "")
+
+    def _holds(self, peer: str, request: Any) -> None:
+        match request:
+            case {"prev_log_index": int(prev), "prev_log_term": int(term), "entries": list(entries)}:
+                if self.number(peer, prev) not in (-1, term):
+                    self._drop(peer, 0)  # its messages contradict each other
+                elif prev not in self.row(peer) and prev > self.number(peer, "snapshot"):
+                    self._entry(peer, prev, term)
+                self._entries(peer, prev + 1, entries)
+
+    def _entries(self, peer: str, first: int, entries: list[Any]) -> None:
+        for index, entry in enumerate(entries, first):
+            match entry:
+                case {"term": int(term), "command": command}:
+                    if self.number(peer, index) not in (-1, term):
+                        self._drop(peer, index)
+                    self._entry(peer, index, term, "no command" if command is None else str(command))
+                case _:  # the trace has left out the other entries
+                    self._drop(peer, index)
+
+    def _entry(self, peer: str, index: int, term: int, command: str = "") -> None:
+        if index > 0:
+            is_committed = index <= self.number(peer, "commit") or self.row(peer).get(index, Cell("")).mark
+            self.put(peer, index, Cell(str(term), term, "strong" if is_committed else "", command))
+
+    def _commit(self, peer: str, commit: int) -> None:
+        self.put(peer, "commit", commit)
+        for index, cell in list(self.row(peer).items()):
+            if isinstance(index, int) and index <= commit and not cell.mark:
+                self.put(peer, index, Cell(cell.text, cell.colour, "strong", cell.detail))
+
+    def _drop(self, peer: str, first: int) -> None:
+        for index in [each for each in self.row(peer) if isinstance(each, int) and each >= first]:
+            self.put(peer, index, None)
+
+
+TABLE: Final = Logs

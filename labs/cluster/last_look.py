@@ -1,0 +1,39 @@
+"""After a test, ask the servers the questions of the lab's state table. The replies go into the trace's verdict."""
+
+import asyncio
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+
+from common.host import CallFailed, CallRefused
+from labs.cluster import Cluster
+from labs.traces.events import LastAnswer
+from labs.traces.tables import TableFeed, fields_of
+
+ASK_WITHIN: Final = 0.2
+"""Seconds to wait for a reply. A server that misses one is asked nothing more."""
+LARGEST: Final = 100_000
+"""A reply with more bytes is left out."""
+
+
+async def last_look(cluster: Cluster) -> list[LastAnswer]:
+    """Return the replies of all running servers. Call this only when the outcome of the run is fixed."""
+    if cluster.rules.table is None:
+        return []
+    feed = TableFeed(cluster.rules.table)
+    feed.table.roles = dict(cluster.started_as)
+    answers: list[LastAnswer] = []
+
+    async def ask(name: str) -> None:
+        with suppress(CallFailed, AssertionError):  # a later mistake must not hide the test's failure
+            for question in feed.questions(name):
+                with suppress(CallRefused):
+                    reply = await cluster.peek(name, question, ASK_WITHIN * cluster.patience)
+                    answer = LastAnswer(name, fields_of(question), fields_of(reply))
+                    if len(msgspec.json.encode(answer)) <= LARGEST:
+                        answers.append(answer)
+                        feed.hear(answer)
+
+    await asyncio.gather(*map(ask, filter(cluster.running, cluster.started_as)))
+    return answers

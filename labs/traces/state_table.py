@@ -1,0 +1,151 @@
+"""The small table in which a lab shows the state of its servers. See docs/authors/tables.md."""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import cached_property
+from typing import Any, Final, Literal
+
+import msgspec
+
+from common.wire import Request
+from labs.support.text import visible
+
+Column = str | int
+RoleKind = Literal["leads", "follows", ""]
+
+LONGEST_TEXT: Final = 16
+LONGEST_DETAIL: Final = 200
+PROCESS: Final = ""
+"""The column in which the harness marks dead and paused servers."""
+
+
+class Cell(msgspec.Struct, frozen=True, omit_defaults=True):
+    """One fact about one server."""
+
+    text: str
+    """At most 16 characters are shown."""
+    colour: int | None = None
+    """Cells with the same number have the same colour."""
+    mark: Literal["strong", "faint", ""] = ""
+    """Use "strong" for what is final, such as a committed entry. The terminal adds a `*` to it."""
+    detail: str = ""
+    """The browser shows this when the mouse is over the cell."""
+
+
+class SeenCall:
+    """A request, and its reply if there is one yet.
+
+    Each record is a dictionary with the fields in lowercase, and with its name under "class". A field without a known
+    name has its position as key. A long message ends early, with a text such as "… (3 more)".
+    """
+
+    def __init__(self, src: str, dst: str, method: str, request: Callable[[], Any], reply: Callable[[], Any]) -> None:
+        self.src = src
+        """The caller. If that is the test, it is not in `StateTable.roles`."""
+        self.dst = dst
+        """The server that is called."""
+        self.method = method.rpartition(".")[2]
+        """The name of the request, without the name of a service in Go."""
+        self._request, self._reply = request, reply
+
+    @cached_property
+    def request(self) -> Any:
+        """The fields of the request."""
+        return self._request()
+
+    @cached_property
+    def reply(self) -> Any:
+        """The reply, or None."""
+        return self._reply()
+
+
+def records_in(value: Any) -> Iterator[dict[Any, Any]]:
+    """Yield each dictionary in a request or a reply, however deep it lies."""
+    if isinstance(value, dict):
+        yield value
+    if isinstance(value, dict | list):
+        for each in value.values() if isinstance(value, dict) else value:
+            yield from records_in(each)
+
+
+class StateTable:
+    """A row for each server, filled from its messages. A lab overrides the methods that it needs."""
+
+    title: str = "State"
+    """The heading."""
+    legend: str = ""
+    """A sentence or two on how to read the cells."""
+    facts: tuple[str, ...] = ()
+    """The order of the columns that have names. Columns with numbers follow them."""
+
+    def __init__(self) -> None:
+        self.roles: dict[str, str] = {}
+        """The role with which each server and clerk was started."""
+        self._rows: dict[str, dict[Column, Cell]] = {}
+        self._before: dict[tuple[str, Column], Cell | None] = {}
+        """The earlier content of the cells that the current event has changed."""
+        self._labels: dict[str, tuple[RoleKind, str]] = {}
+        """The labels that the current event has set."""
+
+    def questions(self, server: str) -> Iterable[Request[Any]]:
+        """Return requests that only read. They are sent after a run, and regularly in `lab up`.
+
+        Each reply goes to `answered` before the next request is taken. Servers may refuse them.
+        """
+        return ()
+
+    def sent(self, call: SeenCall) -> None:
+        """Take note that `call.src` has sent a request. It may never arrive."""
+
+    def answered(self, call: SeenCall) -> None:
+        """Take note that `call.dst` has replied. The reply may never arrive."""
+
+    def returned(self, call: SeenCall) -> None:
+        """Take note that the reply has reached `call.src`."""
+
+    def logged(self, server: str, line: str) -> None:
+        """Take note of a line in a server's log."""
+
+    def forget(self, server: str) -> None:
+        """Empty a row. The harness calls this when the server starts again."""
+        for column in self.row(server).keys() - {PROCESS}:
+            self.put(server, column, None)
+        self.label(server, "")
+
+    def put(self, server: str, column: str | int, cell: Cell | str | int | None) -> None:
+        """Set a cell. None makes it unknown."""
+        old = self.row(server).get(column)
+        cell = Cell(str(cell)) if isinstance(cell, str | int) else cell
+        if cell == old:
+            return
+        self._before.setdefault((server, column), old)
+        if cell is None:
+            del self._rows[server][column]
+        else:
+            self._rows.setdefault(server, {})[column] = cell
+
+    def row(self, server: str) -> Mapping[str | int, Cell]:
+        """Return the known cells of a server, by column."""
+        return self._rows.get(server, {})
+
+    def number(self, server: str, column: str | int) -> int:
+        """Return the number in a cell, or -1 if it has none."""
+        cell = self.row(server).get(column)
+        return int(cell.text) if cell and cell.text.isdecimal() else -1
+
+    def label(self, server: str, text: str, kind: Literal["leads", "follows", ""] = "") -> None:
+        """Label the server's line in the diagram from now on. It is thick if it leads, and double if it follows."""
+        self._labels[server] = kind, text
+
+
+def printable(cell: Cell | None) -> Cell | None:
+    """Return a cell with short texts and without control characters. A solution has chosen them."""
+    if cell is None:
+        return None
+    colour = None if cell.colour is None else abs(cell.colour)
+    return Cell(cut(cell.text, LONGEST_TEXT), colour, cell.mark, cut(cell.detail, LONGEST_DETAIL))
+
+
+def cut(text: str, most: int) -> str:
+    """Return a text as one line of at most `most` characters."""
+    text = visible(text[: most + 1]).replace("\n", " ")
+    return text if len(text) <= most else f"{text[: most - 1]}…"

@@ -1,0 +1,56 @@
+"""Write a state table as lines for the terminal."""
+
+import os
+import textwrap
+from typing import Final
+
+from labs.traces.state_table import Cell, cut
+from labs.traces.tables import Grid, TableFeed
+
+MOST_NUMBERS: Final = 16
+MOST_ROWS: Final = 12
+LONGEST_NAMES: Final = 24
+
+
+def at_the_end(feed: TableFeed, width: int) -> list[str]:
+    """Return a heading, the table with as many columns as fit, and its legend. Empty if nothing is known."""
+    for most in range(MOST_NUMBERS, 0, -1):
+        if (grid := feed.grid(most)) is None:
+            return []
+        lines = _aligned(grid, "  ")
+        if any(len(line) > width for line in lines):
+            lines = _aligned(grid, " ")
+        if all(len(line) <= width for line in lines):
+            break
+    assert grid
+    asked = [name for name in grid.rows if name in feed.asked]
+    if not asked:
+        source = "as messages last showed them"
+    elif asked == grid.rows:
+        source = "after the test"
+    else:
+        source = f"of {_names(asked)} after the test; the others as messages last showed them"
+    return [f"{grid.title} {source}", *lines, *textwrap.wrap(grid.legend, width)]
+
+
+def _aligned(grid: Grid, gap: str) -> list[str]:
+    """Return the rows. Servers with equal cells share one."""
+    alike: dict[tuple[Cell | None, ...], list[str]] = {}
+    for name, cells in zip(grid.rows, grid.cells, strict=True):
+        alike.setdefault(tuple(cells), []).append(name)
+    rows = [["", *map(str, grid.columns)], *([_names(names), *map(_text, cells)] for cells, names in alike.items())]
+    rows, more = rows[: MOST_ROWS + 1], len(alike) - MOST_ROWS
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    lines = [gap.join(map(str.ljust, row, widths)).rstrip() for row in rows]
+    return [*filter(None, lines), *[f"… and {more} more rows"] * (more > 0)]
+
+
+def _text(cell: Cell | None) -> str:
+    return "" if cell is None else cell.text + "*" * (cell.mark == "strong")
+
+
+def _names(names: list[str]) -> str:
+    """Join names as in `kv-100-0,1,2`."""
+    stem = os.path.commonprefix(names).rfind("-") + 1
+    text = ",".join([names[0], *(name[stem:] for name in names[1:])])
+    return cut(text if len(text) <= LONGEST_NAMES or len(names) == 1 else f"{names[0]} and {len(names) - 1} more", 40)
