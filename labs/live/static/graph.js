@@ -4,7 +4,6 @@ import {layout, NODE, route} from "./layout.js";
 
 const SVG = "http://www.w3.org/2000/svg";
 export const SIGNS = {running: "●", paused: "‖", dead: "✕"};
-const SHARD = {width: 9, height: 9};
 /** With few servers, all links that were ever used are drawn. With more, only those used in the last seconds. */
 const FEW = 8, LATELY = 6;
 
@@ -106,7 +105,6 @@ export class Graph {
         svg("text", {class: "sign", x: -NODE.width / 2 + 10, y: -8}),
         svg("text", {class: "name", x: -NODE.width / 2 + 28, y: -8}),
         svg("text", {class: "duty", x: -NODE.width / 2 + 10, y: 10}),
-        svg("g", {class: "shards", transform: `translate(${-NODE.width / 2 + 10}, 16)`}),
         svg("title"));
       this._listen(node, () => ({server: server.name}));
       this.nodes.set(server.name, node);
@@ -117,21 +115,11 @@ export class Graph {
     const first = server.duty.split(",")[0].split(" ")[0];
     node.setAttribute("class", ["node", server.state, server.is_clerk ? "clerk" : "server", `is-${first || "nothing"}`].join(" "));
     node.setAttribute("aria-label", `${server.name}: ${serverWords(server)}${server.detail ? `, ${server.detail}` : ""}`);
-    const [, sign, name, duty, shards, title] = node.children;
+    const [, sign, name, duty, title] = node.children;
     sign.textContent = SIGNS[server.state];
     name.textContent = server.name;
     duty.textContent = cut(server.is_clerk ? server.detail || "clerk" : [server.deaf ? "deaf" : "", dutyWords(server)].filter(Boolean).join(", "));
     title.textContent = node.getAttribute("aria-label");
-    this._shards(shards, server.name);
-  }
-
-  _shards(group, name) {
-    const states = this.picture.shards.map(([, , told]) => told[name]?.[0]).filter(Boolean);
-    if (group.dataset.states === states.join()) return;
-    group.dataset.states = states.join();
-    group.replaceChildren(...states.map((state, shard) => svg("rect", {
-      x: shard * (SHARD.width + 2), y: 0, width: SHARD.width, height: SHARD.height, class: `shard ${state}`,
-    }, svg("title", {}, `shard ${shard}: ${state}`))));
   }
 
   // --- links --------------------------------------------------------------------------------------------------------

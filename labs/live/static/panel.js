@@ -2,6 +2,7 @@
 
 import {Diagram} from "/diagram/diagram.js";
 import {el} from "/diagram/dom.js";
+import {StateTable} from "/diagram/table.js";
 import {Console} from "./console.js";
 import {Graph} from "./graph.js";
 import {About, Doing} from "./side.js";
@@ -42,7 +43,10 @@ class Connection {
 class Page {
   constructor() {
     this.selected = null;
+    /** What has happened before the diagram is opened. */
     this.events = [];
+    this.roles = [];
+    this.table = new StateTable($("table"));
     this.connection = new Connection((message) => this._hear(message), () => this._lost());
     this.graph = new Graph($("graph"), {onSelect: (what) => this._select(what)});
     const does = (line, other) => (other?.log ? this._openLog(other.log) : this._do(line));
@@ -58,18 +62,18 @@ class Page {
 
   // --- what the session says ----------------------------------------------------------------------------------------
 
-  _hear({hello, picture, choices, now, events, transcript, refused}) {
+  _hear({hello, picture, choices, now, events, roles, transcript, refused}) {
     if (hello) this._hello(hello);
     if (picture) this._show(picture);
     else if (now !== undefined) this.graph.calm();
     if (choices) this.doing.update(choices);
     if (now !== undefined) $("clock").textContent = `${now.toFixed(1)} s`;
-    if (events?.length) this._happened(events);
+    if (events?.length) this._happened(events, roles);
     if (transcript && !hello) this.console.note(transcript);
     if (refused) this.console.note({notice: `refused: ${refused}`, failed: true});
   }
 
-  _hello({suite, title, commands, experiments, transcript, header, events}) {
+  _hello({suite, title, commands, experiments, transcript, header, events, roles = []}) {
     document.title = `lab up ${suite}`;
     $("title").textContent = title;
     this.suite = suite;
@@ -82,6 +86,7 @@ class Page {
     transcript.forEach((each) => this.console.note(each));
     this.header = header;
     this.events = events;
+    this.roles = roles;
   }
 
   _show(picture) {
@@ -90,7 +95,8 @@ class Page {
     this.graph.show(picture);
     this.about.show(picture, this.selected);
     this._fillHistory(picture.operations);
-    this._fillShards(picture);
+    $("table").hidden = !picture.table;
+    if (picture.table) this.table.show(picture.table);
     this._fillLogNames(picture.servers);
   }
 
@@ -147,7 +153,7 @@ class Page {
   _buildTabs() {
     this.panes = {};
     this.tabs = {};
-    const names = {console: "Console", diagram: "Space-time diagram", history: "History", shards: "Shards", logs: "Logs"};
+    const names = {console: "Console", diagram: "Space-time diagram", history: "History", logs: "Logs"};
     for (const [name, label] of Object.entries(names)) {
       this.panes[name] = el("div", {id: `pane-${name}`, class: `pane ${name}`, role: "tabpanel", "aria-labelledby": `tab-${name}`, hidden: true});
       this.tabs[name] = el("button", {id: `tab-${name}`, type: "button", role: "tab", "aria-controls": `pane-${name}`,
@@ -155,10 +161,8 @@ class Page {
       $("tabs").append(this.tabs[name]);
       $("panes").append(this.panes[name]);
     }
-    this.tabs.shards.hidden = true;
     this.panes.history.append(el("table", {}, el("thead", {}, el("tr", {}, ...["client", "operation", "answer", "asked at", "took"]
       .map((each) => el("th", {scope: "col"}, each)))), this.historyBody = el("tbody")));
-    this.panes.shards.append(this.shardTable = el("table"));
     this.logName = el("select", {"aria-label": "server", onchange: () => this._readLog()});
     this.logText = el("pre", {tabindex: 0, "aria-label": "log"});
     this.panes.logs.append(el("label", {}, "log of ", this.logName), this.logText);
@@ -178,7 +182,7 @@ class Page {
   }
 
   _turn(event, name) {
-    const shown = Object.keys(this.tabs).filter((each) => !this.tabs[each].hidden);
+    const shown = Object.keys(this.tabs);
     const step = {ArrowRight: 1, ArrowLeft: -1}[event.key];
     if (!step) return;
     const next = shown[(shown.indexOf(name) + step + shown.length) % shown.length];
@@ -190,14 +194,15 @@ class Page {
     if (this.diagram || !this.header) return;
     const list = this.panes.diagram.clientWidth > WIDE;
     this.diagram = new Diagram(this.panes.diagram, {theme: this.theme === "system" ? null : this.theme, follow: true, list});
-    this.diagram.load(this.header, this.events);
+    this.diagram.load(this.header, this.events, {roles: this.roles});
     this.diagram.recent(RECENT);
     this.events = [];
   }
 
-  _happened(events) {
-    if (this.diagram) this.diagram.append(events);
-    else this.events.push(...events);
+  _happened(events, roles = []) {
+    if (this.diagram) return this.diagram.append(events, roles);
+    this.roles.push(...roles.map(([index, ...role]) => [this.events.length + index, ...role]));
+    this.events.push(...events);
   }
 
   _fillHistory(operations) {
@@ -209,22 +214,6 @@ class Page {
         el("td", {}, `${(each.call ?? 0).toFixed(3)} s`), el("td", {}, took === null ? "…" : took < 1 ? `${(took * 1000).toFixed(1)} ms` : `${took.toFixed(2)} s`));
     });
     this.historyBody.replaceChildren(...rows);
-  }
-
-  _fillShards({shards, servers, config}) {
-    this.tabs.shards.hidden = !shards.length;
-    if (!shards.length) return;
-    const groups = Map.groupBy(servers.filter((each) => each.group !== null), (each) => each.group);
-    const cell = (told, members) => {
-      const states = [...new Set(members.filter((each) => told[each.name]).map((each) => told[each.name].join(", keys: ")))];
-      const state = members.map((each) => told[each.name]?.[0]).find(Boolean) ?? "";
-      return el("td", {class: `shard-${state}`}, states.join(" / ") || "?");
-    };
-    this.shardTable.replaceChildren(
-      el("caption", {}, config !== null ? `configuration ${config}` : ""),
-      el("thead", {}, el("tr", {}, ...["shard", "owner", ...[...groups.keys()].map((gid) => `group ${gid}`)].map((each) => el("th", {scope: "col"}, each)))),
-      el("tbody", {}, ...shards.map(([shard, owner, told]) => el("tr", {}, el("th", {scope: "row"}, String(shard)), el("td", {}, owner ? `group ${owner}` : "nobody"),
-        ...[...groups.values()].map((members) => cell(told, members))))));
   }
 
   _fillLogNames(servers) {

@@ -3,7 +3,7 @@
  *
  *   const diagram = new Diagram(element, {theme: "dark", follow: true, onSelect: (event) => …});
  *   diagram.load(header, events);    // events as labs/traces/events.py has them, or as columns
- *   diagram.append(events);          // more of them, as they happen
+ *   diagram.append(events, roles);   // more of them, as they happen
  *   diagram.select(event);           // by its number in the trace; -1 for none
  *
  * It needs diagram.css and the colours of labs/support/html.py, but no network and no library.
@@ -23,6 +23,8 @@ const MARGIN = 0.03;
 const BEFORE = 60;
 /** The first view is at most this many times as long as the part in which things went wrong. */
 const NEAR = 3;
+/** With this many lines of story, the first view is at most `SQUEEZED` times as long as their last two thirds. */
+const LONG_STORY = 6, SQUEEZED = 8;
 /** Pixels of the window's height that the page needs for other things than the lanes. */
 const AROUND = 330, BELOW = 110;
 
@@ -46,12 +48,11 @@ export const HELP = [
 
 export class Diagram {
   constructor(element, options = {}) {
-    this.options = {toolbar: true, list: true, follow: false, onSelect: () => {}, ...options};
+    this.options = {toolbar: true, list: true, follow: false, onSelect: () => {}, onFailure: () => {}, ...options};
     this.trace = new Trace();
     this.logical = false;
-    this.hidden = new Set([HARNESS]);
     this.filter = {server: "", method: "", group: "", key: "", text: ""};
-    this.state = {selected: -1, hovered: -1, cone: null, matches: null, culprit: null};
+    this.state = {selected: -1, hovered: -1, moment: -1, cone: null, matches: null, culprit: null};
     this.view = {from: 0, until: 1, top: 0};
     /** Milliseconds that each of the last frames took to draw, for benchmarks. */
     this.frames = [];
@@ -79,22 +80,23 @@ export class Diagram {
 
   // --- what is shown ------------------------------------------------------------------------------------------------
 
-  load(header, events) {
+  load(header, events, {roles, story} = {}) {
     this.trace = new Trace(header);
-    Object.assign(this.state, {selected: -1, hovered: -1, cone: null, matches: null, culprit: null});
+    Object.assign(this.state, {selected: -1, hovered: -1, moment: -1, cone: null, matches: null, culprit: null});
     Object.assign(this.filter, {server: "", method: "", group: "", key: "", text: ""});
-    this.trace.append(events);
+    this.trace.append(events, roles);
+    if (story) this.trace.setStory(story);
     const {lanes, arrows} = this.trace, isHarness = (lane) => lanes[lane]?.isHarness;
-    if (!arrows.some((each) => !isHarness(each.from) && !isHarness(each.to))) this._showHarness(true);  // only the test has sent messages
+    this._showHarness(arrows.every((each) => isHarness(each.from) || isHarness(each.to)));  // if only the test has sent messages
     this._grown();
     this._home();
     this._choices();
     this._update();
   }
 
-  append(events) {
+  append(events, roles) {
     const end = this.view.until >= this.plan.length * 0.999, whole = end && this.view.from <= 0, began = this.trace.length === 0;
-    this.trace.append(events);
+    this.trace.append(events, roles);
     this._grown();
     if (began || whole) this.fit();
     else if (this.options.follow && end) this._show(this.plan.length, 0.95);
@@ -113,6 +115,26 @@ export class Diagram {
     this.list?.select(event);
     if (event >= 0 && centre) this.list?.centre(event);
     this.options.onSelect(event);
+  }
+
+  /** Marks the moment that the state table shows, and brings it into view. */
+  point(event) {
+    this.state.moment = event;
+    if (!this._isInSight(event)) this._into(event);
+    this.draw();
+  }
+
+  /** Shows a line of the story closely. Returns the event with which it ends. */
+  toLine({t, calls: [call]}) {
+    if (!call) {
+      this.select(-1);
+      return this.trace.upTo(t);
+    }
+    const last = Math.max(call.request, call.arrived, call.replied, call.returned, call.lost, call.failed);
+    const from = this.plan.at[call.request], until = this.plan.at[last], margin = Math.max(until - from, this.logical ? 4 : 1e-3);
+    this._look(from - margin, until + margin);
+    this.select(call.request);
+    return last;
   }
 
   /** Leaves out the messages of the layer below the lab, or shows them. */
@@ -165,6 +187,8 @@ export class Diagram {
     const width = Math.max(until - Math.min(from, begin), this.logical ? 4 : 1e-3);
     this._look(until - width * (1 + MARGIN), until + width * MARGIN);
     this._toLane(this.state.culprit?.lane);
+    this.state.moment = -1;
+    this.options.onFailure();
     this.draw();
   }
 
@@ -189,7 +213,7 @@ export class Diagram {
 
   /** Returns the times at which the visible messages were sent, in order. */
   _sent() {
-    const {rows} = this.painter, shown = this.trace.arrows.filter((each) => rows[each.from] && rows[each.to] && !this.trace.isFolded(each.first));
+    const shown = this.trace.arrows.filter((each) => this.trace.isDrawn(each.first));
     return Float64Array.from(shown, (each) => this.trace.at(each.first, this.logical)).sort();
   }
 
@@ -261,8 +285,7 @@ export class Diagram {
   }
 
   _showHarness(shown) {
-    if (shown) this.hidden.delete(HARNESS);
-    else this.hidden.add(HARNESS);
+    this.trace.showsHarness = shown;
     if (this.harnessBox) this.harnessBox.checked = shown;
   }
 
@@ -439,7 +462,7 @@ export class Diagram {
     const lane = server ? trace.laneOf.get(server) ?? -2 : -1, quotedKey = key ? JSON.stringify(key).toLowerCase() : "";
     const matches = new Uint8Array(trace.length);
     for (let i = 0; i < trace.length; i++) {
-      if (this._isHidden(i)) continue;
+      if (trace.isHidden(i)) continue;
       if (lane !== -1 && trace.src[i] !== lane && trace.dst[i] !== lane) continue;
       if (method && trace.method[i] !== method) continue;
       if (group && groupOf(KINDS[trace.kind[i]]) !== group) continue;
@@ -448,10 +471,6 @@ export class Diagram {
       matches[i] = 1;
     }
     return matches;
-  }
-
-  _isHidden(event) {
-    return this.hidden.has(this.trace.lanes[this.trace.src[event]]?.name);
   }
 
   /** Whether an event, or the message or operation that it belongs to, mentions a key. */
@@ -490,7 +509,7 @@ export class Diagram {
     this.belowChoice.hidden = !trace.below.includes(true);
     this.belowBox.checked = !trace.folded;
     this.harnessChoice.hidden = !trace.laneOf.has(HARNESS);
-    this.failureButton.hidden = !trace.verdict || trace.verdict.status === "passed";
+    this.failureButton.hidden = !trace.hasFailed;
   }
 
   // --- moving -------------------------------------------------------------------------------------------------------
@@ -555,12 +574,17 @@ export class Diagram {
     this._moved = false;
   }
 
-  /** Chooses the first view: what the text above the picture tells, or else the failure, or else the whole run. */
+  /** Chooses the first view: the story up to the failure, or else the failure, or else the whole run. */
   _home() {
-    this._look(-this.plan.length * MARGIN, this.plan.length * (1 + MARGIN));
-    const [from, until] = this.options.window ?? [0, 0], margin = (until - from) * MARGIN;
-    if (until > from) this._look(from - margin, until + margin);
-    else if (this.trace.verdict && this.trace.verdict.status !== "passed") this.toFailure();
+    this.fit();
+    const {lines, end} = this.trace.story, times = lines.map((line) => line.t);
+    // A few early lines must not squeeze all others into a corner.
+    const longest = times.length < LONG_STORY ? Infinity : SQUEEZED * (end - times[Math.floor(times.length / 3)]);
+    const from = times.find((t) => end - t <= longest), margin = (end - from) * MARGIN;
+    if (end > from) {
+      this._look(from - margin, end + margin);
+      this._toLane(this.state.culprit?.lane);
+    } else if (this.trace.hasFailed) this.toFailure();
   }
 
   // --- drawing ------------------------------------------------------------------------------------------------------
@@ -577,7 +601,7 @@ export class Diagram {
 
   _resize() {
     const width = this.stage.clientWidth, {height: given} = this.options;
-    this.painter.place(this.trace, this.hidden, given ?? innerHeight - AROUND);
+    this.painter.place(this.trace, given ?? innerHeight - AROUND);
     const height = Math.max(120, Math.min(this.painter.total, given ?? Math.max(260, innerHeight - BELOW)));
     if (!width) return;
     this.stage.style.height = `${height}px`;
@@ -599,7 +623,7 @@ export class Diagram {
     if (!this.list) return;
     const {trace} = this, {matches, cone, selected} = this.state, events = [];
     for (let i = 0; i < trace.length; i++) {
-      if (this._isHidden(i)) continue;
+      if (trace.isHidden(i)) continue;
       if (i === selected || (this.listed.has(groupOf(KINDS[trace.kind[i]])) && (matches ? matches[i] : !trace.isFolded(i)))) events.push(i);
     }
     this.list.show(trace, events, cone);
@@ -663,7 +687,8 @@ const LEGEND = [
   [(c, p) => arrow(c, p.request, [1.5, 4], "ring"), "a message whose arrival was not recorded"],
   [(c, p) => role(c, p.primary, [0], 6), "thick line: the server believes that it is the primary or leader"],
   [(c, p) => role(c, p.backup, [-2, 2], 1.6), "double line: the server believes that it is the backup"],
-  [(c, p) => flag(c, p.primary), "the process sends or gets this configuration for the first time"],
+  [(c, p) => flag(c, p.primary), "the server shows a new role or state; the text says which"],
+  [(c, p) => letter(c, p), "a message of \"What happened\", with the letter of its line; other messages are pale"],
   [(c, p, patterns) => strip(c, p.cut, patterns.cut), "✂ cut links: the text names the other end"],
   [(c, p, patterns) => strip(c, p.cut, patterns.deaf), "∅ deaf: the server's socket file is deleted, so nobody can call it"],
   [(c, p, patterns) => strip(c, p.cut, patterns.held), "⋯ requests are held back"],
@@ -688,7 +713,15 @@ function role(c, colour, offsets, width) {
 function flag(c, colour) {
   c.fillStyle = colour;
   c.fillRect(30, 12, 2, 20);
-  c.fillText("c3", 36, 22);
+  c.fillRect(6, 12, 80, 1);
+}
+
+function letter(c, colours) {
+  arrow(c, colours.request, [], "full");
+  c.fillStyle = colours.ink;
+  c.fillRect(48, 6, 15, 15);
+  c.fillStyle = colours.paper;
+  c.fillText("A", 52, 17);
 }
 
 function strip(c, colour, pattern) {

@@ -42,6 +42,9 @@ export const HARNESS = "the harness";
 const ONE_CHANGE = 0.002;
 /** Most names that a band lists. If there are more, it ends with "and 3 more". */
 const NAMED = 3;
+const LOGGED_ROLES = {primary: "leads", leader: "leads", backup: "follows"};
+/** Packed times are rounded to this many seconds. */
+const ROUNDING = 1e-6;
 
 export class Trace {
   constructor(header = {}) {
@@ -64,8 +67,10 @@ export class Trace {
     /** Whether an event belongs to the layer below the lab, and whether the picture leaves out this layer. */
     this.below = [];
     this.folded = true;
-    /** The events at which a process first sees a configuration. */
-    this.configurations = [];
+    /** Whether the picture shows all calls of the test itself, or only those of the story. */
+    this.showsHarness = false;
+    /** The lines of "What happened", and the time at which they end. */
+    this.story = {lines: [], end: Infinity};
 
     this.lanes = [];
     this.laneOf = new Map();
@@ -83,22 +88,69 @@ export class Trace {
     this.methods = new Map();
     this.keys = new Map();
     this._links = new Map();
+    this._tableKnowsLeaders = false;
   }
 
   get length() {
     return this.t.length;
   }
 
-  /** Adds events: an array of them, or the columns that labs/report/columns.py makes. */
-  append(events) {
-    if (Array.isArray(events)) for (const event of events) this._add(event);
-    else eachOf(events, (event) => this._add(event));
-    for (const [event, name, number] of events.configurations ?? []) this.configurations.push({event, lane: this.laneOf.get(name), number});
+  get hasFailed() {
+    return this.verdict !== null && this.verdict.status !== "passed";
+  }
+
+  /** The last event up to the failure, or the last of all. */
+  get failure() {
+    return this.upTo(this.story.end);
+  }
+
+  /**
+   * Adds events: an array of them, or the columns that labs/report/columns.py makes.
+   * `roles` come from the lab's state table: `[index into these events, server, kind, text]`.
+   */
+  append(events, roles = []) {
+    const first = this.length, rolesAt = Map.groupBy(roles, ([index]) => first + index);
+    this._tableKnowsLeaders ||= roles.some(([, , kind]) => kind);
+    const add = (event) => {
+      const number = this.length;
+      this._add(event);
+      for (const [, name, kind, text] of rolesAt.get(number) ?? []) {
+        if (this.laneOf.has(name)) this._role(this.lanes[this.laneOf.get(name)], number, {shown: {kind, text}});
+      }
+    };
+    if (Array.isArray(events)) events.forEach(add);
+    else eachOf(events, add);
     this._open();
   }
 
+  /** Sets the story. Each line with messages gets a letter. Of repeated calls, the first and the last stand for all. */
+  setStory({lines, end}) {
+    let lettered = 0;
+    this.story = {end, lines: lines.map(({t, calls: ids}) => {
+      const all = ids.map((id) => this.callOf.get(id)).filter(Boolean).sort((one, other) => one.number - other.number);
+      const calls = [...Map.groupBy(all, (call) => `${call.from} ${call.to}`).values()].flatMap((same) => [same[0], same.at(-1)]);
+      const line = {t, calls, letter: calls.length ? String.fromCharCode(65 + lettered++) : ""};
+      for (const call of calls) call.isTold = true;
+      return line;
+    })};
+  }
+
   isFolded(event) {
-    return this.folded && this.below[event];
+    return this.folded && this.below[event] && !this.calls[this.call[event]]?.isTold;
+  }
+
+  /** Whether an event is left out because it belongs to one of the test's own calls. */
+  isHidden(event) {
+    return !this.showsHarness && this.lanes[this.src[event]]?.isHarness && !this.calls[this.call[event]]?.isTold;
+  }
+
+  isDrawn(event) {
+    return !this.isFolded(event) && !this.isHidden(event);
+  }
+
+  get drawnLanes() {
+    const isTold = (lane) => this.story.lines.some(({calls}) => calls.some((call) => call.from === lane.number));
+    return this.lanes.filter((lane) => !lane.isHarness || this.showsHarness || isTold(lane));
   }
 
   /** Returns an event's position on the axis. */
@@ -150,8 +202,8 @@ export class Trace {
     if (known !== undefined) return known;
     const number = this.lanes.length;
     this.lanes.push({
-      name, number, isClient: false, isHarness: name === HARNESS, role: "", clock: 0, events: 0, rows: 1, starts: false, pings: false,
-      alive: null, paused: null, links: null, roleBand: null, busy: [],
+      name, number, isClient: false, isHarness: name === HARNESS, role: "", clock: 0, events: 0, rows: 1, starts: false,
+      alive: null, paused: null, links: null, roleBand: null, shown: null, logged: null, busy: [],
     });
     this.laneOf.set(name, number);
     return number;
@@ -199,13 +251,12 @@ export class Trace {
   _request(number, id) {
     const call = {
       number: this.calls.length, id, from: this.src[number], to: this.dst[number], method: this.method[number],
-      request: number, arrived: -1, replied: -1, returned: -1, lost: -1, failed: -1, asked: null, answered: null,
+      request: number, arrived: -1, replied: -1, returned: -1, lost: -1, failed: -1, asked: null, answered: null, isTold: false,
     };
     this.calls.push(call);
     this.callOf.set(id, call);
     this.call[number] = call.number;
     call.asked = this._arrow(call, true, number, PENDING);
-    if (call.method === "Ping") this.lanes[call.from].pings = true;
     return -1;
   }
 
@@ -258,7 +309,7 @@ export class Trace {
       case "kill":
       case "crash":
         this._paused(lane, number, false);
-        this._role(lane, number, "", "");
+        this._role(lane, number, {shown: null, logged: null});
         this._alive(lane, number, kind === "kill" ? "was killed" : "ended by itself");
         break;
       case "pause":
@@ -269,26 +320,11 @@ export class Trace {
       case "join": this._link(number, from, to, "cut", false); break;
       case "hold": this._link(number, from, to, "held", true); break;
       case "release": this._link(number, from, to, "held", false); break;
-      case "return": {
-        const view = this.method[number] === "Ping" ? viewIn(this.body[this._replyOf(number)]) : null;
-        if (view) this._view(lane, number, view);
-        break;
-      }
-      case "log": {
-        const view = viewSaid(this.text[number]);
-        if (view) this._view(lane, number, view);
-        else this._part(lane, number, this.text[number]);
-        break;
-      }
+      case "log": this._part(lane, number, this.text[number]); break;
       case "verdict":
         this.verdict = {event: number, text: this.text[number], ...(this.body[number] ?? {})};
         break;
     }
-  }
-
-  _replyOf(event) {
-    const call = this.calls[this.call[event]];
-    return call && call.replied >= 0 && this.body[event] === null ? call.replied : event;
   }
 
   _alive(lane, event, how) {
@@ -346,7 +382,7 @@ export class Trace {
     else if (open?.text === text) return;
     else this._close(open, lane, event);
     const kind = links.self ? "deaf" : links.out.length || links.in.length ? "cut" : "held";
-    lane.links = text ? this._band(lane, event, kind, text, {isOwn: links.self || links.out.length > 0}) : null;
+    lane.links = text ? this._band(lane, event, kind, text) : null;
   }
 
   /** Describes the cut links of a lane. The text continues a sentence that begins with the lane's name. */
@@ -373,27 +409,22 @@ export class Trace {
     return names.length <= NAMED ? names.join(", ") : `${names.slice(0, NAMED - 1).join(", ")} and ${names.length - NAMED + 1} more`;
   }
 
-  _view(lane, event, {number, primary, backup}) {
-    const part = lane.name === primary ? "primary" : lane.name === backup ? "backup" : "";
-    const all = `view ${number}: primary ${primary || "none"}, backup ${backup || "none"}`, more = {view: number, all};
-    if (part) this._role(lane, event, part, `${part} of view ${number}`, more);
-    else if (lane.pings) this._role(lane, event, "other", `neither in view ${number}`, more);
-    else this._role(lane, event, "tells", all, more);
-  }
-
-  /** Reads from a log line that a server has become leader, or has stopped being it. */
+  /** Reads from a log line that a server has become leader, or has stopped being it. A table that knows this wins. */
   _part(lane, event, line) {
     const said = /\b(no longer|not) (?:the )?(?:primary|leader|leading)\b/i.test(line) ? ["", ""]
       : line.match(/\b(?:i am|is|am|now|becomes?|became|as|i) (?:now |the |a )*(primary|backup|leader|leads?|follower|candidate)\b/i);
-    if (!said) return;
+    if (!said || this._tableKnowsLeaders) return;
     const part = said[1].toLowerCase().replace(/^leads?$/, "leader");
-    this._role(lane, event, part, part);
+    this._role(lane, event, {logged: {kind: LOGGED_ROLES[part] ?? "", text: part}});
   }
 
-  _role(lane, event, role, text, more = {}) {
-    if (lane.isHarness || (lane.roleBand?.text === text && role)) return;
-    if (lane.roleBand) this._close(lane.roleBand, lane, event);
-    lane.roleBand = role ? this._band(lane, event, "role", text, {role, ...more}) : null;
+  /** Updates the role that the table has `shown` for a server, or the one that it has `logged`. One band has both. */
+  _role(lane, event, news) {
+    const {shown, logged} = Object.assign(lane, news), known = this._tableKnowsLeaders ? [shown] : [logged, shown];
+    const role = known.find((each) => each?.kind)?.kind ?? "", text = known.map((each) => each?.text).filter(Boolean).join(", ");
+    if (lane.isHarness || (lane.roleBand?.text === text && lane.roleBand.role === role)) return;
+    this._close(lane.roleBand, lane, event);
+    lane.roleBand = text ? this._band(lane, event, "role", text, {role}) : null;
   }
 
   _open() {
@@ -417,6 +448,11 @@ export class Trace {
       else high = middle;
     }
     return low;
+  }
+
+  /** The number of the last event at or before a time. */
+  upTo(t) {
+    return Math.max(0, this.after(t + ROUNDING / 2) - 1);
   }
 
   /**
@@ -547,26 +583,10 @@ function findCulprit(trace) {
   }
   if (!call) return {event: -1, lane: -1, operation, call, states: []};
   const event = call.replied < 0 ? call.arrived : call.replied, states = trace.stateAt(call.to, event);
-  const believes = states.find((band) => band.view), newer = trace.roles.filter((band) => band.first < event && band.view > believes?.view);
-  return {event, lane: call.to, operation, call, states, newer: newer.find((band) => band.role === "tells") ?? newer[0]};
+  return {event, lane: call.to, operation, call, states};
 }
 
 const mentions = (text, name) => text.split(/[^\w-]+/).includes(name);
-
-/** Reads a view from the reply to a Ping, or returns null. */
-function viewIn(body) {
-  const fields = Array.isArray(body) ? body : body && typeof body === "object" ? [body.viewnum, body.primary, body.backup] : [];
-  const [number, primary, backup] = typeof fields[0] === "string" ? fields.slice(1) : fields;
-  return Number.isInteger(number) && typeof primary === "string" && typeof backup === "string" && number > 0
-    ? {number, primary, backup} : null;
-}
-
-/** Reads a view from a log line. */
-function viewSaid(line) {
-  const said = line.match(/\bview (\d+):? primary ([^\s,]+),? backup ([^\s,]+)/i);
-  const name = (text) => (/^(none|-|''|"")$/i.test(text) ? "" : text);
-  return said && {number: Number(said[1]), primary: name(said[2]), backup: name(said[3])};
-}
 
 /** Returns the result of an operation, which may be the whole body or one of its fields. */
 function resultOf(body) {

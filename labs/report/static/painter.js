@@ -1,6 +1,7 @@
 /** Draws the visible part of a trace on a canvas, and finds what is under the pointer. */
 
 import {FAILED, KINDS, LOST, OK, PENDING, operationText} from "./model.js";
+import {LABEL_HEIGHT, Labels} from "./labels.js";
 
 export const AXIS = 28;
 const SERVER_LANE = 62, CLIENT_LANE = 54, ROW = 24, BAR = 19;
@@ -19,6 +20,8 @@ const MONO = "11px ui-monospace, 'DejaVu Sans Mono', Menlo, Consolas, monospace"
 /** The width of a character in the monospaced font, and the average width in the other. */
 const CHARACTER = 6.63, LETTER = 6.2;
 const BLOCK = 64;
+/** The height of a band about links, and of a call that could not be sent. Both leave the lanes free under a partition. */
+const STRIP = 11, REFUSED = 14;
 
 /** An index of intervals on the axis, which finds those in a window. */
 class Index {
@@ -68,15 +71,16 @@ export class Plan {
     const at = logical ? trace.logical : trace.t, end = this.length;
     const from = logical ? (band) => band.logicalFrom : (band) => band.from;
     const until = logical ? (band) => Math.min(band.logicalUntil, end) : (band) => Math.min(band.until, end);
+    this.hasStory = trace.story.lines.some((line) => line.letter);
     this.at = at;
     this.from = from;
     this.until = until;
-    this.arrows = new Index(trace.arrows.filter((each) => !trace.isFolded(each.first)), (each) => at[each.first], (each) => at[each.last < 0 ? each.first : each.last]);
+    this.arrows = new Index(trace.arrows.filter((each) => trace.isDrawn(each.first)), (each) => at[each.first], (each) => at[each.last < 0 ? each.first : each.last]);
     this.operations = new Index(trace.operations, (each) => at[each.call], (each) => (each.answer < 0 ? end : at[each.answer]));
     this.bands = new Index(trace.bands, from, until);
     this.roles = new Index(trace.roles, from, until);
     const points = [];
-    for (let i = 0; i < trace.length; i++) if (POINTS.has(KINDS[trace.kind[i]]) && !trace.isFolded(i)) points.push(i);
+    for (let i = 0; i < trace.length; i++) if (POINTS.has(KINDS[trace.kind[i]]) && trace.isDrawn(i)) points.push(i);
     this.points = new Index(points, (i) => at[i], (i) => at[i]);
   }
 }
@@ -99,6 +103,8 @@ export class Painter {
     this.dots = [];
     this.strips = [];
     this.labelled = [];
+    /** The labels of the story's messages. */
+    this.tags = [];
     /** What the last frame contained, for tests and benchmarks. */
     this.drawn = {arrows: 0, standing: 1, operations: 0, bands: 0, points: 0};
   }
@@ -131,10 +137,10 @@ export class Painter {
   }
 
   /** Sets the position of each visible lane. They shrink to fit into `room` pixels, if possible. */
-  place(trace, hidden, room) {
+  place(trace, room) {
     let y = AXIS;
     this.rows = trace.lanes.map(() => null);
-    const shown = trace.lanes.filter((lane) => !hidden.has(lane.name));
+    const shown = trace.drawnLanes;
     const place = (lane) => (lane.isHarness ? 2 : lane.isClient ? 1 : 0), ordered = shown.sort((a, b) => place(a) - place(b));
     const heights = ordered.map((lane) => (lane.isClient ? CLIENT_LANE + ROW * (lane.rows - 1) : SERVER_LANE));
     const share = Math.max(CLOSEST, Math.min(1, (room - AXIS) / heights.reduce((sum, each) => sum + each, 0)));
@@ -158,7 +164,7 @@ export class Painter {
     this.state = state;
     this.scale = this.room / (view.until - view.from);
     this.frame += 1;
-    this.arrows.length = this.bars.length = this.dots.length = this.strips.length = this.labelled.length = 0;
+    this.arrows.length = this.bars.length = this.dots.length = this.strips.length = this.labelled.length = this.tags.length = 0;
     c.setTransform(this.ratio, 0, 0, this.ratio, 0, 0);
     c.globalAlpha = 1;
     c.fillStyle = colours.paper;
@@ -172,13 +178,16 @@ export class Painter {
     this._bands();
     this._lines();
     this._roles();
-    this._configurations();
     this._arrows();
     this._operations();
     this._points();
-    for (const label of this.labelled) this._label(...label);
-    const failed = trace.verdict && trace.verdict.status !== "passed" ? trace.verdict : null;
+    const texts = this.labelled.map((label) => this._label(...label)).filter(Boolean);
+    const failed = trace.hasFailed ? trace.verdict : null;
     if (failed) this._failure(failed);
+    this._moment();
+    const labels = new Labels({left: this.labels, right: this.width, top: AXIS, bottom: this.height}, [...texts, ...this.bars]);
+    this._story(labels);
+    if (this.drawn.standing === 1 && this.arrows.length <= MOST_NAMES) this._methods(labels);
     this._culprit();
     c.restore();
     this._axis();
@@ -239,10 +248,10 @@ export class Painter {
       if (!row || this._isHidden(row)) return;
       const left = Math.max(this.labels, this.x(plan.from(band))), right = Math.min(this.width, this.x(plan.until(band)));
       if (right - left < 0.5) return;
-      const y = row.top - view.top, strong = band.kind !== "held" && band.isOwn !== false && !row.lane.isClient;
-      const height = strong ? row.height - 4 : 8;
+      const y = row.top - view.top, strong = (band.kind === "dead" || band.kind === "paused") && !row.lane.isClient;
+      const height = strong ? row.height - 4 : STRIP;
       c.fillStyle = this.patterns[band.kind];
-      c.globalAlpha = strong || band.kind === "dead" ? 1 : 0.75;
+      c.globalAlpha = strong ? 0.5 : 0.75;
       c.fillRect(left, y + 2, right - left, height);
       c.globalAlpha = 1;
       c.strokeStyle = band.kind === "dead" || band.kind === "paused" ? colours.dead : colours.cut;
@@ -252,25 +261,27 @@ export class Painter {
       this.drawn.bands += 1;
       if (row.lane.isClient && right - left < 60) return;
       const shift = written.get(band.lane) > left ? 12 : 0;
-      this.labelled.push([`${BAND_SIGNS[band.kind]} ${band.text}`, left + 4, y + 13 + shift, right - left - 6, colours.ink]);
+      this.labelled.push([`${BAND_SIGNS[band.kind]} ${band.text}`, left + 4, y + 12 + shift, right - left - 6, colours.ink]);
       written.set(band.lane, Math.min(right, left + band.text.length * LETTER));
     });
   }
 
-  /** Draws text on a light background, shortened to fit. */
+  /** Draws text on a light background, shortened to fit but with its final number. Returns its box, or null. */
   _label(text, x, y, room, colour, font = SANS) {
     const {context: c} = this;
     c.font = font;
     const most = Math.floor(room / LETTER);
-    if (most < 3) return;
-    const shown = text.length > most ? `${text.slice(0, most - 1)}…` : text;
+    if (most < 3) return null;
+    const number = text.match(/ (\d+)$/)?.[1] ?? "";
+    const shown = text.length > most ? `${text.slice(0, Math.max(0, most - 1 - number.length))}…${number}` : text;
     const width = Math.min(c.measureText(shown).width, room);
     c.fillStyle = this.colours.paper;
     c.globalAlpha = 0.82;
     c.fillRect(x - 2, y - 10, width + 4, 13);
     c.globalAlpha = 1;
     c.fillStyle = colour;
-    c.fillText(shown, x, y);
+    c.fillText(shown, x, y, room);
+    return {left: x, right: x + width, top: y - 9, bottom: y + 2};
   }
 
   _lines() {
@@ -288,7 +299,7 @@ export class Painter {
     c.stroke();
   }
 
-  /** Draws the roles: a thick line for a primary or leader, a double one for a backup, with the role's name below. */
+  /** Draws the roles: a thick line for a server that leads, a double one if it follows, with the role's name below. */
   _roles() {
     const {context: c, plan, colours, view} = this;
     plan.roles.each(view.from, view.until, (band) => {
@@ -296,8 +307,10 @@ export class Painter {
       if (!row || this._isHidden(row)) return;
       const left = Math.max(this.labels, this.x(plan.from(band))), right = Math.min(this.width, this.x(plan.until(band)));
       if (right - left < 1) return;
-      const y = row.line - view.top, leads = band.role === "primary" || band.role === "leader";
-      if (leads || band.role === "backup") {
+      const y = row.line - view.top, leads = band.role === "leads";
+      c.fillStyle = colours.primary;
+      if (left > this.labels) c.fillRect(left - 1, y, 2, 18);
+      if (leads || band.role === "follows") {
         c.strokeStyle = leads ? colours.primary : colours.backup;
         c.lineWidth = leads ? 6 : 1.6;
         c.beginPath();
@@ -310,25 +323,10 @@ export class Painter {
       if (!row.lane.isClient) {
         const text = leads ? `★ ${band.text}` : band.text;
         const font = leads ? `bold ${SANS}` : SANS;
-        this.labelled.push([text, left + 4, y + 22, right - left - 6, leads ? colours.primary : colours.ink, font]);
+        this.labelled.push([text, left + 4, y + 19, right - left - 6, leads ? colours.primary : colours.ink, font]);
       }
       this.strips.push({left, right, top: y - 4, bottom: y + 24, band});
     });
-  }
-
-  /** Draws a flag where a process first sees a configuration. The flag has a label if there is room before the next. */
-  _configurations() {
-    const {context: c, plan, colours, view} = this, next = new Map();
-    c.fillStyle = colours.primary;
-    for (const {event, lane, number} of plan.trace.configurations.toReversed()) {
-      const row = this.rows[lane], x = this.x(plan.at[event]);
-      if (!row || this._isHidden(row) || x > this.width || next.get(lane) <= this.labels) continue;
-      const y = row.line - view.top, left = Math.max(x, this.labels), room = (next.get(lane) ?? this.width) - left - 8;
-      if (x >= this.labels) c.fillRect(x - 1, y - 20, 2, 20);
-      const text = [`configuration ${number}`, `c${number}`].find((each) => each.length * LETTER < room);
-      if (text) this.labelled.push([text, left + 4, y - 10, room, colours.primary, SANS]);
-      next.set(lane, left);
-    }
   }
 
   // --- messages -----------------------------------------------------------------------------------------------------
@@ -349,7 +347,7 @@ export class Painter {
       seen += 1;
       const importance = this._importance(arrow);
       const x = this.x(plan.at[arrow.first]);
-      if (grain && importance !== "past" && importance !== "future" && importance !== "culprit") {
+      if (grain && !arrow.call.isTold && importance !== "past" && importance !== "future" && importance !== "culprit") {
         const column = Math.max(0, Math.floor((x - this.labels) / grain) + 1);
         const cell = (arrow.from * lanes + arrow.to) * columns + Math.min(column, columns - 1);
         const stamp = this.frame * 2 + (arrow.state === OK ? 0 : 1);
@@ -365,13 +363,12 @@ export class Painter {
     });
     this.drawn.arrows = this.arrows.length;
     this.drawn.standing = this.arrows.length ? seen / this.arrows.length : 1;
-    for (const importance of ["dim", "plain", "past", "future", "culprit"]) {
-      for (const [key, batch] of batches) if (key.startsWith(importance)) this._batch(batch, importance, grain > 0);
+    for (const importance of ["dim", "aside", "plain", "told", "past", "future", "culprit"]) {
+      for (const [key, batch] of batches) if (key.startsWith(importance)) this._batch(batch, importance, grain > 0 && importance !== "told");
     }
-    if (!grain && this.arrows.length <= MOST_NAMES) this._methods();
   }
 
-  /** Returns how an arrow is highlighted, given the selection, the filters and the failure. */
+  /** Returns how an arrow is highlighted, given the selection, the filters, the failure and the story. */
   _importance({first, last, call}) {
     const {cone, matches, culprit} = this.state;
     if (cone) {
@@ -380,7 +377,8 @@ export class Painter {
       return cone[first] === 1 || (mark === 1) ? "past" : "future";
     }
     if (matches) return matches[first] || (last >= 0 && matches[last]) ? "plain" : "dim";
-    return culprit && culprit.call === call ? "culprit" : "plain";
+    if (culprit?.call === call) return "culprit";
+    return call.isTold ? "told" : this.plan.hasStory ? "aside" : "plain";
   }
 
   _geometry(arrow, x0, fromRow, toRow) {
@@ -389,6 +387,7 @@ export class Painter {
     const yEnd = toRow.line - this.view.top - down * (toRow.lane.isClient ? BAR / 2 : 3);
     const ends = arrow.last >= 0 ? this.x(at[arrow.last]) : x0 + STUB;
     if (arrow.state === OK || (arrow.state === FAILED && arrow.last >= 0)) return {arrow, x0, y0, x1: ends, y1: yEnd};
+    if (arrow.state === FAILED && arrow.forward) return {arrow, x0, y0, x1: x0 + REFUSED / 2, y1: y0 + down * REFUSED};
     // The message did not arrive, or not yet: stop about halfway.
     const reach = arrow.state === LOST ? 0.55 : 0.4;
     return {arrow, x0, y0, x1: Math.max(x0 + (arrow.state === LOST ? 8 : 12), Math.min(ends, x0 + 60)), y1: y0 + (yEnd - y0) * reach};
@@ -399,9 +398,10 @@ export class Painter {
     const colour = importance === "past" || importance === "future" ? colours[importance]
       : importance === "culprit" ? colours.mark
         : state === LOST || state === FAILED ? colours.bad : forward ? colours.request : colours.reply;
-    c.globalAlpha = importance === "dim" ? 0.13 : dense && importance === "plain" ? 0.4 : 1;
+    c.globalAlpha = importance === "dim" ? 0.13 : importance === "aside" ? (batch.length > MOST_NAMES ? 0.22 : 0.45)
+      : dense && importance === "plain" ? 0.4 : 1;
     c.strokeStyle = c.fillStyle = colour;
-    c.lineWidth = importance === "culprit" ? 3 : importance === "plain" || importance === "dim" ? (dense ? 1 : 1.2) : 1.8;
+    c.lineWidth = importance === "culprit" ? 3 : ["plain", "aside", "dim"].includes(importance) ? (dense ? 1 : 1.2) : 2;
     c.setLineDash(dense ? [] : state === FAILED ? [6, 4] : state === PENDING ? [1.5, 4] : []);
     for (let begin = 0; begin < batch.length; begin += PATH) {
       c.beginPath();
@@ -443,20 +443,54 @@ export class Painter {
     }
   }
 
-  /** Labels requests with their methods, where labels do not overlap. The request with the wrong answer comes first. */
-  _methods() {
-    const {context: c, colours} = this, written = [];
+  /** Labels one arrow of each line of the story with its letter, and with its method if there is room. The last come first. */
+  _story(labels) {
+    const told = this.arrows.filter(({arrow}) => arrow.call.isTold);
+    for (const {letter, calls} of this.plan.trace.story.lines.toReversed()) {
+      const arrows = told.filter(({arrow}) => calls.includes(arrow.call));
+      [true, false].some((isNamed) => arrows.some((drawn) => {
+        const {arrow} = drawn, text = isNamed ? `${arrow.forward ? "" : "reply to "}${arrow.call.method}` : "";
+        const box = labels.place(drawn, LABEL_HEIGHT + (text ? text.length * CHARACTER + 6 : 0), true);
+        return box && this.tags.push({...box, letter, text, arrow});
+      }));
+    }
+    for (const tag of this.tags) this._tag(tag);
+  }
+
+  _tag({left, right, top, x, y, letter, text, arrow}) {
+    const {context: c, colours} = this;
+    c.globalAlpha = this._importance(arrow) === "dim" ? 0.4 : 1;
+    c.strokeStyle = colours.ink;
+    c.lineWidth = 1;
+    strokes(c, [[x, y, x < left ? left : right, top + LABEL_HEIGHT / 2]]);
+    c.fillStyle = colours.paper;
+    c.fillRect(left, top, right - left, LABEL_HEIGHT);
+    c.strokeRect(left, top, right - left, LABEL_HEIGHT);
+    c.fillStyle = colours.ink;
+    c.fillRect(left, top, LABEL_HEIGHT, LABEL_HEIGHT);
+    c.font = MONO;
+    c.fillText(text, left + LABEL_HEIGHT + 3, top + 11.5);
+    c.fillStyle = colours.paper;
+    c.font = `bold ${MONO}`;
+    c.fillText(letter, left + 4, top + 11.5);
+    c.globalAlpha = 1;
+  }
+
+  /** Labels the other requests with their methods, where there is room. The request with the wrong answer comes first. */
+  _methods(labels) {
+    const {context: c, colours} = this;
     c.font = MONO;
     const first = (each) => Number(this._importance(each.arrow) !== "culprit");
-    for (const {arrow, x0, y0, x1, y1} of this.arrows.toSorted((one, other) => first(one) - first(other))) {
-      if (!arrow.forward || Math.abs(y1 - y0) < 26 || this._importance(arrow) === "dim") continue;
-      const x = x0 + (x1 - x0) * 0.5 + 5, y = y0 + (y1 - y0) * 0.5 + 3, right = x + arrow.call.method.length * CHARACTER;
-      if (written.some((each) => x < each.right && right > each.x && Math.abs(y - each.y) < 12)) continue;
-      written.push({x, right, y});
+    for (const drawn of this.arrows.toSorted((one, other) => first(one) - first(other))) {
+      const {arrow, y0, y1} = drawn, importance = this._importance(arrow);
+      if (!arrow.forward || arrow.call.isTold || Math.abs(y1 - y0) < 26 || importance === "dim") continue;
+      const box = labels.place(drawn, arrow.call.method.length * CHARACTER, false);
+      if (!box) continue;
+      const x = box.left, y = box.top + 11;
       c.lineWidth = 3;
       c.strokeStyle = colours.paper;
       c.strokeText(arrow.call.method, x, y);
-      c.fillStyle = colours.ink;
+      c.fillStyle = importance === "aside" ? colours.soft : colours.ink;
       c.fillText(arrow.call.method, x, y);
     }
   }
@@ -588,6 +622,15 @@ export class Painter {
     c.stroke();
   }
 
+  /** Draws a line at the moment that the state table shows, if the reader has moved it. */
+  _moment() {
+    if (this.state.moment < 0) return;
+    const {context: c} = this, x = this.x(this.plan.at[this.state.moment]);
+    c.strokeStyle = this.colours.ink;
+    c.lineWidth = 1;
+    strokes(c, [[x, AXIS, x, this.height], [x - 5, AXIS, x, AXIS + 7], [x + 5, AXIS, x, AXIS + 7]]);
+  }
+
   _failure({event}) {
     const {context: c} = this, x = this.x(this.plan.at[event]);
     c.strokeStyle = this.colours.mark;
@@ -667,6 +710,8 @@ export class Painter {
   hit(x, y) {
     if (!this.plan || x < this.labels || y < AXIS) return null;
     const {trace} = this.plan, inside = (box) => x >= box.left - 2 && x <= box.right + 2 && y >= box.top && y <= box.bottom;
+    const tag = this.tags.find(inside);
+    if (tag) return {event: tag.arrow.first, text: `${trace.lanes[tag.arrow.from].name} ${trace.describe(tag.arrow.first)}`};
     const dot = this.dots.find((each) => Math.abs(each.x - x) < 6 && Math.abs(each.y - y) < 7);
     if (dot) return {event: dot.event, text: `${trace.lanes[trace.lane[dot.event]]?.name ?? ""} ${trace.describe(dot.event)}`};
     const bar = this.bars.find(inside);
@@ -752,7 +797,7 @@ export function paintOverview(canvas, painter, plan, view) {
     const tall = Math.sqrt(count / most) * (height - 8);
     c.fillRect(column, height - 6 - tall, 1, tall);
   });
-  if (trace.verdict && trace.verdict.status !== "passed") {
+  if (trace.hasFailed) {
     c.fillStyle = colours.mark;
     c.fillRect(Math.min(width - 2, x(plan.at[trace.verdict.event])), 0, 2, height);
   }
@@ -773,16 +818,15 @@ function counted(plan, columns) {
   return counts;
 }
 
-/** Explains in one or two sentences which server gave the wrong answer, and what it did not know. */
-export function culpritText(trace, {event, call, lane, states, newer}) {
+/** Explains in one or two sentences which server gave the wrong answer, and in which state. */
+export function culpritText(trace, {event, call, lane, states}) {
   const when = `at ${trace.t[event].toFixed(3)} s (in the ring)`;
   if (!call) return `${trace.lanes[lane].name} ended by itself ${when}.`;
   const name = trace.lanes[call.to].name, verb = call.replied >= 0 ? "gave the answer" : "got the request";
   const broken = states.filter((band) => band.kind === "cut" || band.kind === "deaf" || band.kind === "paused");
-  const believes = states.find((band) => band.kind === "role" && band.role !== "tells" && band.role !== "other");
+  const believes = states.find((band) => band.role);
   const state = [...broken.map((band) => band.text), ...(believes ? [`believes that it is the ${believes.text}`] : [])];
-  const known = newer ? `, but ${trace.lanes[newer.lane].name} has known since ${newer.from.toFixed(3)} s: ${newer.all}` : "";
-  return `${name} ${verb} ${when}.${state.length || known ? ` It ${state.join(", and ")}${known}.` : ""}`;
+  return `${name} ${verb} ${when}.${state.length ? ` It ${state.join(", and ")}.` : ""}`;
 }
 
 export function arrowText(trace, arrow) {

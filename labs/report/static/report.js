@@ -1,7 +1,8 @@
 /** The page of a run. It shows one view at a time, and makes each picture when it is first shown. */
 
 import {Diagram} from "./diagram.js";
-import {copy} from "./dom.js";
+import {copy, el} from "./dom.js";
+import {Timeline} from "./timeline.js";
 
 const COPIED = 1500;
 
@@ -10,6 +11,26 @@ async function unpacked(name) {
   const held = document.getElementById(name), bytes = Uint8Array.from(atob(held.textContent), (letter) => letter.charCodeAt(0));
   held.remove();
   return new Response(new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip"))).json();
+}
+
+/** Fills the picture, the table and the story of a test, and makes each follow the others. */
+function fill(view, diagram, {header, columns, table, story}) {
+  diagram.load(header, columns, {roles: table?.roles, story});
+  const {trace} = diagram;
+  const timeline = table?.rows.length ? new Timeline(view.querySelector(".servers"), table, trace, (event) => diagram.point(event)) : null;
+  const moveTo = (event) => {
+    timeline?.show(event);
+    diagram.point(event);
+  };
+  diagram.options.onSelect = (event) => event >= 0 && timeline && moveTo(event);
+  diagram.options.onFailure = () => timeline?.show(trace.failure);
+  linkStory(view.querySelector(".story"), trace.story.lines, (line) => moveTo(diagram.toLine(line)));
+}
+
+/** Turns each line of the story into a button. A line begins with its time, and its further rows are indented. */
+function linkStory(element, lines, onPick) {
+  element?.replaceChildren(...element.textContent.split(/\n(?! {11})/).map((text, place) => (lines[place]
+    ? el("button", {type: "button", "data-letter": lines[place].letter || null, onclick: () => onPick(lines[place])}, text) : text)));
 }
 
 class Report {
@@ -32,10 +53,9 @@ class Report {
     requestAnimationFrame(() => scrollTo(0, 0));  // after the browser has scrolled to the view itself
     const place = view.querySelector(".picture");
     if (!place || this.diagrams.has(view.id)) return;
-    const diagram = new Diagram(place, {window: place.dataset.window?.split(" ").map(Number)});
+    const diagram = new Diagram(place);
     this.diagrams.set(view.id, diagram);
-    const {header, columns} = await unpacked(place.dataset.trace);
-    diagram.load(header, columns);
+    fill(view, diagram, await unpacked(place.dataset.trace));
     await new Promise(requestAnimationFrame);
     await new Promise((drawn) => setTimeout(drawn));
     /** Milliseconds from loading the page to the first picture, for benchmarks. */

@@ -1,0 +1,49 @@
+/** The state table of a recorded run, with a slider that moves it from one change to the next. */
+
+import {el} from "./dom.js";
+import {StateTable} from "./table.js";
+
+export class Timeline {
+  /** `history.changes` has `[event, row, column, cell]`, in order. `onMove(event)` is called when the reader moves. */
+  constructor(element, history, trace, onMove) {
+    this.history = history;
+    this.trace = trace;
+    this.table = new StateTable(element);
+    /** The events at which the slider stops. */
+    this.stops = [...new Set([0, trace.failure, ...history.changes.map(([event]) => event)])].sort((one, other) => one - other);
+    const move = (event) => {
+      if (event === undefined) return;
+      this.show(event);
+      onMove(event);
+    };
+    const button = (text, label, find) => el("button", {type: "button", title: label, "aria-label": label, onclick: () => move(find())}, text);
+    this.slider = el("input", {type: "range", min: 0, max: this.stops.length - 1, "aria-label": "the time of the table",
+      oninput: () => move(this.stops[this.slider.value])});
+    this.when = el("output");
+    this.cause = el("p", {class: "cause"});
+    this.table.title.after(el("div", {class: "timeline"},
+      button("◀", "the previous change", () => this.stops.findLast((each) => each < this.event)), this.slider,
+      button("▶", "the next change", () => this.stops.find((each) => each > this.event)), this.when));
+    this.table.grid.after(this.cause);
+    this.show(trace.failure);
+  }
+
+  /** Shows the table as it was just after an event. */
+  show(event) {
+    const {trace, history} = this, past = history.changes.filter(([each]) => each <= event), latest = past.at(-1)?.[0];
+    const placesOf = (names) => new Map(names.map((name, place) => [name, place]));
+    const rows = placesOf(history.rows), columns = placesOf(history.columns);
+    const cells = history.rows.map(() => history.columns.map(() => null));
+    for (const [, row, column, cell] of past) cells[rows.get(row)][columns.get(column)] = cell;
+    this.table.show({...history, cells}, {
+      changed: new Set(past.filter(([each]) => each === latest).map(([, , , cell]) => cell)),
+      focus: past.findLast(([, , column, cell]) => cell && typeof column === "number")?.[2],
+    });
+    this.event = event;
+    this.slider.value = this.stops.findLastIndex((each) => each <= event);
+    this.when.textContent = `at ${trace.t[event].toFixed(4)} s${event === trace.failure && trace.hasFailed ? ", the failure" : ""}`;
+    this.slider.setAttribute("aria-valuetext", this.when.textContent);
+    this.cause.textContent = this.cause.title = latest === undefined ? "Nothing is known yet."
+      : `Last change, at ${trace.t[latest].toFixed(4)} s: ${trace.lanes[trace.lane[latest]]?.name ?? ""} ${trace.describe(latest)}`;
+  }
+}
