@@ -17,13 +17,12 @@ LARGEST: Final = 100_000
 """A reply with more bytes is left out."""
 
 
-async def last_look(cluster: Cluster) -> list[LastAnswer]:
-    """Return the replies of all running servers. Call this only when the outcome of the run is fixed."""
+async def last_look(cluster: Cluster) -> None:
+    """Fill `cluster.last_answers`. Call this only when the outcome of the run is fixed."""
     if cluster.rules.table is None:
-        return []
+        return
     feed = TableFeed(cluster.rules.table)
     feed.table.roles = dict(cluster.started_as)
-    answers: list[LastAnswer] = []
 
     async def ask(name: str) -> None:
         with suppress(CallFailed, AssertionError):  # a later mistake must not hide the test's failure
@@ -32,8 +31,7 @@ async def last_look(cluster: Cluster) -> list[LastAnswer]:
                     reply = await cluster.peek(name, question, ASK_WITHIN * cluster.patience)
                     answer = LastAnswer(name, fields_of(question), fields_of(reply))
                     if len(msgspec.json.encode(answer)) <= LARGEST:
-                        answers.append(answer)
+                        cluster.last_answers.append(answer)
                         feed.hear(answer)
 
     await asyncio.gather(*map(ask, filter(cluster.running, cluster.started_as)))
-    return answers

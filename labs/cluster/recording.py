@@ -8,7 +8,7 @@ from typing import Any
 
 from labs.cluster.timing import Timing
 from labs.traces.bodies import MOST, cut_text
-from labs.traces.events import Event, Kind
+from labs.traces.events import Event, Kind, LastAnswer
 from labs.traces.history import History, Operation
 from labs.traces.recorder import Recorder
 from labs.traces.shapes import Shape
@@ -52,6 +52,8 @@ class Recording(Timing):
         self.shapes: list[Shape] = []
         """The shapes of the messages. The first `start` event carries them into the trace."""
         self._has_started = False
+        self.last_answers: list[LastAnswer] = []
+        """What the servers have said about their state after the test (`last_look`)."""
         self.started_as: dict[str, str] = {}
         """The role of each server and clerk."""
         self.seen = MessageCounts()

@@ -24,7 +24,7 @@ from labs.traces import events, story, tables
 from labs.traces.events import Event, Header
 from labs.traces.naming import named_run
 
-MODULES: Final = ("dom", "model", "painter", "list", "details", "diagram", "report")
+MODULES: Final = ("dom", "model", "labels", "painter", "list", "details", "diagram", "table", "timeline", "report")
 """The modules of the script. Each comes after the modules that it imports."""
 MOST: Final = 48 * 1024**2
 """The maximum size of all traces in one page, in bytes on disk. Failures are added first."""
@@ -51,12 +51,6 @@ class Section:
     story: list[str] = field(default_factory=list)
     parting: str = ""
     """A random delay or fault without which the run passes."""
-
-    @property
-    def window(self) -> list[str]:
-        """The times of the first and the last line of the story."""
-        times = [line[:9].strip() for line in self.story if line[:9].strip()]
-        return [times[0], times[-1]]
 
 
 def page(run: ReportedRun, course: Course | None = None) -> str:
@@ -121,6 +115,7 @@ def _script() -> str:
 def pack(header: Header, found: list[Event], told: story.Story, course: Course | None) -> str:
     """Return a trace as base64 text, which is safe inside HTML."""
     history = tables.follow(header, found, course)
-    data = {"header": header, "columns": columns(found) | meanings(found), "story": told._asdict()}
+    lines = [{"t": line.time, "calls": line.calls} for line in told.lines]
+    data = {"header": header, "columns": columns(found) | meanings(found), "story": {"end": told.end, "lines": lines}}
     whole = msgspec.json.encode(data | {"table": history and history.for_page()})
     return b64encode(gzip.compress(whole, COMPRESSION, mtime=0)).decode()

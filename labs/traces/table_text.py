@@ -1,7 +1,7 @@
 """Write a state table as lines for the terminal."""
 
-import os
 import textwrap
+from itertools import pairwise
 from typing import Final
 
 from labs.traces.state_table import Cell, cut
@@ -9,7 +9,7 @@ from labs.traces.tables import Grid, TableFeed
 
 MOST_NUMBERS: Final = 16
 MOST_ROWS: Final = 12
-LONGEST_NAMES: Final = 24
+LONGEST_NAMES: Final = 27
 
 
 def at_the_end(feed: TableFeed, width: int) -> list[str]:
@@ -51,6 +51,7 @@ def _text(cell: Cell | None) -> str:
 
 def _names(names: list[str]) -> str:
     """Join names as in `kv-100-0,1,2`."""
-    stem = os.path.commonprefix(names).rfind("-") + 1
-    text = ",".join([names[0], *(name[stem:] for name in names[1:])])
+    text = names[0]
+    for before, name in pairwise(names):
+        text += "," + name.removeprefix(before[: before.rfind("-") + 1])
     return cut(text if len(text) <= LONGEST_NAMES or len(names) == 1 else f"{names[0]} and {len(names) - 1} more", 40)
