@@ -19,7 +19,7 @@ class Logs(StateTable):
     """Each peer's role, term and commit index, and the term of each of its entries."""
 
     title = "Logs"
-    legend = "Under each index: the term of the entry, with * if the peer has shown that it is committed."
+    legend = "Under each index: the entry's term, marked if the peer has shown it as committed."
     facts = ("role", "term", "vote", "commit", "snapshot")
 
     def questions(self, server: str) -> Iterable[Request[Any]]:
@@ -42,6 +42,8 @@ class Logs(StateTable):
                 self._entry(peer, index, last)
             case {"leader_commit": int(index)} if index > self.number(peer, "commit"):
                 self._commit(peer, index)
+            case {"entries": _} if not isinstance(call.request.get("leader_commit"), int):
+                self.put(peer, "commit", None)  # the trace has cut it off
             case {"last_included_index": int(index)}:
                 self.put(peer, "snapshot", index)
 
@@ -110,7 +112,7 @@ class Logs(StateTable):
                     if self.number(peer, index) not in (-1, term):
                         self._drop(peer, index)
                     self._entry(peer, index, term, "no command" if command is None else str(command))
-                case _:  # the trace has left out the other entries
+                case _ if self.row(peer).get("role") != Cell("leader"):  # the trace lacks the other new entries
                     self._drop(peer, index)
 
     def _entry(self, peer: str, index: int, term: int, command: str = "") -> None:

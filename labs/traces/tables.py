@@ -210,15 +210,19 @@ class TableFeed:
         if columns in ([], [PROCESS]):
             return None
         numbers = [each for each in columns if isinstance(each, int)]
-        # The first columns in which final cells differ show a mistake, so they come before the newest ones.
-        kept = [*dict.fromkeys([*[*filter(self._is_disputed, numbers)][:2], *reversed(numbers)])][:most]
+        kept = [*dict.fromkeys([*self._disputed(numbers), *reversed(numbers)])][:most]
         columns = [each for each in columns if isinstance(each, str) or each in kept]
         cells = [[printable(table.row(name).get(column)) for column in columns] for name in rows]
         return Grid(table.title, table.legend, rows, columns, cells)
 
-    def _is_disputed(self, column: int) -> bool:
-        cells = (row[column] for row in self.table._rows.values() if column in row)
-        return len({(cell.text, cell.colour) for cell in cells if cell.mark == "strong"}) > 1
+    def _disputed(self, columns: list[int]) -> Iterator[int]:
+        """Yield the first column in which final cells differ, and the first in which any cells do."""
+        for marks in (["strong"], ["strong", ""]):
+            for column in columns:
+                cells = (row[column] for row in self.table._rows.values() if column in row)
+                if len({(cell.text, cell.colour) for cell in cells if cell.mark in marks}) > 1:
+                    yield column
+                    break
 
 
 @dataclass(slots=True)

@@ -15,7 +15,7 @@ ACCEPTS: Final = re.compile(r"accept(args|req|request)?", re.IGNORECASE)
 DECIDES: Final = re.compile(r"(decided?|decision|learn|chosen|commit)(args|req|request)?", re.IGNORECASE)
 INSTANCE: Final = ("seq", "instance", "slot")
 VALUE: Final = ("value", "v", "val")
-VERDICT: Final = ("ok", "accepted", "success", "err", "reply", "class")
+VERDICT: Final = ("ok", "accepted", "success", "err", "reply", "response", "status")
 YES: Final = ("true", "ok", "accepted", "acceptok")
 ASKED: Final = 12
 """A peer is asked for this many of its newest instances."""
@@ -28,7 +28,7 @@ class Instances(StateTable):
     """The value that each peer has accepted or learned in each instance."""
 
     title = "Paxos instances"
-    legend = "A value with * is decided, as the peer has said or was told. Others are accepted. Empty: unknown."
+    legend = "Marked values are decided, as the peer said or was told. It has accepted the others."
     facts = ("min", "max", "applied")
 
     def __init__(self) -> None:
@@ -60,7 +60,7 @@ class Instances(StateTable):
             self._told_the_test(call)
             return
         if ACCEPTS.fullmatch(call.method):
-            if str(_field(call.reply, VERDICT) if isinstance(call.reply, dict) else call.reply).lower() not in YES:
+            if not _is_yes(call.reply):
                 return
             for seq, value in _values(call.request):
                 if not self.row(call.dst).get(seq, Cell("")).mark:
@@ -112,6 +112,15 @@ class Instances(StateTable):
 
 def _field(record: Any, names: tuple[str, ...]) -> Any:
     return next((record[name] for name in names if name in record), None) if isinstance(record, dict) else None
+
+
+def _is_yes(reply: Any) -> bool:
+    """Whether the reply to an Accept is a vote. A class `Accepted` may also refuse, with a field of any name."""
+    if not isinstance(reply, dict):
+        return reply is True
+    if (verdict := _field(reply, VERDICT)) is None and bool not in map(type, reply.values()):
+        verdict = reply.get("class")
+    return str(verdict).lower() in YES
 
 
 def _pairs(record: Any, name: str) -> Iterator[tuple[int, Any]]:

@@ -15,8 +15,8 @@ class Shards(StateTable):
 
     title = "Shards"
     legend = (
-        "A number is the owner in the newest configuration seen in the server's messages."
-        " It reports: on* serving, in arriving, out leaving, - gone."
+        "seen: the newest configuration in the server's messages. Under each shard: its owner in that one,"
+        " or what the server reports (on: serving, in: arriving, out: leaving, -: gone)."
     )
     facts = ("seen", "applied")
 
