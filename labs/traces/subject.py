@@ -1,17 +1,21 @@
 """Find out what a failure is about, from its message and from the operations of the clients."""
 
 import re
-from collections.abc import Sequence
-from typing import Final, NamedTuple
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
 from labs.traces.events import Event
+from labs.traces.naming import kept_bytes
 
 LAST_MOMENT: Final = 1.0
 """An answer at most this many seconds before the end of the run may be the one on which the test failed."""
 LONG_WAIT: Final = 5.0
 """If the message names no client, it may be about an operation that has had no answer for this many seconds."""
+
+DISTINCT: Final = 5
+"""A value of this length is recognised inside a longer text, too, such as the result of several Appends."""
 
 _QUOTED: Final = re.compile(
     r""""[^"\n]*"|(?<!\w)'([^'\n]*)'(?!\w)|[`\u201c\u2018]([^`\u201d\u2019\n]*)[`\u201d\u2019]"""
@@ -50,7 +54,8 @@ def subject_of(events: Sequence[Event], verdict: Event) -> Subject:
         is_only_the_answer = answer is not None and disputed == (answer.body,)  # then the other values matter, too
         return Subject(answer, key, values if is_only_the_answer or not disputed else disputed, None, waiting)
     instance = _INSTANCE.search(message)
-    quoted = () if crash is not None else _quoted(message)
+    names = {"", *(each.src for each in events if each.kind == "start")}
+    quoted = () if crash is not None else tuple(value for value in _quoted(message) if value not in names)
     return Subject(crash, "", quoted, int(instance[1]) if instance else None)
 
 
@@ -119,3 +124,46 @@ def _operation(events: Sequence[Event], verdict: Event) -> Event | None:
 
 def _names(text: str, name: str) -> bool:
     return name in re.split(r"[^\w-]+", text)
+
+
+def carried(message: Event | None, subject: Subject) -> list[str]:
+    """Return the values of the subject that are in this request or reply.
+
+    If the subject has a key, the message must contain it, too.
+    """
+    if message is None:
+        return []
+    texts = [*_strings(message.body)]
+    if subject.key and not _count(texts, subject.key):
+        return []
+    return [value for value in subject.values if _count(texts, value) > (value == subject.key != "")]
+
+
+def _count(texts: Iterable[str | bytes], value: str) -> int:
+    """Return how often a message has this value, as a part of its own or in encoded data."""
+    encoded = msgspec.msgpack.encode(value)
+    is_distinct = len(value) >= DISTINCT
+    return sum(
+        text.count(encoded) if isinstance(text, bytes) else text == value or (is_distinct and value in text)
+        for text in texts
+    )
+
+
+def _strings(body: Any) -> Iterator[str | bytes]:
+    match body:
+        case str():
+            yield body
+        case {"hex": str(digits)} if len(body) == 1:
+            yield kept_bytes(digits) or digits
+        case dict():
+            for name, value in body.items():
+                yield name
+                yield from _strings(value)
+        case list():
+            for value in body:
+                yield from _strings(value)
+
+
+def has_key(message: Event | None, subject: Subject) -> bool:
+    """Whether this request or reply contains the key of the subject."""
+    return message is not None and subject.key != "" and _count(_strings(message.body), subject.key) > 0
