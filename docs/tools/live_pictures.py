@@ -4,7 +4,6 @@ python -m docs.tools.live_pictures [NAME...]
 """
 
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -12,13 +11,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from playwright.sync_api import Browser, ViewportSize, sync_playwright
+from playwright.sync_api import Browser, ViewportSize
 
 from labs.course import inherited_course
 from labs.live.layouts import shape
+from labs.report.browser import MISSING, chromium, program
 
 FOLDER: Final = Path(__file__).parents[1] / "pictures"
-SIZE: Final[ViewportSize] = {"width": 1280, "height": 820}
+SIZE: Final[ViewportSize] = {"width": 1280, "height": 900}
 TIMEOUT: Final = 60_000
 """Milliseconds."""
 SETTLING: Final = 700
@@ -42,22 +42,21 @@ class Scene:
 SCENES: Final = (
     Scene("live-lab1", "lab1", "late-message", 3, "panel._select({link: 'pb-1 pb-2'})"),
     Scene("live-lab2", "lab2", "minority", 5, "panel._tab('history'); panel._select({server: 'kv-0'})"),
-    Scene("live-lab3", "lab3", "stopped-handover", 6, "panel._tab('shards')"),
+    Scene("live-lab3", "lab3", "stopped-handover", 6, "panel._tab('console')"),
+    Scene("live-raft", "raft", "figure-8", 10, "panel._tab('console')"),
     Scene("live-diagram", "lab1", "failover", 4, "panel._tab('diagram')", dark=True),
 )
 
 
 def main(names: list[str]) -> None:
     """Take the named screenshots, or all."""
-    program = shutil.which("chromium") or shutil.which("google-chrome")
-    assert program, "No Chromium found. On Debian: apt-get install chromium"
+    if not program():
+        raise SystemExit(MISSING)
     FOLDER.mkdir(exist_ok=True)
-    with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=program, args=["--no-sandbox", "--disable-gpu"])
+    with chromium() as browser:
         for scene in SCENES:
             if not names or scene.name in names:
                 take(browser, scene)
-        browser.close()
 
 
 def take(browser: Browser, scene: Scene) -> None:

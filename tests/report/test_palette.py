@@ -10,7 +10,7 @@ from labs.support.paths import LABS
 
 Colour = tuple[float, float, float]
 
-SHEETS: Final = ("support/page.css", "report/static/diagram.css", "live/static/panel.css")
+SHEETS: Final = ("support/page.css", "report/static/diagram.css", "report/static/table.css", "live/static/panel.css")
 STYLE: Final = "".join((LABS / sheet).read_text() for sheet in SHEETS)
 PAIRS: Final = {
     name: (light, dark)
@@ -19,6 +19,7 @@ PAIRS: Final = {
 TEXTS: Final = (
     *("ink", "soft", "request", "bad", "mark", "past", "future", "cut", "dead", "primary"),
     *("runs", "paused", "second", "tapped"),
+    *(f"cell-{number}" for number in range(8)),
 )
 """Colours for text."""
 LINES: Final = ("reply", "read-edge", "write-edge", "backup", "line")

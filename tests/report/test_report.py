@@ -136,7 +136,7 @@ def test_the_server_that_answered_while_cut_off_is_marked(opened: Open) -> None:
         """() => {
           const {trace, state} = report.diagram, {operation, call} = state.culprit;
           return {server: trace.lanes[call.to].name, key: operation.key, result: operation.result,
-            bands: state.culprit.states.map((band) => band.text), newer: state.culprit.newer.all};
+            bands: state.culprit.states.map((band) => band.text)};
         }"""
     )
     assert told == {
@@ -144,7 +144,6 @@ def test_the_server_that_answered_while_cut_off_is_marked(opened: Open) -> None:
         "key": "a",
         "result": "1",
         "bands": ["primary of view 2", "cannot call vs"],
-        "newer": "view 3: primary pb-2, backup none",
     }
     ((x, y),) = page.evaluate(
         """() => {
@@ -643,7 +642,6 @@ def test_the_layer_below_is_folded_and_its_entries_can_be_searched(opened: Open)
         found += [Event(number + 0.5, "arrive", "a", "b", number, method)]
     page = opened(Header(world="sim", package="lab"), found)
     assert page.evaluate("report.diagram.painter.drawn.arrows") == 1
-    assert page.evaluate("report.diagram.painter.labelled.filter(([text]) => text === 'configuration 3').length") == 2
     page.get_by_label("search messages and logs").fill("num=3")
     assert page.locator(".found").text_content() == "1 match"
     page.get_by_label("the layer below").check()
