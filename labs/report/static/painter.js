@@ -320,11 +320,8 @@ export class Painter {
         }
         c.stroke();
       }
-      if (!row.lane.isClient) {
-        const text = leads ? `★ ${band.text}` : band.text;
-        const font = leads ? `bold ${SANS}` : SANS;
-        this.labelled.push([text, left + 4, y + 19, right - left - 6, leads ? colours.primary : colours.ink, font]);
-      }
+      const text = leads ? `★ ${band.text}` : band.text, font = leads ? `bold ${SANS}` : SANS;
+      this.labelled.push([text, left + 4, y + 19, right - left - 6, leads ? colours.primary : colours.ink, font]);
       this.strips.push({left, right, top: y - 4, bottom: y + 24, band});
     });
   }
@@ -398,7 +395,7 @@ export class Painter {
     const colour = importance === "past" || importance === "future" ? colours[importance]
       : importance === "culprit" ? colours.mark
         : state === LOST || state === FAILED ? colours.bad : forward ? colours.request : colours.reply;
-    c.globalAlpha = importance === "dim" ? 0.13 : importance === "aside" ? (batch.length > MOST_NAMES ? 0.22 : 0.45)
+    c.globalAlpha = importance === "dim" ? 0.13 : importance === "aside" ? (this.arrows.length > MOST_NAMES && state === OK ? 0.2 : 0.45)
       : dense && importance === "plain" ? 0.4 : 1;
     c.strokeStyle = c.fillStyle = colour;
     c.lineWidth = importance === "culprit" ? 3 : ["plain", "aside", "dim"].includes(importance) ? (dense ? 1 : 1.2) : 2;
@@ -445,7 +442,7 @@ export class Painter {
 
   /** Labels one arrow of each line of the story with its letter, and with its method if there is room. The last come first. */
   _story(labels) {
-    const told = this.arrows.filter(({arrow}) => arrow.call.isTold);
+    const told = this.arrows.filter(({arrow}) => arrow.call.isTold).sort((one, other) => one.arrow.state - other.arrow.state);
     for (const {letter, calls} of this.plan.trace.story.lines.toReversed()) {
       const arrows = told.filter(({arrow}) => calls.includes(arrow.call));
       [true, false].some((isNamed) => arrows.some((drawn) => {
@@ -698,7 +695,7 @@ export class Painter {
       c.fillText(lane.name, 8, y + 2);
       c.font = SANS;
       c.fillStyle = colours.soft;
-      c.fillText(lane.role || (lane.isClient ? "client" : ""), 8, y + 15);
+      c.fillText(lane.role || (lane.isClient ? "client" : lane.isHarness ? "the test" : ""), 8, y + 15);
     }
     c.restore();
     c.font = SANS;

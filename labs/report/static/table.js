@@ -35,7 +35,8 @@ export class StateTable {
       place === GAP ? "…" : String(columns[place])));
     const table = el("table", {}, el("thead", {}, el("tr", {}, el("td", {class: "fact"}), ...heads)),
       el("tbody", {}, ...rows.map((name, row) => el("tr", {}, el("th", {scope: "row", class: "fact"}, name),
-        ...places.map((place) => drawnCell(cells[row][place], columns[place], changed))))));
+        ...places.map((place, at) => (place === GAP ? el("td", {}, cells[row][places[at - 1]] ? "…" : "")
+          : drawnCell(cells[row][place], columns[place], changed)))))));
     this.title.textContent = title;
     this.legend.textContent = legend;
     if (table.isEqualNode(this.drawn)) return;  // keeps the reader's tooltip and scroll position

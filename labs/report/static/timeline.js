@@ -37,7 +37,8 @@ export class Timeline {
     for (const [, row, column, cell] of past) cells[rows.get(row)][columns.get(column)] = cell;
     this.table.show({...history, cells}, {
       changed: new Set(past.filter(([each]) => each === latest).map(([, , , cell]) => cell)),
-      focus: past.findLast(([, , column, cell]) => cell && typeof column === "number")?.[2],
+      focus: (event === trace.failure ? disputed(history.columns, cells, trace.verdict?.text ?? "") : undefined)
+        ?? past.findLast(([, , column, cell]) => cell && typeof column === "number")?.[2],
     });
     this.event = event;
     this.slider.value = this.stops.findLastIndex((each) => each <= event);
@@ -46,4 +47,11 @@ export class Timeline {
     this.cause.textContent = this.cause.title = latest === undefined ? "Nothing is known yet."
       : `Last change, at ${trace.t[latest].toFixed(4)} s: ${trace.lanes[trace.lane[latest]]?.name ?? ""} ${trace.describe(latest)}`;
   }
+}
+
+/** Returns the first numbered column with a value that the verdict quotes, or else with strong cells that differ. */
+function disputed(columns, cells, verdict) {
+  const first = (fits) => columns.find((column, place) => typeof column === "number" && fits(cells.map((row) => row[place]).filter(Boolean)));
+  return first((known) => known.some(({text}) => verdict.includes(`"${text}"`)))
+    ?? first((known) => new Set(known.filter(({mark}) => mark === "strong").map(({text, colour}) => `${colour} ${text}`)).size > 1);
 }
