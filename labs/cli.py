@@ -546,7 +546,8 @@ def mutants(words: tuple[str, ...]) -> int:
     "--add", multiple=True, type=EXISTING_FILE, metavar="FILE", help="Also show results that --json saved earlier."
 )
 @click.option("--tables", "folder", type=FOLDER, metavar="DIR", help="Use these tables instead of the labs' own.")
-def mistakes(**options: Any) -> int:
+@click.option("--order", is_flag=True, help="Only write order.toml of these labs: which tests to simulate first.")
+def mistakes(order: bool, **options: Any) -> int:
     """Plant mistakes in the reference and show which tests notice them.
 
     \b
@@ -556,8 +557,13 @@ def mistakes(**options: Any) -> int:
     lab mistakes pbservice::B5        those that these tests must notice
     lab mistakes PX5 "promise"        a kind of mistake; a part of a name
     """
-    from labs.mistakes import planting
+    from labs.mistakes import ordering, planting
 
+    if order:
+        course, labs = options.pop("course"), options.pop("targets")
+        if any(options.values()):
+            raise BadUsage("--order takes only the names of labs. Leave the other options out")
+        return ordering.run(course, labs)
     return planting.run(planting.MistakesOptions(**options))
 
 

@@ -3,6 +3,7 @@
 * `planting`: The command `lab mistakes`. It measures all mistakes and shows the results.
 * `trial`: Puts one mistake into a copy, and runs tests on it. The project's own wrong solutions use it, too.
 * `measuring`: Counts how often tests notice a mistake, in a pool of processes.
+* `ordering`: `--order` finds the tests that are quick and notice most, which the simulation then runs first.
 * `odds`: Computes how certain a measured rate is.
 * `matrix`: The results, as JSON. `matrix_table`, `heatmap` and `document` show them.
 

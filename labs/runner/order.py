@@ -1,10 +1,51 @@
-"""The order in which workers run the tests. If a long test started last, all other workers would wait for it."""
+"""The order in which tests run. It never changes a result.
 
-from collections.abc import Callable, Sequence
+The simulation is used while the code is still wrong, so its first failure should come soon. In real processes, the
+whole run should end soon: if a long test started last, all other workers would wait for it.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
 from itertools import islice
-from typing import TypeVar
+from pathlib import Path
+from typing import Final, TypeVar
+
+import msgspec
+
+from labs.course import Course
+from labs.runner.graded_item import GradedItem
 
 T = TypeVar("T")
+
+FILE: Final = "order.toml"
+"""An optional file beside a lab's manifest. `lab mistakes --order` writes it."""
+
+
+class _Order(msgspec.Struct):
+    tests: list[str]
+
+
+def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
+    """Order tests for the simulation: lab by lab, as in each lab's `order.toml`.
+
+    Tests that it does not list are new, or the user's own. They come first, except for long tests and sweeps.
+    """
+    labs = list(dict.fromkeys(item.suite.lab for item in tests.values()))
+    files = (lab.folder / FILE for lab in course.labs if lab.name in labs)
+    places = {key: place for file in files for place, key in enumerate(_listed(file))}
+
+    def rank(test: T) -> tuple[int, int]:
+        item = tests[test]
+        unlisted = len(places) if item.grade.long or item.grade.episodes else -1
+        return labs.index(item.suite.lab), places.get(item.key, unlisted)
+
+    return sorted(tests, key=rank)
+
+
+def _listed(file: Path) -> list[str]:
+    try:
+        return msgspec.toml.decode(file.read_bytes(), type=_Order).tests
+    except (OSError, ValueError, msgspec.DecodeError):  # the tests can run in any order
+        return []
 
 
 def long_first(tests: Sequence[T], is_long: Callable[[T], bool], workers: int) -> list[T]:

@@ -1,8 +1,29 @@
-"""Long tests start first."""
+"""Long tests start first in real processes, and quick ones in the simulation."""
 
 from itertools import product
 
+from labs.course import read_course
+from labs.mistakes.ordering import best_first
+from labs.runner import order
 from labs.runner.order import long_first
+from labs.runner.selection import select
+
+
+def test_quick_tests_with_new_topics_come_first():
+    topics = {"slow": "xyz", "same": "ab", "new": "cd", "basic": "ab"}
+    seconds = {"slow": 9, "same": 1, "new": 1, "basic": 5}
+    assert best_first(topics, seconds, ["basic"]) == ["basic", "new", "same", "slow"]
+
+
+def test_the_simulation_follows_the_saved_order_or_else_plays_slow_tests_last(monkeypatch):
+    course = read_course("")
+    tests = {item.key: item for item in select(course, ["lab3"])}
+    ordered = order.quick_first(course, tests)
+    assert sorted(ordered) == sorted(tests)
+    assert ordered.index("shardkv::test_basic_join_leave") < ordered.index("shardmaster::test_memory")
+    monkeypatch.setattr(order, "FILE", "missing.toml")
+    slow = [key for key, item in tests.items() if item.grade.long or item.grade.episodes]
+    assert order.quick_first(course, tests) == [key for key in tests if key not in slow] + slow
 
 
 def test_each_worker_begins_with_its_share_of_the_long_tests():
