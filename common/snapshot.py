@@ -59,6 +59,10 @@ class Task(msgspec.Struct):
     name: str
     places: list[Place]
     """Where the task waits: one line for each coroutine, the innermost last."""
+    is_handler: bool = False
+    """Whether it answers a request. Only servers in other languages set this and `activity`."""
+    activity: str = ""
+    """For example, "waits for a mutex"."""
 
 
 class Snapshot(msgspec.Struct):

@@ -17,6 +17,7 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
 * `attack`: Random faults at any moment, even several at once. During an attack, a test can only check safety.
 * `storm`: Random faults, one after the other, while a majority of the servers stays alive.
 * `stuck`: Reports what every server was waiting for when a test ran out of time.
+* `log_warnings`: Finds the warnings in the logs that a failure shows.
 
 How it works, and why:
 

@@ -14,12 +14,13 @@ import os
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Any, Final, NamedTuple
 
 from common.host import CallFailed, CallRefused
 from common.snapshot import Place, Snapshot, Task
 from common.wire import Request
-from labs.cluster import Cluster
+from labs.cluster import Cluster, log_warnings
 from labs.course.tracebacks import is_own_code
 from labs.support.text import shortened, shown, shown_part
 from labs.traces.shapes import is_of_layer_below
@@ -39,6 +40,10 @@ MOST_SERVERS: Final = 6
 HANDLES: Final = "_wait"
 """The function that waits for a handler, in both worlds."""
 LOCKS: Final = os.path.join("asyncio", "locks.py")
+MUTEX: Final = "waits for a mutex"
+IDLE: Final = ("sleeps", "listens")
+"""Activities of goroutines, as the Go kit words them."""
+MOST_SUSPECTS: Final = 2
 MOST_CLERKS: Final = 2
 MOST_CLERK_PLACES: Final = 3
 MOST_TASKS: Final = 8
@@ -60,10 +65,14 @@ class Wait(NamedTuple):
 
 async def describe(cluster: Cluster) -> str:
     """Inspect all servers of a cluster that is stuck, and return the report."""
-    now = cluster.now()
-    snapshots = await cluster.gather(*(cluster.snapshot(name) for name in cluster.names))
-    found = dict(zip(cluster.names, snapshots, strict=True))
+    now, found = cluster.now(), await examine(cluster)
     return report(cluster, found, await ask(cluster, found), now)
+
+
+async def examine(cluster: Cluster) -> dict[str, Snapshot]:
+    """Return the snapshot of every server, in any language."""
+    names = list(cluster.names)
+    return dict(zip(names, await cluster.gather(*map(cluster._examine, names)), strict=True))
 
 
 async def ask(cluster: Cluster, found: Mapping[str, Snapshot]) -> dict[str, list[str]]:
@@ -142,6 +151,7 @@ def summary(text: str) -> str:
 
 
 def _summary(cluster: Cluster, found: Mapping[str, Snapshot], waits: list[Wait], now: float) -> Iterator[str]:
+    yield from log_warnings.describe(map(cluster.log, found)).splitlines()
     yield f"At {now:.1f} s:"
     yield from _clerks(cluster, found)
     # A paused server cannot read its replies, and a held request has not arrived. Neither is a deadlock.
@@ -168,6 +178,7 @@ def _summary(cluster: Cluster, found: Mapping[str, Snapshot], waits: list[Wait],
     yield from unanswered[:MOST_UNANSWERED]
     if len(unanswered) > MOST_UNANSWERED:
         yield f"  … and {len(unanswered) - MOST_UNANSWERED} more requests are not answered"
+    yield from islice(_suspects(found), MOST_SUSPECTS)
     running = {name: snapshot for name, snapshot in found.items() if snapshot.state == "running"}
     # If a real process reports no tasks, it is a program in another language. We do not know what it waits for.
     if not (waits or unanswered) and (cluster.world == "sim" or all(each.tasks for each in running.values())):
@@ -191,7 +202,7 @@ def _clerks(cluster: Cluster, found: Mapping[str, Snapshot]) -> Iterator[str]:
 
 def _is_handler(task: Task) -> bool:
     """Whether a task handles a request, and waits in the solution's own code."""
-    return bool(task.places and task.places[0].function == HANDLES and _own(task.places))
+    return bool(task.places and (task.is_handler or task.places[0].function == HANDLES) and _own(task.places))
 
 
 def _activities(cluster: Cluster, running: Mapping[str, Snapshot]) -> Iterator[str]:
@@ -200,7 +211,7 @@ def _activities(cluster: Cluster, running: Mapping[str, Snapshot]) -> Iterator[s
     for name, snapshot in running.items():
         last = cluster.last_messages.get(name)
         sent = "" if last and is_of_layer_below(last[2], cluster.package) else _last_message(cluster, name)
-        parts = [sent or _last_output(cluster, name), _own_tasks(cluster, snapshot)]
+        parts = [sent or _last_output(cluster, name), "" if _awaits_mutex(snapshot) else _own_tasks(cluster, snapshot)]
         if any(parts):
             alike.setdefault("; ".join(filter(None, parts)), []).append(name)
     for activity, names in list(alike.items())[:MOST_SERVERS]:
@@ -215,14 +226,46 @@ def _unanswered(found: Mapping[str, Snapshot]) -> Iterator[str]:
     Another handler may hold this lock while it waits for something else.
     """
     waiting = Counter(
-        (name, task.name, own[-1], LOCKS in task.places[-1].file)
+        (name, task.name, _doing(task), task.activity == MUTEX or LOCKS in task.places[-1].file)
         for name, snapshot in found.items()
-        for task in snapshot.tasks[:MOST_READ]
-        if _is_handler(task) and (own := _own(task.places))
+        for task in _deepest_first(snapshot)
+        if _is_handler(task)
     )
-    for (name, request, where, _), count in sorted(waiting.items(), key=lambda item: not item[0][3]):
+    for (name, request, doing, _), count in sorted(waiting.items(), key=lambda item: not item[0][3]):
         times = f" ({count} times)" if count > 1 else ""
-        yield f"  {name} has not answered {request}{times}: it waits at {where}"
+        yield f"  {name} has not answered {request}{times}: it {doing}"
+
+
+def _suspects(found: Mapping[str, Snapshot]) -> Iterator[str]:
+    """Describe the background tasks of servers in which a mutex is awaited. Go does not record who holds a mutex."""
+    for name, snapshot in found.items():
+        if _awaits_mutex(snapshot):
+            tasks = (task for task in _deepest_first(snapshot) if not task.is_handler and _own(task.places))
+            yield from dict.fromkeys(f"  {name}: a task {_doing(task)}" for task in tasks)
+
+
+def _awaits_mutex(snapshot: Snapshot) -> bool:
+    return any(task.activity == MUTEX for task in snapshot.tasks[:MOST_READ])
+
+
+def _deepest_first(snapshot: Snapshot) -> list[Task]:
+    """Order goroutines so that the holder of a mutex tends to come first. Python's tasks keep their order.
+
+    The holder has come further than those that queue behind it.
+    """
+
+    def rank(task: Task) -> tuple[bool, int]:
+        return task.activity in IDLE, -len(task.places) if task.activity else 0
+
+    return sorted(snapshot.tasks[:MOST_READ], key=rank)
+
+
+def _doing(task: Task) -> str:
+    """Say what a task does, and at which line. For a goroutine, add the callers: one of them may hold a mutex."""
+    innermost, *callers = reversed(_telling(task.places))
+    if not task.activity:
+        return f"waits at {innermost}"
+    return "\n    called from ".join([f"{task.activity} at {innermost}", *map(str, callers)])
 
 
 def find_cycle(waits: list[Wait]) -> list[Wait]:
@@ -285,6 +328,7 @@ def _log_lines(cluster: Cluster, name: str) -> list[str]:
 
 def _last_output(cluster: Cluster, name: str) -> str:
     own = (line for line in reversed(_log_lines(cluster, name)) if line and not _MARK.match(line))
+    own = (line for line in own if not log_warnings.WARNING.match(line))
     return next((f"last wrote {shown(line)}" for line in own), "")
 
 
@@ -302,7 +346,7 @@ def _own_tasks(cluster: Cluster, snapshot: Snapshot) -> str:
 
     Lines of this lab come before those of a lab that it builds on.
     """
-    tasks = [own for task in snapshot.tasks[:MOST_READ] if (own := _own(task.places))]
+    tasks = [own for task in _deepest_first(snapshot) if (own := _own(task.places))]
     of_lab = [lab for own in tasks if (lab := [each for each in own if cluster.package in each.file.split("/")])]
     places = Counter(own[-1] for own in of_lab or tasks)
     if not places:
@@ -316,7 +360,11 @@ def _tasks(snapshot: Snapshot) -> list[str]:
 
     Tasks that wait at the same line are counted together.
     """
-    alike = Counter((task.name, _telling(task.places)) for task in snapshot.tasks[:MOST_READ] if task.places)
+    alike = Counter(
+        (f"{task.name} {task.activity}".rstrip(), _telling(task.places))
+        for task in snapshot.tasks[:MOST_READ]
+        if task.places
+    )
     lines = []
     ordered = sorted(alike.items(), key=lambda item: (not _own(item[0][1]), -len(item[0][1])))
     for (name, places), count in ordered[:MOST_TASKS]:

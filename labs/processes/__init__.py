@@ -28,6 +28,6 @@ How it works, and why:
 * A tap answers a lost request with an error, so the caller learns at once that no reply will come. The tap does not
   close the connection, because other calls use it, too.
 * A submission can be written in any language. Then the keeper starts a command instead of importing a package; see
-  `docs/students/process-contract.md`. The harness does not ask such a server for a snapshot, because programs may
-  use that signal for something else. For example, Node.js starts its debugger.
+  `docs/students/process-contract.md`. The harness asks such a server for a snapshot only if it offers that, as the Go
+  kit does. Other programs may use the signal for something else. For example, Node.js starts its debugger.
 """

@@ -461,6 +461,13 @@ class ProcessCluster(Cluster):
 
         return await snapshots.take(send, self.net / name, self._logs.files[name], self.patience, self._is_trusted)
 
+    async def _examine(self, name: str) -> Snapshot:
+        found, command = await self.snapshot(name), self._keeper.command
+        if command is None or found.state != "running":
+            return found
+        source = command.folder if self._is_trusted else None
+        return await snapshots.take_if_offered(self._running(name).signal, self.net / name, self.patience, source)
+
     def log(self, name: str) -> str:
         log = self.logs / f"{name}.log"
         return logs.ending(log, logs.MOST_BYTES) if log.exists() else ""

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import linecache
 import signal
 import time
 from collections.abc import Callable
@@ -16,6 +17,8 @@ from labs.cluster import POLL
 from labs.processes import files, logs
 from labs.processes.cluster_logs import MAX_TAIL
 
+OFFER: Final = ".offers-snapshots"
+"""A program in another language creates this file beside its socket file if it answers SIGUSR1."""
 MAX_SNAPSHOT: Final = 4 * 1024 * 1024
 """The harness reads at most this many bytes of a snapshot."""
 SNAPSHOT_WITHIN: Final = 1.0
@@ -28,12 +31,8 @@ async def take(
     send: Callable[[signal.Signals], None], folder: Path, log: Path, patience: float, is_trusted: bool
 ) -> Snapshot:
     """Return a server's snapshot, or its traceback if its event loop is blocked. `send` sends it a signal."""
-    file = folder / snapshot.FILE
-    files.remove(file)
-    send(signal.SIGUSR1)
-    if await _soon(file.exists, SNAPSHOT_WITHIN * patience):
-        with contextlib.suppress(ValueError, RecursionError):  # a submission can write anything into this file
-            return msgspec.json.decode(files.read(file, MAX_SNAPSHOT), type=Snapshot)
+    if written := await _written(send, folder, patience):
+        return written
     before = logs.size_of(log)
 
     def trace() -> str:
@@ -47,6 +46,36 @@ async def take(
     if is_trusted:  # a server could write the name of any file into its log
         places = [place.read() for place in places]
     return Snapshot("busy", tasks=[snapshot.Task("busy", places)])
+
+
+async def take_if_offered(
+    send: Callable[[signal.Signals], None], folder: Path, patience: float, source: Path | None
+) -> Snapshot:
+    """Return the snapshot of a program in another language. It is empty if the program offers none.
+
+    The text of its lines is read from the folder `source`. Pass None for an untrusted server: it could name any file.
+    """
+    if files.is_missing(folder / OFFER):
+        return Snapshot("running")
+    written = await _written(send, folder, patience) or Snapshot("busy")
+    if source is not None:
+        for task in written.tasks:
+            task.places = [
+                each._replace(text=linecache.getline(str(source / each.file), each.line).strip())
+                for each in task.places
+            ]
+    return written
+
+
+async def _written(send: Callable[[signal.Signals], None], folder: Path, patience: float) -> Snapshot | None:
+    """Ask a server to write its snapshot. Return None if it does not."""
+    file = folder / snapshot.FILE
+    files.remove(file)
+    send(signal.SIGUSR1)
+    if await _soon(file.exists, SNAPSHOT_WITHIN * patience):
+        with contextlib.suppress(ValueError, RecursionError):  # a submission can write anything into this file
+            return msgspec.json.decode(files.read(file, MAX_SNAPSHOT), type=Snapshot)
+    return None
 
 
 async def _soon(condition: Callable[[], bool], within: float) -> bool:

@@ -5,13 +5,14 @@
 * `names`: The names of tests. `course_tests` applies those in `course.toml`, and `selection` those of a command.
 * `suites_run`: Starts pytest on the selected tests, and writes the results.
 * `programs`: The built servers of a submission. `build_ahead` builds them before the first test.
-* `variants`: The runs of a test in each world. `order` lets the long ones begin first.
+* `variants`: The runs of a test in each world. `order` decides which tests begin.
 * `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
 * `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.
 * `graded_item`: A test, the commands that repeat it, and its result.
 * `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `more_seeds`.
 * `failures`: Describes a failed run, and saves its logs, trace and history.
 * `display`: The output in the terminal. It reads the `progress` of running tests, and ends with the `summary`.
+* `early_notice`: Explains an essential test that has hung, while it is repeated.
 * `output`: What the servers wrote, for `lab test -s`.
 * `watching`: `lab test --watch` runs the tests again after each change.
 * `searching`: `lab test --for` simulates the tests with new seeds for a given time, to find rare failures.
@@ -24,7 +25,8 @@ How it works, and why:
 * If a test fails on a busy machine, it is repeated while no other test runs. Some failures count at once, because a
   busy machine cannot cause them: a history that is not linearizable, or a server that stopped by itself.
 * Recording all messages needs a proxy (a "tap") on every link, which costs processor time. So tests first run without
-  taps, and a test that failed runs once more with them. The second run does not change the result.
+  taps, and a test that failed runs once more with them. The second run does not change the result. A test that
+  hung does not run again: the lines at which its servers wait explain it.
 * `--watch` starts a new process for each run, so nothing of one run can affect the next. A change ends the current
   run, because its result would be about old code.
 """

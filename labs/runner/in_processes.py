@@ -60,6 +60,8 @@ class ProcessRunner:
         """The episodes that the latest run has learned."""
         self._arose = False
         """Whether the episode of the latest run has arisen."""
+        self.has_hung = False
+        """Whether the latest run has hung."""
         if options.show_output:
             os.environ[STAMP_OUTPUT] = "1"
 
@@ -132,7 +134,7 @@ class ProcessRunner:
     def _conclusively(self, item: GradedItem, seed: int, folder: Path, explains: bool = True) -> WorldReport:
         """Run the test once. If it fails on a busy machine, repeat it `PROOF` times, while no other test runs.
 
-        Unless `explains` is false, a failure may lead to one more run that records all messages.
+        Unless `explains` is false or the test has hung, a failure may lead to one more run that records all messages.
         """
         starved = tried = 0
         needed = 1
@@ -161,7 +163,9 @@ class ProcessRunner:
         if status == "passed":
             return WorldReport(status, 1, starved=starved)
         lacks_messages = explains and self.options.record is None and not self._records_all(item)
-        if status == "failed" and lacks_messages and self._recorded_again < RECORDED_AGAIN:
+        if status == "failed" and lacks_messages and self.has_hung:
+            failure.again = "To see all messages between the servers, add --trace to the replay command."
+        elif status == "failed" and lacks_messages and self._recorded_again < RECORDED_AGAIN:
             self._recorded_again += 1
             failure = self._recorded(item, seed, folder, failure)
         return WorldReport(status, 1, [seed], failure, starved=starved)
@@ -207,7 +211,9 @@ class ProcessRunner:
         cluster.rules = self.options.course.rules(package, self.programs.get(package).parameters)
         limit = item.grade.within * self.options.patience
         try:
-            status = await ProcessRun(item, cluster, self._launcher, folder, failure).play(limit)
+            played = ProcessRun(item, cluster, self._launcher, folder, failure)
+            status = await played.play(limit)
+            self.has_hung = played.has_hung
             self._learned, self._arose = cluster.episodes, cluster.episode_arose
             failure.tidy()
             failure.message, failure.episode = item.with_episode(failure.message), item.episode

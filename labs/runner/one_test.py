@@ -1,6 +1,6 @@
 """Run one graded test in either world."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
@@ -33,6 +33,8 @@ class Runner:
         self._turns = turns
         self.processes = ProcessRunner(launcher or Launcher(options.course, run, options.lends), options, turns)
         self.simulation = SimRunner(options, sim_workers)
+        self.explain_early: Callable[[GradedItem, Failure], None] | None = None
+        """Called before an essential test that has hung is repeated."""
 
     def close(self) -> None:
         """Stop all processes that were started."""
@@ -71,6 +73,8 @@ class Runner:
         the suite's points.
         """
         assert report.failure
+        if world == "process" and self.processes.has_hung and self.explain_early:
+            self.explain_early(item, report.failure)
         seed = report.failure.seed + report.runs
         status = (self.processes if world == "process" else self.simulation).repeat(item, seed, folder / "repeated")
         report.repeat = "passed" if status == "passed" else "failed" if status == "failed" else "inconclusive"

@@ -159,7 +159,7 @@ class TestOptions:
         "record",
         metavar="yes|no",
         help="Record every message between real processes, or never do. By default, a test that failed runs once more"
-        " to record them.",
+        " to record them, unless it hung.",
     )
     patience: float = _option(
         "--patience",

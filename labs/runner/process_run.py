@@ -4,11 +4,12 @@ import asyncio
 import traceback
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from common.host import CallFailed, CallRefused
 from common.snapshot import Snapshot
 from labs import linearizability
-from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, stuck
+from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, log_warnings, stuck
 from labs.cluster.grading import Inconclusive, NoStart, in_episode, no_start, play
 from labs.cluster.verdicts import HARNESS_FAILED, NotLinearizable, judge, status_of
 from labs.processes.launcher import Launcher
@@ -20,6 +21,9 @@ from labs.scoring.results import Failure, Status
 from labs.simulation import task_errors
 from labs.support import space
 from labs.support.text import shortened
+
+SHORT_RUN: Final = 3.0
+"""A test that gives up within this many seconds has not hung."""
 
 
 class ProcessRun:
@@ -35,6 +39,8 @@ class ProcessRun:
         self._failure = failure
         self._watch = launcher.watch(cluster)
         self._lacked_memory = asyncio.Event()
+        self.has_hung = False
+        """Whether the test has waited in vain, so that a second run would keep the user waiting, too."""
 
     async def play(self, limit: float) -> Status:
         """Run the test with this time limit in seconds, and return its status."""
@@ -95,13 +101,18 @@ class ProcessRun:
         if space.is_full(self._folder):  # ask now, because closing the cluster frees the space of its logs
             raise Inconclusive("the disk with the run's folder is full. Free some space.") from error
         failure.where = line_of_test(self._item, list(frames_of(error)))
+        logs = {name: cluster.log(name) for name in cluster.names}
         if not isinstance(error, ServerStopped):  # this error already shows the log of its server
-            failure.logs = log_tails({name: cluster.log(name) for name in cluster.names})
+            failure.logs = log_tails(logs)
         if isinstance(error, NotInTime | CallFailed):
+            self.has_hung = cluster.now() >= SHORT_RUN
             failure.stuck = await _stuck(cluster, self._folder)
-        elif type(error) in (AssertionError, NoStart) and self._launcher.is_trusted:
+            return
+        notes = log_warnings.describe(logs.values())
+        if type(error) in (AssertionError, NoStart) and self._launcher.is_trusted:
             with suppress(AssertionError):  # a later mistake must not hide this one
-                failure.stuck = _task_errors(await _snapshots(cluster)).rstrip()
+                notes += _task_errors(await stuck.examine(cluster))
+        failure.stuck = notes.rstrip()
 
     def _failed(self, error: Exception) -> Status:
         """Describe a failure. Return "inconclusive" if a busy machine may have caused it."""
@@ -155,18 +166,13 @@ def _forget_tasks(lacked_memory: asyncio.Event | None = None) -> None:
     asyncio.get_running_loop().set_exception_handler(note)
 
 
-async def _snapshots(cluster: Cluster) -> dict[str, Snapshot]:
-    names = list(cluster.names)
-    return dict(zip(names, await cluster.gather(*map(cluster.snapshot, names)), strict=True))
-
-
 def _task_errors(found: dict[str, Snapshot]) -> str:
     return task_errors.describe((name, shortened(text)) for name in found for text in found[name].errors[:10])
 
 
 async def _stuck(cluster: Cluster, folder: Path) -> str:
     """Write to a file what every server is doing. Return the most useful lines."""
-    now, found = cluster.now(), await _snapshots(cluster)
+    now, found = cluster.now(), await stuck.examine(cluster)
     said = _task_errors(found) + stuck.report(cluster, found, await stuck.ask(cluster, found), now)
     (folder / stuck.FILE).write_text(said)
     return stuck.summary(said)

@@ -19,6 +19,7 @@ import time
 from collections.abc import Generator
 from contextlib import closing
 from dataclasses import replace
+from functools import partial
 from itertools import chain
 from pathlib import Path
 from types import FrameType, ModuleType, TracebackType
@@ -34,7 +35,7 @@ from labs.course import inherited_course
 from labs.course.loading import load_tests
 from labs.course.submission import packages, submission_around
 from labs.processes import leftovers, quota, system
-from labs.runner import output
+from labs.runner import early_notice, output
 from labs.runner.course_tests import course_tests, load_course
 from labs.runner.discovery import tests_of
 from labs.runner.graded_item import GradedItem
@@ -128,6 +129,8 @@ def pytest_configure(config: pytest.Config) -> None:
     config.stash[SANDBOX] = confined.sandbox if confined else None
     config.stash[ASKED] = options
     config.stash[RUNNER] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), confined)
+    if config.getoption("noconftest"):  # plain pytest shows warnings only at the end
+        config.stash[RUNNER].explain_early = partial(early_notice.send, config)
     if handed and "lab_programs" in handed:  # see `build_ahead`
         config.stash[RUNNER].processes.programs.known = pickle.loads(handed["lab_programs"])
     if confined and not config.getoption("collectonly"):

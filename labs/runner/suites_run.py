@@ -19,6 +19,7 @@ from labs.runner.build_ahead import BuildAhead
 from labs.runner.course_tests import course_tests, load_course
 from labs.runner.discovery import graded_items, read_tests, remark
 from labs.runner.display import Reporter, Simplify, Terminal
+from labs.runner.early_notice import EarlyNotice
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import select
@@ -27,6 +28,7 @@ from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, RunResult, TestResult
 from labs.simulation.guard import in_editor
 from labs.support.paths import command, packages_folder, root, runs_folder
+from labs.support.text import printable
 from labs.support.usage import BAD_USAGE, FAILED, INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage
 
 WIDTH: Final = 100
@@ -64,7 +66,8 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
         )
         reporter.animated &= not prompt
         os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # an installed plugin could skip, repeat or stop tests
-        plugins = [reporter, BuildAhead(suites, reporter)]
+        notice = EarlyNotice(lambda text: console.out(printable(text), highlight=False))
+        plugins = [reporter, BuildAhead(suites, reporter), notice]
         code = pytest.main([*_arguments(options, items, workers), *prompt], plugins=plugins)
         if options.coverage:
             reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)

@@ -1,6 +1,7 @@
 """The Go kit and the skeleton, with a real compiler. Without Go these tests are skipped. In CI, they fail."""
 
 import os
+import re
 import shutil
 import subprocess
 import uuid
@@ -15,6 +16,7 @@ from common.protocol import Decided, DoneUpTo, Get, GetView, Max, Place, Start, 
 from labs import building
 from labs.archives.pack import pack
 from labs.building import BuildFailed, built
+from labs.cluster import stuck
 from labs.course import go, read_course
 from labs.course.submission import commands
 from labs.processes.process_cluster import ProcessCluster
@@ -117,6 +119,26 @@ def test_a_compiler_error_names_the_students_line(mine, tmp_path):
     (mine / "paxos/more.go").write_text('package paxos\n\nimport "net/rpc"\n\nvar _ = rpc.NewServer(missing)\n')
     with pytest.raises(BuildFailed, match=r"mine/paxos/more.go:5:23: "):
         built(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
+
+
+@pytest.mark.anyio
+async def test_a_stuck_server_shows_its_goroutines_and_warnings_and_goes_on(toy, tmp_path):
+    async with peers(toy, tmp_path) as cluster:
+        await tell(cluster, "x")
+        cluster.pause("b")
+        for value in ("deadlock", "y"):
+            cluster.spawn(cluster.call("a", Start(1, value), None))
+        said = ""
+        while not all(each in said for each in ("for a mutex", "for a reply at", "a waits for b (Paxos.Tell, ")):
+            assert cluster.now() < 60, said
+            said = stuck.summary(await stuck.describe(cluster))
+        place = r"src/paxos/paxos.go:\d+"
+        assert re.search(
+            rf"Start: it waits for a mutex at {place} in lockAgain: .*\n +called from {place} in Start", said
+        )
+        assert said.count("paxos.TellArgs.hops is not sent") == cluster.log("a").count("hops") == 1
+        assert await cluster.call("a", Status(0)) == Decided("told")
+        assert not (await cluster.snapshot("a")).tasks, "graded tests would take it for Python, and ask for more"
 
 
 @pytest.mark.anyio

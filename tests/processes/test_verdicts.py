@@ -385,6 +385,15 @@ def test_a_failure_counts_even_if_the_recorded_run_passes(bench: Bench) -> None:
     assert report.failure.again in report.failure.text()
 
 
+def test_a_test_that_hangs_is_not_run_again(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(process_run, "SHORT_RUN", 0.0)
+    report = bench.run(lambda cluster: cluster.sleep(1000), within=0.01, record=None)
+    assert report.status == "failed"
+    assert report.failure
+    assert "--trace" in report.failure.again
+    assert not (bench.folder / "test_x" / "recorded").exists()
+
+
 def test_only_a_few_failed_tests_are_run_again(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(in_processes, "RECORDED_AGAIN", 0)
     report = bench.run(fails, record=None)

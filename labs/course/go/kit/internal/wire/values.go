@@ -169,7 +169,9 @@ func (r Rules) flattenStruct(v reflect.Value, depth int) Map {
 	for i := 0; i < v.NumField(); i++ {
 		field, value := v.Type().Field(i), v.Field(i)
 		switch kind := Base(field.Type).Kind(); {
-		case !field.IsExported() || kind == reflect.Chan || kind == reflect.Func:
+		case kind == reflect.Chan || kind == reflect.Func:
+		case !field.IsExported():
+			warnUnsent(v.Type(), field)
 		case r.isAbsent(value):
 			fields = append(fields, Entry{field.Name, nil})
 		default:

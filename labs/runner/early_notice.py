@@ -1,0 +1,39 @@
+"""Explain an essential test that has hung, before it is repeated. Only the points need the second run.
+
+The text travels as a warning of pytest, because its workers pass those on while a test is still running.
+"""
+
+from collections.abc import Callable
+from warnings import WarningMessage
+
+import pytest
+
+from labs.runner.graded_item import GradedItem
+from labs.scoring.results import Failure
+
+
+class Hung(Warning):
+    """The explanation of a test whose result is not final yet."""
+
+
+def send(config: pytest.Config, item: GradedItem, failure: Failure) -> None:
+    """Send the explanation to the process that has the terminal."""
+    heading = f"{item.grade.title}: this essential test hangs. It now runs once more, only for the points."
+    warning = WarningMessage(Hung(f"{heading}\n{failure.message}\n{failure.stuck}"), Hung, str(item.file), 0)
+    config.hook.pytest_warning_recorded.call_historic(
+        kwargs={"warning_message": warning, "when": "runtest", "nodeid": item.id, "location": None}
+    )
+
+
+class EarlyNotice:
+    """A pytest plugin of `lab test` that shows the first of these explanations."""
+
+    def __init__(self, show: Callable[[str], object]) -> None:
+        self._show = show
+        self._has_shown = False
+
+    def pytest_warning_recorded(self, warning_message: WarningMessage) -> None:
+        """Receive an explanation, or any other warning."""
+        if warning_message.category is Hung and not self._has_shown:
+            self._has_shown = True
+            self._show(str(warning_message.message))
