@@ -9,6 +9,7 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
 * `traps`: Catch a single request or reply, and release, drop or repeat it later.
 * `sweep`: Stops each step of a solution in turn. `episodes` names and orders these runs.
 * `grading`: The `@graded` decorator, with a test's part, points and time limit, and common assertions.
+* `last_look`: Asks the servers for their state after a test, for the lab's table.
 * `verdicts`: Judges the history after a test, and gives each exception its status.
 * `disks`: The disks of servers, and their faults.
 * `stored_files`: Decides which changes to a disk's files survive when the server dies.

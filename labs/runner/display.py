@@ -22,6 +22,7 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
+from labs.course import Course
 from labs.processes.system import CRASHES
 from labs.runner import output, summary
 from labs.runner.in_simulation import SeedsLeft
@@ -76,6 +77,7 @@ class Reporter:
         table: bool = False,
         out_of_100: Collection[str] = (),
         counts_seeds: bool = False,
+        course: Course | None = None,
     ) -> None:
         """`report` writes the report and returns its file, or returns None if there is nothing to report.
 
@@ -85,6 +87,7 @@ class Reporter:
         self._out_of_100 = out_of_100
         self._counts_seeds = counts_seeds
         self._table = table
+        self._course = course
         self._announced = False
         self.animated = console.is_terminal
         """Whether to show the running tests. That would overwrite the prompt of a debugger."""
@@ -336,7 +339,7 @@ class Reporter:
         with suppress(OSError, events.Unreadable):
             trace = events.read(Path(attempt.failure.folder) / events.FILE)
             attempt.failure.story = story.tell(*trace)
-            if history := tables.follow(*trace):
+            if history := tables.follow(*trace, self._course):
                 attempt.failure.table = table_text.at_the_end(history.feed, max(40, self.console.width - 4))
         jsonlines.write(self.folder / ATTEMPTS, self.attempts())
 

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from common.wire import Request
-from labs.course import Course, inherited_course
+from labs.course import Course, read_course
 from labs.support.usage import BadUsage
 from labs.traces.bodies import plain
 from labs.traces.events import HARNESS, Event, Header, LastAnswer, RunVerdict
@@ -250,9 +250,9 @@ class TableHistory:
 
 
 def follow(header: Header, events: Sequence[Event], course: Course | None = None) -> TableHistory | None:
-    """Return the table of a run through time, or None if its lab has none here."""
+    """Return the table of a run through time, or None if its lab has none in this course or the default one."""
     try:
-        course = course or inherited_course()
+        course = course or read_course("")
         make = course.table(header.package)
     except BadUsage:
         return None

@@ -36,7 +36,9 @@ def test_a_view_counts_when_its_reply_has_arrived() -> None:
     assert rows("lab1_pbservice", *ping, Event(0, "kill", "a"), Event(0, "start", "a")) == ["b 2 a none"]
 
 
-@pytest.mark.parametrize(("reply", "shown"), [({"OK": True}, ["b x"]), ({"OK": False}, []), (["Accepted", False], []), (7, [])])
+@pytest.mark.parametrize(
+    ("reply", "shown"), [({"OK": True}, ["b x"]), ({"OK": False}, []), (["Accepted", False], []), (7, [])]
+)
 def test_only_a_clear_yes_shows_an_accepted_value(reply: Any, shown: list[str]) -> None:
     assert rows("lab2_kvpaxos", *call("Paxos.Accept", [{"Seq": 0, "V": "x"}], reply)) == shown
 
