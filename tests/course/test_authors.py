@@ -150,7 +150,9 @@ def test_a_simulated_server_cannot_import_a_helper():
 
 def test_a_manifest_may_name_the_old_places_of_our_skeletons_and_layouts():
     manifest = (ROOT / "tests/graded/lab1/manifest.toml").read_text().replace("lab1_layout.py", "labs.live_labs.lab1")
+    manifest = manifest.replace('table = "lab1_table.py"', "")
     write("old/manifest.toml", f'skeleton = "{{project}}/labs/starter/skeleton"\n{manifest}')
     old = course_in("old").known["lab1"]
     assert old.skeleton == ROOT / "tests/graded/lab1/start"
     assert old.load(old.layout).LAYOUTS.keys() == {"viewservice", "pbservice"}
+    assert course_in("old").table(old.package).title == "Views"
