@@ -11,6 +11,7 @@ from labs.traces.lines import Line
 from labs.traces.recorder import LEFT_OUT
 from labs.traces.shortening import shortened
 from labs.traces.subject import Subject
+from labs.traces.tables import Role
 from labs.traces.wording import content, is_below, said, scalars
 
 SHORT: Final = 0.1
@@ -25,6 +26,17 @@ def circumstances(events: Sequence[Event], subject: Subject, end: float) -> list
     absent = _silence(events, end) if subject.answer is None else _missing(events, subject)
     notes = [Line(each.t, 10, each.text) for each in events if each.kind == "note" and LEFT_OUT not in each.text]
     return [[*absent], notes, [*_faults(events)], [*_links(events, subject)], [*_logs(events)]]
+
+
+def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:
+    """Return a line for each role that the lab's table gives to servers. Those that take it together share it."""
+    waves: dict[tuple[float, str], list[str]] = {}
+    began: dict[str, float] = {}
+    for role in (role for role in taken if role.text):
+        if events[role.event].t > began.get(role.text, -math.inf) + TOGETHER:
+            began[role.text] = events[role.event].t
+        waves.setdefault((began[role.text], role.text), []).append(role.server)
+    return [Line(time, 6, f"{' '.join(servers)}: now {text}") for (time, text), servers in waves.items()]
 
 
 def last_line(events: Sequence[Event], subject: Subject, end: float) -> Line:
@@ -154,7 +166,7 @@ def _links(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
             if (pairs := sorted(pair for pair in after if after[pair] == kind != before[pair]))
         ]
         if changes:
-            yield Line(batch[0].t, 6.5, "; ".join(changes))
+            yield Line(batch[0].t, 7.5, "; ".join(changes))
 
 
 def _pairs(pairs: Sequence[tuple[str, str]]) -> str:

@@ -6,9 +6,13 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from labs.traces.events import BEGINS, HARNESS, Event
+from labs.traces.shortening import parts_of
+from labs.traces.wording import content
 
 LATE: Final = 0.05
 """A request or a reply that takes more seconds than this is late."""
+PAUSE: Final = 0.3
+"""An answered request that comes again after more seconds than this is not counted as a repeat."""
 TOGETHER: Final = 0.003
 """Equal requests to several servers share a line if they are sent within this many seconds."""
 
@@ -34,6 +38,11 @@ class Call:
     """Whether an episode of a sweep begins at this call."""
     repeats: list[float] = field(default_factory=list)
     """When the same request was sent to the same server again, with the same result."""
+
+    @property
+    def until(self) -> float:
+        """When the request was sent for the last time."""
+        return self.repeats[-1] if self.repeats else self.request.t
 
     @property
     def arrives_late(self) -> bool:
@@ -72,7 +81,7 @@ class Exchange:
     @property
     def until(self) -> float:
         """When the request was sent for the last time."""
-        return max(call.repeats[-1] if call.repeats else call.request.t for call in self.calls)
+        return max(call.until for call in self.calls)
 
 
 def exchanges_of(events: Sequence[Event]) -> list[Exchange]:
@@ -138,22 +147,19 @@ def _without_repeats(calls: Iterable[Call]) -> list[Call]:
     """Count a call as a repeat of an earlier one if everything that a line says is true of both.
 
     An answered request that comes again after another one of its kind is no repeat, because their order may matter.
+    Only the questions of the test may take turns.
     """
     found: list[Call] = []
     firsts: dict[tuple[object, ...], tuple[object, Call]] = {}
     for call in calls:
         request, reply = call.request, call.reply
-        way = (
-            request.src,
-            request.dst,
-            request.method,
-            call.lives,
-            "" if reply and request.src != HARNESS else repr(request.body),
-        )
+        is_ordered = reply is not None and (request.src != HARNESS or not parts_of(content(reply)))
+        way = request.src, request.dst, request.method, call.lives, "" if is_ordered else repr(request.body)
         result = request.body, call.fate, bool(call.arrived), bool(call.returned), reply and (reply.body, reply.text)
         if call.is_late or call.is_stopped:
             found.append(call)
-        elif way in firsts and firsts[way][0] == result:
+            firsts.pop(way, None)
+        elif way in firsts and firsts[way][0] == result and not (reply and request.t > firsts[way][1].until + PAUSE):
             firsts[way][1].repeats.append(request.t)
         else:
             firsts[way] = result, call

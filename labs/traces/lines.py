@@ -1,8 +1,10 @@
 """The lines of a story, and the wording of an exchange: who sent what, what came back, and what was late or lost."""
 
+import textwrap
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
+from labs.support.text import visible
 from labs.traces.events import HARNESS, Event
 from labs.traces.exchanges import TOGETHER, Call, Exchange
 from labs.traces.setbacks import Setback
@@ -10,9 +12,10 @@ from labs.traces.shortening import shortened
 from labs.traces.subject import Subject, carried
 from labs.traces.wording import NamedMessage, content, said
 
-MOST_SAID: Final = 76
-MOST_REPLIED: Final = 44
-"""Requests and replies with more characters are shortened."""
+WIDTH: Final = 84
+"""Longer lines are wrapped."""
+SIZES: Final = ((170, 90), (108, 56), (90, 50), (68, 44))
+"""The characters for a request and for a reply. A line has the largest size that costs no extra row."""
 
 
 class Line(NamedTuple):
@@ -25,6 +28,13 @@ class Line(NamedTuple):
     calls: tuple[int, ...] = ()
     """The ids of the calls that the line describes."""
 
+    def rows(self) -> list[str]:
+        """Return the time and the wrapped text."""
+        wrapper = textwrap.TextWrapper(WIDTH, subsequent_indent="    ", break_on_hyphens=False, placeholder=" …")
+        wrapper.max_lines = 6 if self.calls else 2
+        rows = wrapper.wrap(visible(self.text))
+        return [f"{'':11}{row}" if at else f"{self.time:9.4f}  {row}" for at, row in enumerate(rows)]
+
 
 class Narrator:
     """Describes exchanges. The wording of each depends on the other lines of the story."""
@@ -35,17 +45,22 @@ class Narrator:
         self._messages = [message for each in exchanges for message in (each.request, *each.replies)]
         self._times = [*times, *(each.request.t for each in exchanges)]
 
-    def lines(self, exchange: Exchange, setback: Setback | None) -> Iterator[Line]:
+    def lines(self, exchange: Exchange, setback: Setback | None, is_roomy: bool) -> Iterator[Line]:
         """Yield the line of an exchange. A late message gets a second one, if other lines come before it arrives."""
+        versions = [self._sending(exchange, setback, *size) for size in (SIZES[:1] if is_roomy else SIZES)]
+        yield min(versions, key=lambda line: len(line.rows()))
+        yield from self._arrivals(exchange)
+
+    def _sending(self, exchange: Exchange, setback: Setback | None, most_said: int, most_replied: int) -> Line:
         request = exchange.request
         is_even = all(len(call.repeats) + 1 == exchange.times for call in exchange.calls)
         ends: dict[str, list[Call]] = {}
         for call in sorted(exchange.calls, key=lambda call: call.reply is None):
             count = f" ({len(call.repeats) + 1} times)" if call.repeats and not is_even else ""
-            ends.setdefault(self._end(call) + count, []).append(call)
-        what = self._brief(request, MOST_SAID, setback)
+            ends.setdefault(self._end(call, most_replied) + count, []).append(call)
+        what = self._brief(request, most_said, setback)
         if setback:
-            what += f", after one with {setback.field}={setback.before}"
+            what += f", back from {setback.field}={setback.before}"
         if exchange.times > 1:
             each = " each" * (len(exchange.calls) > 1)
             what += f", {f'{exchange.times} times{each}' if is_even else 'repeated'} until {exchange.until:.4f} s"
@@ -53,46 +68,44 @@ class Narrator:
             text = f"{_callees(exchange.calls)}: {what} → {next(iter(ends))}"
         else:
             text = f"{what} → {'; '.join(f'{_callees(calls)}: {end}' for end, calls in ends.items())}"
-        yield Line(request.t, 0, f"{_caller(request)} → {text}", _ids(exchange.calls))
-        yield from self._arrivals(exchange)
+        return Line(request.t, 0, f"{_caller(request)} → {text}", _ids(exchange.calls))
 
     def _is_apart(self, call: Call) -> bool:
         """Whether the late arrival needs a line of its own."""
         return call.is_late and any(call.request.t + TOGETHER < time < _arrival(call) for time in self._times)
 
-    def _end(self, call: Call) -> str:
-        if self._is_apart(call):
-            return (
-                "delayed"
-                if call.arrives_late and len(call.arrived) == 1
-                else _timing(call)
-                if call.arrives_late
-                else "the reply comes later"
-            )
-        return ", ".join(filter(None, [self._result(call), _timing(call)]))
+    def _end(self, call: Call, most: int) -> str:
+        if not self._is_apart(call) or len(call.arrived) > 1:
+            return ", ".join(filter(None, [self._result(call, most), _timing(call)]))
+        if not call.arrives_late:
+            return "the reply comes later"
+        return f"delayed, {call.fate}" if call.fate and not call.reply else "delayed"
 
     def _arrivals(self, exchange: Exchange) -> Iterator[Line]:
-        request = exchange.request
-        groups: list[tuple[tuple[bool, str], list[Call]]] = []
+        groups: list[list[Call]] = []
         for call in sorted(filter(self._is_apart, exchange.calls), key=_arrival):
-            back = f", back at {call.returned:.4f} s" * (call.arrives_late and call.returns_late)
-            end = call.arrives_late, self._result(call) + back
-            if groups and groups[-1][0] == end and _arrival(call) <= _arrival(groups[-1][1][0]) + TOGETHER:
-                groups[-1][1].append(call)
+            is_together = groups and _arrival(call) <= _arrival(groups[-1][0]) + TOGETHER
+            if is_together and self._arriving(exchange, call, "") == self._arriving(exchange, groups[-1][0], ""):
+                groups[-1].append(call)
             else:
-                groups.append((end, [call]))
-        which = f"{request.method} of {request.t:.4f} s"
-        for (is_request, result), calls in groups:
-            if is_request:
-                text = f"{_caller(request)}'s {which} arrives at {_callees(calls)} → {result}"
-            else:
-                text = f"{_caller(request)} gets {result} from {_callees(calls)} for its {which}"
-            yield Line(_arrival(calls[0]), 0, text, _ids(calls))
+                groups.append([call])
+        for calls in groups:
+            yield Line(_arrival(calls[0]), 0, self._arriving(exchange, calls[0], _callees(calls)), _ids(calls))
 
-    def _result(self, call: Call) -> str:
+    def _arriving(self, exchange: Exchange, call: Call, callees: str) -> str:
+        request = exchange.request
+        which, result = f"{request.method} of {request.t:.4f} s", self._result(call, SIZES[-1][1])
+        if not call.arrives_late:
+            return f"{_caller(request)} gets {result} from {callees} for its {which}"
+        text = f"{_caller(request)}'s {which} arrives at {callees}"
+        if len(call.arrived) > 1:
+            return f"{text} again"
+        return f"{text} → {result}{f', back at {call.returned:.4f} s' * call.returns_late}" if call.reply else text
+
+    def _result(self, call: Call, most: int) -> str:
         if call.reply is None:
             return call.fate.removeprefix("there is ") or ("no reply yet" if call.arrived else "still on its way")
-        answer = f"refused: {call.reply.text}" if call.reply.text else self._brief(call.reply, MOST_REPLIED)
+        answer = f"refused: {call.reply.text}" if call.reply.text else self._brief(call.reply, most)
         if call.fate:
             return f"{answer}, but {call.fate}"
         return answer if call.returned else f"{answer}, not received"
@@ -103,7 +116,7 @@ class Narrator:
         wanted = [f"{setback.field}={setback.value}", said(setback.field)] if setback else []
         wanted += [said(text) for text in (*values[-2:], self._subject.key) if text]
         others = [_value(each) for each in self._messages if (each.kind, each.method) == (message.kind, message.method)]
-        text = shortened(value, most, wanted, others, message.src)
+        text = shortened(value, most, wanted, others, message.src if message.kind == "request" else None)
         if message.kind == "request" and not isinstance(value, NamedMessage):
             text = f"{message.method}({text})"
         hidden = [each for each in values if said(each)[1:-1] not in text]

@@ -17,12 +17,14 @@ from labs.traces.exchanges import LATE, Call, Exchange, exchanges_of
 from labs.traces.setbacks import setbacks
 from labs.traces.shortening import is_telling, parts_of
 from labs.traces.subject import Subject, carried, has_key
-from labs.traces.wording import NamedMessage, content, is_below
+from labs.traces.wording import NamedMessage, content, is_below, said
 
 HASTE: Final = 300
 """A request that a server repeats this often in a second is always shown, because the server should pause."""
 RARE: Final = 4
 """A method is rare if at most this many exchanges have it."""
+ROUTINE: Final = 3
+"""A method is routine if one of its requests gets the same reply this often in a row, like a heartbeat."""
 ALWAYS: Final = 20.0
 """The weight of lines that are never left out."""
 
@@ -43,6 +45,10 @@ class Relevance:
         self.setbacks = setbacks(exchanges)
         self._values = {each: _values(each, subject) for each in exchanges}
         exchanges = [each for each in exchanges if not is_below(each.request) or self._stands_out(each)]
+        exchanges = [each for each in exchanges if not _is_last_line(each, subject)]
+        self._end = events[-1].t
+        self._prelude = next((each.request.t for each in exchanges if self._stands_out(each)), 0.0)
+        self._routine = {each.request.method for each in exchanges if _is_routine(each)}
         self.kinds = {each: self._kind(each) for each in exchanges}
         """Exchanges of the same kind tell the reader about the same."""
         self._heard = _heard(exchanges)
@@ -68,6 +74,7 @@ class Relevance:
 
     def _weigh(self, exchanges: Sequence[Exchange]) -> Iterator[tuple[Exchange, float]]:
         first = {self.kinds[each]: each for each in reversed(exchanges)}
+        first |= {self.kinds[each]: each for each in exchanges if is_below(each.request)}  # the last has the decision
         last = {self.kinds[each]: each for each in exchanges}
         methods = Counter(each.request.method for each in exchanges)
         final = {each for server in self._suspects for _, each in self._heard.get(server, [])[-2:]}
@@ -83,9 +90,9 @@ class Relevance:
         numbers = _numbers(request)
         weight = 0.0
         if self._values[exchange] or self._is_try(exchange):
-            weight += 4
+            weight += 4.5
         elif self._is_change(exchange):
-            weight += 3.5
+            weight += 3
         elif request.src in self._servers and any(has_key(each, subject) for each in messages):
             weight += 2.5
         weight += bool(numbers & self._facts) or any(number == subject.instance for _, number in numbers)
@@ -94,18 +101,23 @@ class Relevance:
         return weight + any(call.request.id in self._changing for call in exchange.calls)
 
     def _unusual(self, exchange: Exchange) -> float:
+        if is_below(exchange.request):
+            return 10 * (exchange in self.setbacks)
         calls = exchange.calls
-        weight = 2.0 * any(call.is_late for call in calls) + any(call.reply and call.fate for call in calls)
+        weight = any(call.is_late for call in calls) + any(call.overtaken or call.reply_overtaken for call in calls)
+        weight += any(call.reply and call.fate for call in calls)
         weight += 4 * any(reply.text for reply in exchange.replies)
-        return weight + (7 if is_below(exchange.request) else 2) * (exchange in self.setbacks)
+        return weight + 3 * (exchange in self.setbacks)
 
     def _aside(self, exchange: Exchange) -> float:
         """Return the weight that an exchange loses because it probably had no effect on the failure."""
         request = exchange.request
+        loss = 1.5 * (exchange.until < self._prelude - LATE)
         if self._is_try(exchange) or self._is_change(exchange):
-            return 0
-        loss = 3.5 * is_below(request) + 1.5 * (not exchange.replies)
-        loss += 4 * (exchange.times == 1 and not any(call.arrived or call.fate for call in exchange.calls))
+            return loss
+        loss += 3.5 * is_below(request) + 1.5 * (not exchange.replies)
+        loss += 5 * (request.t > self._end - LATE and not any(call.reply or call.fate for call in exchange.calls))
+        loss += request.method in self._routine
         if self._subject.key and request.src not in self._servers and not self._values[exchange]:
             loss += 2 if has_key(request, self._subject) else 4
         return loss
@@ -128,7 +140,7 @@ class Relevance:
             own = [each for each in heard if each.request.src == request.src and each.request.method != request.method]
             for each in own[-1:]:
                 is_same_round = any(number for _, number in _numbers(each.request) & _numbers(request))
-                yield each, 4 if is_same_round else 1.5
+                yield each, 4 if is_same_round and each.request.method not in self._routine else 1.5
         for call in exchange.calls:
             if call.reply and call.arrived and call.reply.t > call.arrived[0] + LATE:  # something has ended the wait
                 yield from ((each, 4) for each in self._heard_until(call.request.dst, call.reply.t)[-1:])
@@ -159,6 +171,18 @@ def _after_start(exchanges: Sequence[Exchange], events: Sequence[Event]) -> list
             "no link" in call.fate and each.until <= started.get(call.request.dst, -math.inf) for call in each.calls
         )
     ]
+
+
+def _is_routine(exchange: Exchange) -> bool:
+    return any(call.reply and len(call.repeats) + 1 >= ROUTINE for call in exchange.calls)
+
+
+def _is_last_line(exchange: Exchange, subject: Subject) -> bool:
+    """Whether this is the prompt request for the wrong result, which the last line of the story describes."""
+    answer, call = subject.answer, exchange.calls[0]
+    if answer is None or answer.body is None or call.is_late or call.is_stopped or call.request.src != answer.src:
+        return False
+    return call.reply is not None and call.returned > answer.t - LATE and said(answer.body) in said(call.reply.body)
 
 
 def _is_essential(exchange: Exchange) -> bool:

@@ -1,52 +1,73 @@
-"""Find requests in which a number goes back that otherwise only grows, such as a term or a configuration's number."""
+"""Find requests that bring an old record again after newer ones, such as configuration 3 after configuration 5."""
 
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
 from typing import Any, Final, NamedTuple
 
-from labs.traces.exchanges import Exchange
-from labs.traces.shortening import is_id, parts_of
+from labs.traces.events import HARNESS
+from labs.traces.exchanges import LATE, Exchange
+from labs.traces.shortening import is_count, is_id, parts_of
 from labs.traces.wording import NamedMessage, content, is_below
 
-RISES: Final = 2
-"""A number must have grown this often before its fall is remarkable."""
+MOST_FALLS: Final = 3
+"""A number that falls more often than this is no counter."""
 
 
 class Setback(NamedTuple):
-    """A field has a lower value than in the previous such request to the same server."""
+    """A field has a lower value than in an earlier request of this kind to the same server."""
 
     field: str
     value: int
     before: int
 
 
+class _Arrival(NamedTuple):
+    time: float
+    field: str
+    record: dict[Any, Any]
+    exchange: Exchange
+
+
 def setbacks(exchanges: Sequence[Exchange]) -> dict[Exchange, Setback]:
-    """Return the exchanges with a number that falls only this once. In the layer below, only its payload counts."""
-    series: dict[tuple[object, ...], list[tuple[float, str, int, Exchange]]] = {}
-    for each in exchanges:
-        for path, field, number in _numbers(content(each.request), ()):
-            if len(path) > 1 or not is_below(each.request):
-                for call in each.calls:
-                    found = series.setdefault((call.request.dst, each.request.method, path, field), [])
-                    found += [(time, field, number, each) for time in call.arrived[:1]]
-    fallen: dict[Exchange, Setback] = {}
-    for found in series.values():
-        found.sort(key=lambda entry: entry[0])
-        numbers = [number for _, _, number, _ in found]
-        falls = [at for at, (before, after) in enumerate(pairwise(numbers), 1) if after < before]
-        if len(falls) == 1 and len(set(numbers[: falls[0]])) > RISES:
-            _, field, number, each = found[falls[0]]
-            fallen.setdefault(each, Setback(field, number, numbers[falls[0] - 1]))
-    return fallen
+    """Return the exchanges that bring an old record again. The first number of a record stands for its age.
+
+    In the layer below, only the payload of new instances counts, because old ones are repeated for slow servers.
+    """
+    series: dict[tuple[object, ...], list[_Arrival]] = {}
+    newest: dict[tuple[str, str], list[int]] = {}
+    for each in (each for each in exchanges if each.request.src != HARNESS):
+        inside = [*_numbered(content(each.request), ())]
+        instance = [*filter(is_count, parts_of(content(each.request)).values())][:2]
+        for call in (call for call in each.calls if call.arrived):
+            way = call.request.dst, each.request.method
+            newest[way] = max(instance, newest.get(way, instance))
+            for path, field, record in inside:
+                if not is_below(each.request) or (len(path) > 1 and instance and instance == newest[way]):
+                    sender = each.request.src if len(path) == 1 else ""
+                    arrival = _Arrival(call.arrived[0], field, record, each)
+                    series.setdefault((sender, way, path, field), []).append(arrival)
+    falls = ([*_falls(sorted(found, key=lambda arrival: arrival.time))] for found in series.values())
+    return dict(fall for found in falls if len(found) <= MOST_FALLS for fall in found)
 
 
-def _numbers(value: Any, path: tuple[object, ...]) -> Iterator[tuple[tuple[object, ...], str, int]]:
-    """Yield the named numbers of a message. The path has the ids next to them, because each client counts for itself."""
+def _falls(arrivals: Sequence[_Arrival]) -> Iterator[tuple[Exchange, Setback]]:
+    """Yield each fall to a record that came before. One that was still current a moment ago is no surprise."""
+    seen: dict[int, _Arrival] = {}
+    before = 0
+    for each in arrivals:
+        number = each.record[each.field]
+        old = seen.get(number)
+        if number < before and old and old.record == each.record and each.time > old.time + LATE:
+            yield each.exchange, Setback(each.field, number, before)
+        seen[number], before = each, number
+
+
+def _numbered(value: Any, path: tuple[object, ...]) -> Iterator[tuple[tuple[object, ...], str, dict[Any, Any]]]:
+    """Yield each record with the name of its first number. The path has its ids: each client counts for itself."""
     parts = parts_of(value)
     if parts and not isinstance(value, list):
         path = (*path, (value.name if isinstance(value, NamedMessage) else "", *filter(is_id, parts.values())))
-    for key, each in parts.items():
-        if type(each) is not int:
-            yield from _numbers(each, path)
-        elif isinstance(key, str) and key.isidentifier() and not is_id(each):
-            yield path, key, each
+    for each in [*parts.values()][-1 if isinstance(value, list) else 0 :]:  # the newest item of a list is its last
+        yield from _numbered(each, path)
+    field = next((key for key, each in parts.items() if is_count(each)), None)
+    if isinstance(field, str) and field.isidentifier():
+        yield path, field, parts

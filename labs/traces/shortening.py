@@ -1,8 +1,9 @@
 """Shorten a message, and keep the parts that matter: disputed values, and differences from the messages around it."""
 
-import os
 import re
 from collections.abc import Sequence
+from itertools import takewhile
+from operator import eq
 from typing import Any, Final
 
 from labs.traces.wording import NamedMessage, said
@@ -26,7 +27,9 @@ def parts_of(value: Any) -> dict[Any, Any]:
     return {}
 
 
-def shortened(value: Any, most: int, wanted: Sequence[str] = (), others: Sequence[Any] = (), known: str = "") -> str:
+def shortened(
+    value: Any, most: int, wanted: Sequence[str] = (), others: Sequence[Any] = (), known: str | None = None
+) -> str:
     """Write a value in about `most` characters.
 
     Parts with a `wanted` text are always kept, and so are parts that tell the value from the `others`. The rest follows
@@ -41,7 +44,7 @@ def shortened(value: Any, most: int, wanted: Sequence[str] = (), others: Sequenc
     opening, closing = (f"{value.name}(", ")") if isinstance(value, NamedMessage) else (text[0], text[-1])
     rest = [key for key in parts if key not in needed]
     if not isinstance(value, list):
-        rest.sort(key=lambda key: (parts[key] in (known, ""), bool(parts_of(parts[key]))))
+        rest.sort(key=lambda key: (parts[key] == known, bool(parts_of(parts[key]))))
     if isinstance(value, NamedMessage) and isinstance(first := next(iter(parts)), str) and _is_count(parts[first]):
         needed.setdefault(first, [])  # often a term or an instance
     room = most - len(opening)
@@ -66,17 +69,15 @@ def _needed(value: Any, wanted: Sequence[str], others: Sequence[Any]) -> dict[An
     is_record = isinstance(value, NamedMessage)
     needed: dict[Any, list[Any]] = {key: [] for key, each in parts.items() if is_record and is_telling(each)}
     texts = {key: f"{said(key)} {said(each)}" for key, each in parts.items()} if wanted else {}
-    for text in (
-        wanted[: 1 if isinstance(value, list) else None]
-        if any(wanted[0] in each for each in texts.values())
-        else wanted
-    ):
-        needed.update({key: [] for key in [key for key in parts if text in texts[key]][:1]})
+    having = [key for text in wanted for key in [key for key in parts if text in texts[key]][:1]]
+    needed.update((key, []) for key in having[:FEW])
     for other in others:
         if type(other) is not type(value) or (is_record and other.name != value.name):
             continue
         theirs = parts_of(other)
         different = [key for key in parts if key not in theirs or theirs[key] != parts[key]]
+        if any(_is_count(parts[key]) and key == next(iter(parts)) for key in different) and is_record:
+            different = different[:1]  # in another term or instance, it is no surprise that more differs
         if len(different) > FEW or isinstance(value, list):
             different = [key for key in different if key in needed][:1] or different[:1]
         for key in different:
@@ -89,7 +90,7 @@ def _excerpt(text: str, others: Sequence[str]) -> str:
     if len(text) <= LONGEST_TEXT:
         return text
     half = LONGEST_TEXT // 2
-    common = max((len(os.path.commonprefix([text, other])) for other in others if other != text), default=0)
+    common = max((len([*takewhile(bool, map(eq, text, other))]) for other in others if other != text), default=0)
     start = min(common if common >= half else len(text), len(text) - half)
     return f"{text[:half]}…{text[start : start + half]}{'…' * (start + half < len(text))}"
 
@@ -107,7 +108,7 @@ def _compact(value: Any) -> str:
     """Write a value without encoded data, with only the end of a long id, and with a count for a repeated number."""
     text = re.sub(r'\{"hex":"[^"]*"\}', "…", said(value))
     text = re.sub(r'(?<![\w"])\d{9,}(\d{3})', r"…\1", text)
-    return re.sub(r"(?<=[\[ ])(\d+)(?:, \1\b){4,}", lambda run: f"{run[1]} ({run[0].count(',') + 1} times)", text)
+    return re.sub(r"(?<=[\[ ])(-?\d+)(?:, \1\b){4,}", lambda run: f"{run[1]} ({run[0].count(',') + 1} times)", text)
 
 
 def is_telling(value: Any) -> bool:

@@ -14,19 +14,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from labs.support.text import visible
-from labs.traces.circumstances import circumstances, last_line
+from labs.traces.circumstances import circumstances, last_line, roles
 from labs.traces.events import Event, Header
 from labs.traces.exchanges import Exchange
 from labs.traces.lines import Line, Narrator
 from labs.traces.naming import named_run
 from labs.traces.relevance import Relevance
 from labs.traces.subject import Subject, subject_of
+from labs.traces.tables import follow
 from labs.traces.wording import is_below
 
 LINES: Final = 26
 """A story has at most this many rows."""
-WIDTH: Final = 84
-"""Longer lines are wrapped."""
 SAME_KIND: Final = 1.5
 """The weight that an exchange loses when another one of its kind is chosen."""
 SAME_TOPIC: Final = 0.5
@@ -61,8 +60,10 @@ def story_of(header: Header, events: Sequence[Event]) -> Story:
     subject = subject_of(events, verdict)
     end = subject.answer.t if subject.answer is not None else verdict.t
     before = [event for event in events if event.t <= end]
-    relevance = Relevance(before, subject, verdict.text, ())
-    topics = circumstances(before, subject, end)
+    table = follow(header, before)
+    changing = {before[change.event].id for change in table.changes} if table else set()
+    relevance = Relevance(before, subject, verdict.text, changing)
+    topics = [*circumstances(before, subject, end), roles(before, table.roles if table else ())]
     folded = _folded(before)
     lines = _chosen(relevance, topics, subject, last_line(before, subject, end), LINES - len(folded))
     if len(lines) == 1 and subject.answer is None:
@@ -83,7 +84,8 @@ def _chosen(relevance: Relevance, topics: list[list[Line]], subject: Subject, la
             lines = longer
         else:
             misfits += 1
-    return lines
+    roomy = _worded(chosen, relevance, subject, is_roomy=True)
+    return roomy if len(_rows(roomy)) <= room else lines
 
 
 def _by_importance(relevance: Relevance, topics: list[list[Line]]) -> Iterator[tuple[Exchange | Line, float]]:
@@ -109,29 +111,19 @@ def _by_importance(relevance: Relevance, topics: list[list[Line]]) -> Iterator[t
                 gains[cause] = max(gain, gains.get(cause, 0))
 
 
-def _worded(chosen: Sequence[Exchange | Line], relevance: Relevance, subject: Subject) -> list[Line]:
+def _worded(
+    chosen: Sequence[Exchange | Line], relevance: Relevance, subject: Subject, is_roomy: bool = False
+) -> list[Line]:
     exchanges = sorted((each for each in chosen if isinstance(each, Exchange)), key=lambda each: each.request.id)
-    lines = [each for each in reversed(chosen) if isinstance(each, Line)]
+    lines = [each for each in reversed(chosen) if isinstance(each, Line)]  # the failure was chosen first
     narrator = Narrator(subject, exchanges, [line.time for line in lines])
-    told = [line for each in exchanges for line in narrator.lines(each, relevance.setbacks.get(each))]
+    told = [line for each in exchanges for line in narrator.lines(each, relevance.setbacks.get(each), is_roomy)]
     # At the same time, a fault or an arrival comes before the request that it causes.
     return [*sorted([*lines[:-1], *told], key=lambda line: line.time), lines[-1]]
 
 
 def _rows(lines: Iterable[Line]) -> list[str]:
-    rows = []
-    for line in lines:
-        most = 5 if line.calls else 2
-        wrapped = textwrap.wrap(
-            visible(line.text),
-            WIDTH,
-            subsequent_indent="    ",
-            break_on_hyphens=False,
-            max_lines=most,
-            placeholder=" …",
-        )
-        rows += [f"{'':11}{row}" if at else f"{line.time:9.4f}  {row}" for at, row in enumerate(wrapped)]
-    return rows
+    return [row for line in lines for row in line.rows()]
 
 
 def _folded(events: Iterable[Event]) -> list[str]:

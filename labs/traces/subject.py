@@ -136,13 +136,13 @@ def carried(message: Event | None, subject: Subject) -> list[str]:
     texts = [*_strings(message.body)]
     if subject.key and not _count(texts, subject.key):
         return []
-    return [value for value in subject.values if _count(texts, value) > (value == subject.key != "")]
+    return [value for value in subject.values if _count(texts, value, subject.key != "") > (value == subject.key != "")]
 
 
-def _count(texts: Iterable[str | bytes], value: str) -> int:
+def _count(texts: Iterable[str | bytes], value: str, may_be_part: bool = False) -> int:
     """Return how often a message has this value, as a part of its own or in encoded data."""
     encoded = msgspec.msgpack.encode(value)
-    is_distinct = len(value) >= DISTINCT
+    is_distinct = may_be_part and len(value) >= DISTINCT
     return sum(
         text.count(encoded) if isinstance(text, bytes) else text == value or (is_distinct and value in text)
         for text in texts
