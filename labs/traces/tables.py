@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from common.wire import Request
-from labs.course import Course, inherited_course
+from labs.course import Course, read_course
 from labs.support.usage import BadUsage
 from labs.traces.bodies import plain
 from labs.traces.events import HARNESS, Event, Header, LastAnswer, RunVerdict
@@ -210,15 +210,19 @@ class TableFeed:
         if columns in ([], [PROCESS]):
             return None
         numbers = [each for each in columns if isinstance(each, int)]
-        # The first columns in which final cells differ show a mistake, so they come before the newest ones.
-        kept = [*dict.fromkeys([*[*filter(self._is_disputed, numbers)][:2], *reversed(numbers)])][:most]
+        kept = [*dict.fromkeys([*self._disputed(numbers), *reversed(numbers)])][:most]
         columns = [each for each in columns if isinstance(each, str) or each in kept]
         cells = [[printable(table.row(name).get(column)) for column in columns] for name in rows]
         return Grid(table.title, table.legend, rows, columns, cells)
 
-    def _is_disputed(self, column: int) -> bool:
-        cells = (row[column] for row in self.table._rows.values() if column in row)
-        return len({(cell.text, cell.colour) for cell in cells if cell.mark == "strong"}) > 1
+    def _disputed(self, columns: list[int]) -> Iterator[int]:
+        """Yield the first column in which final cells differ, and the first in which any cells do."""
+        for marks in (["strong"], ["strong", ""]):
+            for column in columns:
+                cells = (row[column] for row in self.table._rows.values() if column in row)
+                if len({(cell.text, cell.colour) for cell in cells if cell.mark in marks}) > 1:
+                    yield column
+                    break
 
 
 @dataclass(slots=True)
@@ -246,9 +250,9 @@ class TableHistory:
 
 
 def follow(header: Header, events: Sequence[Event], course: Course | None = None) -> TableHistory | None:
-    """Return the table of a run through time, or None if its lab has none here."""
+    """Return the table of a run through time, or None if its lab has none in this course or the default one."""
     try:
-        course = course or inherited_course()
+        course = course or read_course("")
         make = course.table(header.package)
     except BadUsage:
         return None
