@@ -11,10 +11,11 @@ Real processes and the simulation write the same file format, so every tool that
 * `causality`: Finds which events can have influenced which others.
 * `filters`: Selects events, such as those of one server or one key.
 * `shapes`: Describes the classes of a solution's messages. `naming` gives the fields in a trace their names with them.
-* `configurations`: Finds when each server first sees a configuration.
 * `wording`: Describes an event in a few words.
-* `story`: Tells in a few lines how a run came to its failure. `subject` finds out what the failure is about, and
-  `exchanges` describes requests with their replies.
+* `story`: Tells in a few lines how a run came to its failure.
+  * `subject` finds out what the failure is about, and `exchanges` what became of each request.
+  * `relevance` weighs the exchanges and finds their causes. `setbacks` finds old records that come again.
+  * `lines` describes exchanges, with `shortening` for long messages. `circumstances` describes everything else.
 * `printing`: `lab trace` prints a trace, or exports it.
 * `perfetto`: Exports a trace for ui.perfetto.dev.
 * `shiviz`: Exports a trace for ShiViz.

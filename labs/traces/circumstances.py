@@ -30,13 +30,20 @@ def circumstances(events: Sequence[Event], subject: Subject, end: float) -> list
 
 def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:
     """Return a line for each role that the lab's table gives to servers. Those that take it together share it."""
-    waves: dict[tuple[float, str], list[str]] = {}
+    servers = servers_of(events)
+    logged = {(event.src, event.t) for event in events if event.kind == "log"}
+    waves: dict[tuple[float, str, str], set[str]] = {}
     began: dict[str, float] = {}
-    for role in (role for role in taken if role.text):
-        if events[role.event].t > began.get(role.text, -math.inf) + TOGETHER:
-            began[role.text] = events[role.event].t
-        waves.setdefault((began[role.text], role.text), []).append(role.server)
-    return [Line(time, 6, f"{' '.join(servers)}: now {text}") for (time, text), servers in waves.items()]
+    for role in taken:
+        time = events[role.event].t
+        if role.text and role.server in servers and (role.server, time) not in logged:
+            if time > began.get(role.text, -math.inf) + TOGETHER:
+                began[role.text] = time
+            waves.setdefault((began[role.text], role.kind, role.text), set()).add(role.server)
+    return [
+        Line(time, 7 if kind == "leads" else 3.5, f"{' '.join(sorted(names))}: now {text}")
+        for (time, kind, text), names in waves.items()
+    ]
 
 
 def last_line(events: Sequence[Event], subject: Subject, end: float) -> Line:
@@ -121,11 +128,16 @@ def servers_of(events: Iterable[Event]) -> set[str]:
 def _faults(events: Sequence[Event]) -> Iterator[Line]:
     """Yield what the test did to the servers and their disks."""
     servers = servers_of(events)
+    kills, starts = ({(each.src, each.t) for each in events if each.kind == kind} for kind in _FAULTS)
+    restarts = kills & starts
     started: set[str] = set()
     paused: dict[str, float] = {}
     for event in events:
         if event.kind in _FAULTS and event.src in (started if event.kind == "start" else servers):
-            yield Line(event.t, 9, f"{event.src} {_FAULTS[event.kind]}")
+            if (event.src, event.t) not in restarts:
+                yield Line(event.t, 8.5, f"{event.src} {_FAULTS[event.kind]}")
+            elif event.kind == "start":
+                yield Line(event.t, 8.5, f"{event.src} is killed and starts again")
             paused.pop(event.src, None)
         elif event.kind == "pause":
             paused[event.src] = event.t
@@ -170,14 +182,17 @@ def _links(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
 
 
 def _pairs(pairs: Sequence[tuple[str, str]]) -> str:
-    """List links, and those from one server together. A link in both directions is listed once."""
-    ends: dict[str, list[str]] = {}
+    """List links, and those with the same ends together. A link in both directions is listed once."""
+    ends: dict[tuple[str, str], list[str]] = {}
     for src, dst in pairs:
         if src == dst:
-            ends["all →"] = [*ends.get("all →", ()), dst]
+            ends.setdefault(("all", "→"), []).append(dst)
         elif (dst, src) not in pairs or src <= dst:
-            ends.setdefault(f"{src} {'↔' if (dst, src) in pairs else '→'}", []).append(dst)
-    return "; ".join(f"{src} {' '.join(to)}" for src, to in ends.items())
+            ends.setdefault((src, "↔" if (dst, src) in pairs else "→"), []).append(dst)
+    sources: dict[str, list[str]] = {}
+    for (src, arrow), to in ends.items():
+        sources.setdefault(f"{arrow} {' '.join(to)}", []).append(src)
+    return "; ".join(f"{' '.join(names)} {to}" for to, names in sources.items())
 
 
 def _logs(events: Sequence[Event]) -> Iterator[Line]:

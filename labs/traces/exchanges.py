@@ -1,5 +1,6 @@
 """Find what became of each request, and group the requests that can share a line of a story."""
 
+import math
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -12,7 +13,7 @@ from labs.traces.wording import content
 LATE: Final = 0.05
 """A request or a reply that takes more seconds than this is late."""
 PAUSE: Final = 0.3
-"""An answered request that comes again after more seconds than this is not counted as a repeat."""
+"""An answered request that comes again after more seconds than this gets its own line, unless it comes often."""
 TOGETHER: Final = 0.003
 """Equal requests to several servers share a line if they are sent within this many seconds."""
 
@@ -104,7 +105,7 @@ def exchanges_of(events: Sequence[Event]) -> list[Exchange]:
     return found
 
 
-def _calls(events: Iterable[Event]) -> Iterable[Call]:
+def _calls(events: Iterable[Event]) -> list[Call]:
     calls: dict[int, Call] = {}
     newest: dict[tuple[str, str, str], int] = {}
     lives: Counter[str] = Counter()
@@ -122,7 +123,7 @@ def _calls(events: Iterable[Event]) -> Iterable[Call]:
             way = event.kind, event.src, event.dst
             newest[way] = max(event.id, newest.get(way, 0))
             _follow(calls[event.id], event, event.id < newest[way])
-    return calls.values()
+    return list(calls.values())
 
 
 def _follow(call: Call, event: Event, is_overtaken: bool) -> None:
@@ -143,7 +144,7 @@ def _follow(call: Call, event: Event, is_overtaken: bool) -> None:
             call.fate = call.fate or event.text
 
 
-def _without_repeats(calls: Iterable[Call]) -> list[Call]:
+def _without_repeats(calls: Sequence[Call]) -> list[Call]:
     """Count a call as a repeat of an earlier one if everything that a line says is true of both.
 
     An answered request that comes again after another one of its kind is no repeat, because their order may matter.
@@ -151,15 +152,17 @@ def _without_repeats(calls: Iterable[Call]) -> list[Call]:
     """
     found: list[Call] = []
     firsts: dict[tuple[object, ...], tuple[object, Call]] = {}
+    sent = Counter((call.request.src, call.request.dst, repr(call.request.body)) for call in calls if call.reply)
     for call in calls:
         request, reply = call.request, call.reply
         is_ordered = reply is not None and (request.src != HARNESS or not parts_of(content(reply)))
         way = request.src, request.dst, request.method, call.lives, "" if is_ordered else repr(request.body)
         result = request.body, call.fate, bool(call.arrived), bool(call.returned), reply and (reply.body, reply.text)
+        pause = PAUSE if reply and sent[request.src, request.dst, repr(request.body)] <= 3 else math.inf
         if call.is_late or call.is_stopped:
             found.append(call)
             firsts.pop(way, None)
-        elif way in firsts and firsts[way][0] == result and not (reply and request.t > firsts[way][1].until + PAUSE):
+        elif way in firsts and firsts[way][0] == result and request.t <= firsts[way][1].until + pause:
             firsts[way][1].repeats.append(request.t)
         else:
             firsts[way] = result, call

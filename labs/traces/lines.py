@@ -8,12 +8,14 @@ from labs.support.text import visible
 from labs.traces.events import HARNESS, Event
 from labs.traces.exchanges import TOGETHER, Call, Exchange
 from labs.traces.setbacks import Setback
-from labs.traces.shortening import shortened
+from labs.traces.shortening import OMITTED, parts_of, shortened
 from labs.traces.subject import Subject, carried
 from labs.traces.wording import NamedMessage, content, said
 
 WIDTH: Final = 84
 """Longer lines are wrapped."""
+MANY: Final = 4
+"""A list that is the same in more messages than this is left out."""
 SIZES: Final = ((170, 90), (108, 56), (90, 50), (68, 44))
 """The characters for a request and for a reply. A line has the largest size that costs no extra row."""
 
@@ -43,6 +45,7 @@ class Narrator:
         """`exchanges` are those of the story, and `times` are the times of its other lines."""
         self._subject = subject
         self._messages = [message for each in exchanges for message in (each.request, *each.replies)]
+        self._constant = _constant(self._messages)
         self._times = [*times, *(each.request.t for each in exchanges)]
 
     def lines(self, exchange: Exchange, setback: Setback | None, is_roomy: bool) -> Iterator[Line]:
@@ -60,7 +63,7 @@ class Narrator:
             ends.setdefault(self._end(call, most_replied) + count, []).append(call)
         what = self._brief(request, most_said, setback)
         if setback:
-            what += f", back from {setback.field}={setback.before}"
+            what += f", after one with {setback.field}={setback.before}"
         if exchange.times > 1:
             each = " each" * (len(exchange.calls) > 1)
             what += f", {f'{exchange.times} times{each}' if is_even else 'repeated'} until {exchange.until:.4f} s"
@@ -111,11 +114,15 @@ class Narrator:
         return answer if call.returned else f"{answer}, not received"
 
     def _brief(self, message: Event, most: int, setback: Setback | None = None) -> str:
-        value = _value(message)
+        value = _value(message, self._constant)
         values = carried(message, self._subject)
         wanted = [f"{setback.field}={setback.value}", said(setback.field)] if setback else []
         wanted += [said(text) for text in (*values[-2:], self._subject.key) if text]
-        others = [_value(each) for each in self._messages if (each.kind, each.method) == (message.kind, message.method)]
+        others = [
+            _value(each, self._constant)
+            for each in self._messages
+            if (each.kind, each.method) == (message.kind, message.method)
+        ]
         text = shortened(value, most, wanted, others, message.src if message.kind == "request" else None)
         if message.kind == "request" and not isinstance(value, NamedMessage):
             text = f"{message.method}({text})"
@@ -123,8 +130,22 @@ class Narrator:
         return f"{text} with {shortened(hidden[0], most)}" if len(hidden) == 1 else text
 
 
-def _value(message: Event) -> Any:
+def _constant(messages: Sequence[Event]) -> set[str]:
+    """Return the fields in which many messages carry the same list of numbers, and none carries another."""
+    found: dict[str, list[Any]] = {}
+    for message in messages:
+        for name, each in parts_of(content(message)).items():
+            if isinstance(name, str) and each and isinstance(each, list) and type(each[0]) is int:
+                found.setdefault(name, []).append(each)
+    return {name for name, lists in found.items() if lists.count(lists[0]) == len(lists) > MANY}
+
+
+def _value(message: Event, omitted: set[str]) -> Any:
     value = content(message)
+    if isinstance(value, NamedMessage):
+        return value._replace(
+            fields={key: OMITTED if key in omitted and each else each for key, each in value.fields.items()}
+        )
     is_nameless = isinstance(value, list) and message.kind == "request"
     return NamedMessage(message.method, dict(enumerate(value))) if is_nameless else value
 

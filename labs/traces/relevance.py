@@ -8,15 +8,16 @@ import math
 import re
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from labs.traces.circumstances import answering_server, servers_of
 from labs.traces.events import HARNESS, Event
 from labs.traces.exchanges import LATE, Call, Exchange, exchanges_of
 from labs.traces.setbacks import setbacks
-from labs.traces.shortening import is_telling, parts_of
+from labs.traces.shortening import is_count, is_telling, parts_of
 from labs.traces.subject import Subject, carried, has_key
+from labs.traces.tables import TableHistory
 from labs.traces.wording import NamedMessage, content, is_below, said
 
 HASTE: Final = 300
@@ -34,9 +35,10 @@ Kind = tuple[object, ...]
 class Relevance:
     """The exchanges of a failed run, with their weights and causes."""
 
-    def __init__(self, events: Sequence[Event], subject: Subject, message: str, changing: Collection[int]) -> None:
-        """`message` describes the failure. `changing` has the ids of the calls that changed the lab's table."""
-        self._subject, self._changing = subject, changing
+    def __init__(self, events: Sequence[Event], subject: Subject, message: str, table: TableHistory | None) -> None:
+        """`message` describes the failure."""
+        self._subject = subject
+        self._changing = {events[change.event].id for change in table.changes} if table else set()
         self._servers = servers_of(events)
         self._words = set(re.split(r"[^\w-]+", message))
         self._facts = {(word.lower(), int(number)) for word, number in re.findall(r"\b(\w+)[ =](\d{1,18})\b", message)}
@@ -46,6 +48,7 @@ class Relevance:
         self._values = {each: _values(each, subject) for each in exchanges}
         exchanges = [each for each in exchanges if not is_below(each.request) or self._stands_out(each)]
         exchanges = [each for each in exchanges if not _is_last_line(each, subject)]
+        self._delivered = {(each.request.src, self._values[each]) for each in exchanges if each.replies}
         self._end = events[-1].t
         self._prelude = next((each.request.t for each in exchanges if self._stands_out(each)), 0.0)
         self._routine = {each.request.method for each in exchanges if _is_routine(each)}
@@ -53,6 +56,11 @@ class Relevance:
         """Exchanges of the same kind tell the reader about the same."""
         self._heard = _heard(exchanges)
         self.weights = dict(self._weigh(exchanges))
+        leaders = [role for role in table.roles if role.kind == "leads"] if table else []
+        for role, gain in zip(reversed(leaders), (5, 2), strict=False):  # the replies that made the last two leaders
+            heard = self._heard_until(role.server, events[role.event].t)
+            for each in [each for each in heard if each.request.src == role.server][-1:]:
+                self.weights[each] += gain
 
     def _stands_out(self, exchange: Exchange) -> bool:
         return bool(self._values[exchange]) or exchange in self.setbacks or _is_essential(exchange)
@@ -63,7 +71,10 @@ class Relevance:
             return self._values[exchange], self.setbacks.get(exchange)
         answers = frozenset(_answer(call) for call in exchange.calls if call.reply)
         change = repr(request.body) if self._is_change(exchange) else ""
-        return request.src, request.method, self._values[exchange], answers, change
+        if values := self._values[exchange]:
+            first_number = next(filter(is_count, parts_of(content(request)).values()), None)
+            return request.src in self._servers, request.method, values, answers, first_number
+        return request.src, request.method, answers, change
 
     def _is_change(self, exchange: Exchange) -> bool:
         """Whether the test asked a clerk to do something, such as Join. The reply to a mere question has fields."""
@@ -95,7 +106,7 @@ class Relevance:
             weight += 3
         elif request.src in self._servers and any(has_key(each, subject) for each in messages):
             weight += 2.5
-        weight += bool(numbers & self._facts) or any(number == subject.instance for _, number in numbers)
+        weight += 2.5 * bool(numbers & self._facts) + any(number == subject.instance for _, number in numbers)
         weight += 0.5 * (request.method in self._words)
         weight += bool(self._suspects & {request.src, *(call.request.dst for call in exchange.calls if call.arrived)})
         return weight + any(call.request.id in self._changing for call in exchange.calls)
@@ -112,12 +123,14 @@ class Relevance:
     def _aside(self, exchange: Exchange) -> float:
         """Return the weight that an exchange loses because it probably had no effect on the failure."""
         request = exchange.request
-        loss = 1.5 * (exchange.until < self._prelude - LATE)
+        loss = 2 * (exchange.until < self._prelude - LATE)
         if self._is_try(exchange) or self._is_change(exchange):
             return loss
         loss += 3.5 * is_below(request) + 1.5 * (not exchange.replies)
         loss += 5 * (request.t > self._end - LATE and not any(call.reply or call.fate for call in exchange.calls))
+        loss += 2 * (not exchange.replies and (request.src, self._values[exchange]) in self._delivered)
         loss += request.method in self._routine
+        loss += 2.5 * (request.src == HARNESS and len(exchange.calls) > 1)  # the test only looks at all servers
         if self._subject.key and request.src not in self._servers and not self._values[exchange]:
             loss += 2 if has_key(request, self._subject) else 4
         return loss
@@ -140,7 +153,7 @@ class Relevance:
             own = [each for each in heard if each.request.src == request.src and each.request.method != request.method]
             for each in own[-1:]:
                 is_same_round = any(number for _, number in _numbers(each.request) & _numbers(request))
-                yield each, 4 if is_same_round and each.request.method not in self._routine else 1.5
+                yield each, 5 if is_same_round and each.request.method not in self._routine else 1.5
         for call in exchange.calls:
             if call.reply and call.arrived and call.reply.t > call.arrived[0] + LATE:  # something has ended the wait
                 yield from ((each, 4) for each in self._heard_until(call.request.dst, call.reply.t)[-1:])

@@ -11,6 +11,8 @@ from labs.traces.wording import NamedMessage, said
 LONGEST_TEXT: Final = 44
 """A longer text loses its middle."""
 LONGEST_WORD: Final = 16
+OMITTED: Final = {"hex": ""}
+"""A value that is written as "…", like all encoded data."""
 FEW: Final = 2
 """If two messages differ in at most this many fields, all of them are kept. Otherwise at least one is."""
 
@@ -45,7 +47,7 @@ def shortened(
     rest = [key for key in parts if key not in needed]
     if not isinstance(value, list):
         rest.sort(key=lambda key: (parts[key] == known, bool(parts_of(parts[key]))))
-    if isinstance(value, NamedMessage) and isinstance(first := next(iter(parts)), str) and _is_count(parts[first]):
+    if isinstance(value, NamedMessage) and isinstance(first := next(iter(parts)), str) and is_count(parts[first]):
         needed.setdefault(first, [])  # often a term or an instance
     room = most - len(opening)
     kept: dict[Any, str] = {}
@@ -67,7 +69,8 @@ def _needed(value: Any, wanted: Sequence[str], others: Sequence[Any]) -> dict[An
     """Return the parts that must be shown, each with the values from which it must be told."""
     parts = parts_of(value)
     is_record = isinstance(value, NamedMessage)
-    needed: dict[Any, list[Any]] = {key: [] for key, each in parts.items() if is_record and is_telling(each)}
+    has_fields = is_record or all(str(key)[:1].isupper() and len(str(key)) > 1 for key in parts)  # as in a struct of Go
+    needed: dict[Any, list[Any]] = {key: [] for key, each in parts.items() if has_fields and is_telling(each)}
     texts = {key: f"{said(key)} {said(each)}" for key, each in parts.items()} if wanted else {}
     having = [key for text in wanted for key in [key for key in parts if text in texts[key]][:1]]
     needed.update((key, []) for key in having[:FEW])
@@ -76,7 +79,7 @@ def _needed(value: Any, wanted: Sequence[str], others: Sequence[Any]) -> dict[An
             continue
         theirs = parts_of(other)
         different = [key for key in parts if key not in theirs or theirs[key] != parts[key]]
-        if any(_is_count(parts[key]) and key == next(iter(parts)) for key in different) and is_record:
+        if any(is_count(parts[key]) and key == next(iter(parts)) for key in different) and is_record:
             different = different[:1]  # in another term or instance, it is no surprise that more differs
         if len(different) > FEW or isinstance(value, list):
             different = [key for key in different if key in needed][:1] or different[:1]
@@ -95,7 +98,8 @@ def _excerpt(text: str, others: Sequence[str]) -> str:
     return f"{text[:half]}…{text[start : start + half]}{'…' * (start + half < len(text))}"
 
 
-def _is_count(value: Any) -> bool:
+def is_count(value: Any) -> bool:
+    """Whether a value is a number, but no id."""
     return type(value) is int and not is_id(value)
 
 
@@ -107,6 +111,7 @@ def is_id(value: Any) -> bool:
 def _compact(value: Any) -> str:
     """Write a value without encoded data, with only the end of a long id, and with a count for a repeated number."""
     text = re.sub(r'\{"hex":"[^"]*"\}', "…", said(value))
+    text = re.sub(r'("(?:[^"\\]|\\.)*")|,(?! )', lambda found: found[1] or ", ", text)  # so that rows can break there
     text = re.sub(r'(?<![\w"])\d{9,}(\d{3})', r"…\1", text)
     return re.sub(r"(?<=[\[ ])(-?\d+)(?:, \1\b){4,}", lambda run: f"{run[1]} ({run[0].count(',') + 1} times)", text)
 

@@ -61,8 +61,7 @@ def story_of(header: Header, events: Sequence[Event]) -> Story:
     end = subject.answer.t if subject.answer is not None else verdict.t
     before = [event for event in events if event.t <= end]
     table = follow(header, before)
-    changing = {before[change.event].id for change in table.changes} if table else set()
-    relevance = Relevance(before, subject, verdict.text, changing)
+    relevance = Relevance(before, subject, verdict.text, table)
     topics = [*circumstances(before, subject, end), roles(before, table.roles if table else ())]
     folded = _folded(before)
     lines = _chosen(relevance, topics, subject, last_line(before, subject, end), LINES - len(folded))
@@ -98,7 +97,7 @@ def _by_importance(relevance: Relevance, topics: list[list[Line]]) -> Iterator[t
     def weight(each: Exchange | Line) -> float:
         loss = SAME_TOPIC * told[topic[each]]
         if isinstance(each, Line):
-            return each.weight - loss
+            return each.weight - 1.5 * loss
         return relevance.weights[each] + gains.get(each, 0) - loss - SAME_KIND * told[relevance.kinds[each]]
 
     while topic:
@@ -118,7 +117,7 @@ def _worded(
     lines = [each for each in reversed(chosen) if isinstance(each, Line)]  # the failure was chosen first
     narrator = Narrator(subject, exchanges, [line.time for line in lines])
     told = [line for each in exchanges for line in narrator.lines(each, relevance.setbacks.get(each), is_roomy)]
-    # At the same time, a fault or an arrival comes before the request that it causes.
+    # Sorting keeps this order at equal times: a fault or an arrival, and then the request that it causes.
     return [*sorted([*lines[:-1], *told], key=lambda line: line.time), lines[-1]]
 
 

@@ -10,7 +10,6 @@ from common.protocol import Config, Done, Value
 from common.wire import Record, Request, encode
 from labs.course import inherited_course
 from labs.traces.bodies import body_of
-from labs.traces.configurations import sightings
 from labs.traces.events import Event
 from labs.traces.filters import Selection, TraceFilter
 from labs.traces.naming import named
@@ -131,9 +130,3 @@ def test_the_request_of_a_clerk_is_never_of_the_layer_below() -> None:
     for role, expected in (("server", True), ("clerk", False)):
         _, request, *_ = named([Event(0.0, "start", "a", body=shapes, text=role), *call(Agree(1, b""))])
         assert is_below(request) == expected
-
-
-def test_a_configuration_is_seen_once_by_each_server() -> None:
-    agree = Agree(1, encode(Reconfigure(CONFIG)))
-    events = list(named([Event(0.0, "start", "a", body=SHAPES), *call(agree), *call(agree, number=2)]))
-    assert [each[:3] for each in sightings(events)] == [(1, "a", 3), (2, "b", 3)]

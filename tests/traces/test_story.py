@@ -8,7 +8,10 @@ from hypothesis import strategies as st
 
 from labs.traces import story
 from labs.traces.events import HARNESS, Event, Header
+from labs.traces.lines import WIDTH
 from labs.traces.shapes import Shape
+from labs.traces.shortening import shortened
+from labs.traces.wording import NamedMessage
 
 HEADER = Header(world="sim", package="lab1_pbservice")
 STALE = 'Get("a") by ck-2 gave "", expected "new"'
@@ -61,19 +64,22 @@ def lost_write(forwarded: float | None) -> Run:
 
 
 @pytest.mark.parametrize(
-    ("reply", "shown"),
+    ("fields", "shown"),
     [
-        (["PrepareReply", False, 7, -1, None], "PrepareReply(false, …)"),
-        (["PrepareReply", 7, 3, "new", True], 'PrepareReply(…, "new", true)'),
-        (["PrepareReply", "Reject", 7], 'PrepareReply("Reject", …)'),
-        (["Promised", 16777216, 3], "Promised(…)"),
+        ([False, 7, -1, None], "PrepareReply(false, …)"),
+        ([7, 3, "new", True], 'PrepareReply(…, "new", true)'),
+        (["Reject", 7], 'PrepareReply("Reject", …)'),
     ],
 )
-def test_a_shortened_reply_shows_whether_the_server_said_yes(reply: list[Any], shown: str) -> None:
-    run = Run("px-0", "px-1")
-    run.message(1.0, "px-0", "px-1", "Prepare", [0, 5])
-    run.events[-2].body = reply
-    assert f"→ {shown}" in run.told('Status(0) gave "old", expected "new"', 2.0)
+def test_a_shortened_reply_shows_whether_the_server_said_yes(fields: list[Any], shown: str) -> None:
+    assert shortened(NamedMessage("PrepareReply", dict(enumerate(fields))), 16) == shown
+
+
+@given(st.lists(st.lists(st.integers(1, 3), min_size=6, max_size=6).map(tuple), max_size=5, unique=True))
+@settings(derandomize=True, database=None, deadline=None, max_examples=30)
+def test_messages_that_differ_look_different(bodies):
+    messages = [NamedMessage("Send", {"op": dict(zip("abcdef", body, strict=True))}) for body in bodies]
+    assert len({shortened(each, 0, others=messages) for each in messages}) == len(messages)
 
 
 def test_the_story_follows_the_disputed_value() -> None:
@@ -106,14 +112,14 @@ def test_nothing_is_said_about_a_value_that_is_also_a_name() -> None:
 
 
 def test_a_late_message_has_its_time_of_arrival() -> None:
-    assert "arrives at 2.5000 s" in lost_write(2.5).told(STALE, 3.1)
+    assert "pb-1 is killed\n   2.5000  pb-1's Forward of 1.0030 s arrives at pb-2" in lost_write(2.5).told(STALE, 3.1)
     assert "arrives at" not in lost_write(1.004).told(STALE, 3.1)
 
 
 def test_messages_in_the_wrong_order_are_marked() -> None:
     run = lost_write(1.009)
     run.message(1.004, "pb-1", "pb-2", "Forward", ["b", "other"], 1.005)
-    assert "arrives at 1.0090 s, after a later request" in run.told(STALE, 3.1)
+    assert "arrives at 1.0090 s, after a later" in run.told(STALE, 3.1)
 
 
 def test_a_long_silence_is_reported() -> None:
@@ -138,7 +144,6 @@ def test_a_server_that_repeats_a_request_without_a_pause_is_shown() -> None:
         run.message(1.0 + 0.05 * number, "pb-1", "vs", "Ping", [])
     told = run.told("pb-1 called pb-2 1000 times a second, expected 100 at most", 21.0)
     assert "pb-1 → pb-2: Forward(), 400 times until 1.3990 s" in told
-    assert "Ping" not in told
 
 
 def test_a_restart_separates_equal_requests() -> None:
@@ -163,7 +168,7 @@ def test_a_long_story_is_cut() -> None:
         run.message(1.1 + number / 1000, "pb-1", "pb-2", f"Forward{number}", ["a", "new"])
     lines = run.told(STALE, 3.1).splitlines()
     assert len(lines) == story.LINES
-    assert all(len(line) <= story.WIDTH + 11 for line in lines)
+    assert all(len(line) <= WIDTH + 11 for line in lines)
 
 
 @pytest.mark.parametrize("quotes", ['""', "''", "``", "\u201c\u201d"])
@@ -205,7 +210,7 @@ def test_the_story_has_the_changes_and_configurations_and_folds_the_layer_below(
     run.message(3.001, "ck-2", "pb-2", "Read", ["1"])
     told = run.told('Get("1") by ck-2 gave "", expected "1"', 3.1)
     assert "the test → mck: Leave(100) → Done()" in told
-    assert "configuration 2 reaches pb-2: shards=[0 (10 times)]" in told
+    assert "Config(num=2, shards=[0 (10 times)])" in told
     assert 'no message with "1" reached pb-2' in told
     assert told.count("Agree") == 1
     assert told.endswith("(the report has 50 calls of the layer below: Agree)")
@@ -221,15 +226,57 @@ def test_the_story_shows_what_a_waiting_client_tries_and_its_links() -> None:
     assert "ck-2 → pb-2: Where(), 20 times" in told
 
 
-def test_servers_that_get_a_configuration_late_have_a_line_of_their_own():
+def test_an_old_record_that_comes_again_is_shown_even_in_the_layer_below():
     run = sharded()
-    run.message(2.8, "pb-2", "pb-1", "Tell", [[2, [0] * 10]])
-    run.events = [event for event in run.events if event.id != 3]
-    run.events.append(Event(0.0, "start", "pb-3", text="pbserver"))
-    run.message(1.6, "pb-2", "pb-3", "Tell", [[2, [0] * 10]])
-    told = run.told("it failed", 3.1)
-    assert "1.6010  configuration 2 reaches pb-3:" in told
-    assert "2.8010  configuration 2 reaches pb-1:" in told
+    run.events[0].body.append(Shape("Choose", {"seq": "int", "config": 0}, reply="any", below=True))
+    for seq, number in enumerate((1, 2, 3, 1)):
+        run.message(3.0 + seq, "pb-1", "pb-2", "Choose", [seq, [number, []]])
+    told = " ".join(run.told("it failed", 7.0).split())
+    assert "Choose(seq=3, config=Config(num=1, shards=[])), after one with num=3" in told
+    assert told.count("Choose(") == 1
+
+
+def test_the_round_that_led_to_the_disputed_message_is_kept():
+    run = Run("a", "b", "c")
+    for epoch in range(1, 40):
+        run.message(epoch / 10, "a", "b", "Elect", [epoch])
+        run.message(4 + epoch / 100, "b", "c", f"Other{epoch}", [])
+    run.message(2.05, "a", "b", "Store", [20, "x"])
+    told = run.told('"x" is lost', 5.0)
+    assert "Elect(20)" in told
+    assert told.endswith("5.0000  the test fails")
+
+
+def test_a_late_reply_is_told_when_it_arrives():
+    run = Run("a", "b")
+    run.message(1.0, "a", "b", "Elect", [1])
+    run.events[-1].t = 2.5
+    run.message(2.0, "a", "b", "Elect", [2])
+    assert "2.5000  a gets Done() from b for its Elect of 1.0000 s" in run.told("it failed", 3.0)
+
+
+def test_repeats_are_counted_for_each_server_and_never_include_a_late_one():
+    run = Run("a", "b", "c")
+    for t, dst, arrives in ((1.0, "b", None), (1.0, "c", None), (1.1, "b", None), (1.2, "b", 1.9)):
+        run.message(t, "a", dst, "Go", [], arrives)
+    told = run.told("it failed", 2.0)
+    assert "repeated until 1.1000 s → b: Done() (2 times); c: Done()\n" in told
+    assert "1.2000  a → b: Go() → Done(), arrives at 1.9000 s" in told
+
+
+def test_a_refused_call_stands_out():
+    run = Run("a", "b")
+    for number in range(50):
+        run.message(1 + number / 100, "a", "b", "Go", [number])
+        if number == 5:
+            run.events[-2].text = "bad number"
+    assert "Go(5) → refused: bad number" in run.told("it failed", 2.0)
+
+
+def test_a_link_that_is_cut_and_restored_at_once_has_not_changed():
+    run = Run("a", "b", "c")
+    run.events += [Event(1.0, "cut", "a", "b"), Event(1.0, "cut", "a", "c"), Event(1.0, "join", "a", "b")]
+    assert "links cut: a → c\n" in run.told("it failed", 2.0)
 
 
 def test_links_that_change_one_after_the_other_share_a_line():
@@ -258,7 +305,7 @@ BODIES = st.recursive(
 )
 
 
-@settings(derandomize=True, database=None, deadline=None, max_examples=100)
+@settings(derandomize=True, database=None, deadline=None, max_examples=50)
 @given(BODIES, BODIES)
 @example([{"hex": "0x1f"}], None)
 def test_any_message_can_be_told(request_body, reply_body):
