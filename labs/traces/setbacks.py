@@ -41,12 +41,18 @@ def setbacks(exchanges: Sequence[Exchange]) -> dict[Exchange, Setback]:
             way = call.request.dst, each.request.method
             newest[way] = max(instance, newest.get(way, instance))
             for path, field, record in inside:
-                if (len(path) > 1 and instance == newest[way]) if is_below(each.request) else (len(path) > 1 or len(instance) == 1):
+                if (
+                    (len(path) > 1 and instance == newest[way])
+                    if is_below(each.request)
+                    else (len(path) > 1 or len(instance) == 1)
+                ):
                     sender = each.request.src if len(path) == 1 else ""
                     arrival = _Arrival(call.arrived[0], field, record, each)
                     series.setdefault((sender, way, path, field), []).append(arrival)
     falls = ([*_falls(sorted(found, key=lambda arrival: arrival.time))] for found in series.values())
-    rare = sorted((fall for found in falls if len(found) <= MOST_FALLS for fall in found), key=lambda fall: fall[0].until)
+    rare = sorted(
+        (fall for found in falls if len(found) <= MOST_FALLS for fall in found), key=lambda fall: fall[0].until
+    )
     last = {setback: exchange for exchange, setback in rare}  # several phases may carry the same record
     return {exchange: setback for setback, exchange in last.items()}
 
