@@ -88,7 +88,7 @@ def _sections(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[S
             try:
                 header, found = events.read(scene.trace)
                 found = named_run(found, course)
-                told = story.story_of(header, found)
+                told = story.story_of(header, found, course)
                 section.data, section.story = pack(header, found, told, course), told.rows
                 section.parting = found[-1].body.get("parting", "") if section.story else ""
             except (events.Unreadable, OSError) as error:

@@ -338,7 +338,7 @@ class Reporter:
                 attempt.failure = self._simplify(test, attempt.failure, status.update) or attempt.failure
         with suppress(OSError, events.Unreadable):
             trace = events.read(Path(attempt.failure.folder) / events.FILE)
-            attempt.failure.story = story.tell(*trace)
+            attempt.failure.story = story.tell(*trace, self._course)
             if history := tables.follow(*trace, self._course):
                 attempt.failure.table = table_text.at_the_end(history.feed, max(40, self.console.width - 4))
         jsonlines.write(self.folder / ATTEMPTS, self.attempts())

@@ -15,7 +15,7 @@ from labs.traces.tables import Role
 from labs.traces.wording import content, is_below, said, scalars
 
 SHORT: Final = 0.1
-"""Servers that are paused for fewer seconds than this are left out."""
+"""Servers that are paused for fewer seconds than this are left out, and such brief changes of links weigh less."""
 SILENCE: Final = 5.0
 """If the servers send nothing new for this many seconds before the end, the story says so."""
 _FAULTS: Final = {"kill": "is killed", "start": "starts again"}
@@ -29,7 +29,7 @@ def circumstances(events: Sequence[Event], subject: Subject, end: float) -> list
 
 
 def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:
-    """Return a line for each role that the lab's table gives to servers. Those that take it together share it."""
+    """Return a line for each role that the lab's table gives to servers, just after the messages that show it."""
     servers = servers_of(events)
     logged = {(event.src, event.t) for event in events if event.kind == "log"}
     waves: dict[tuple[float, str, str], set[str]] = {}
@@ -41,7 +41,7 @@ def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:
                 began[role.text] = time
             waves.setdefault((began[role.text], role.kind, role.text), set()).add(role.server)
     return [
-        Line(time, 7 if kind == "leads" else 3.5, f"{' '.join(sorted(names))}: now {text}")
+        Line(math.nextafter(time, math.inf), 7 if kind == "leads" else 3.5, f"{' '.join(sorted(names))}: now {text}")
         for (time, kind, text), names in waves.items()
     ]
 
@@ -79,7 +79,11 @@ def _silence(events: Sequence[Event], end: float) -> Iterator[Line]:
     if stopped:
         own = [method for method in stopped if not is_below(latest[method])] or stopped
         what = f"no {' and no '.join(own)}" if len(stopped) < len(last) else "nothing"
-        yield Line(max(stopped.values()), 10, f"after this, the servers send each other {what}, until {end:.1f} s")
+        yield Line(
+            math.nextafter(max(stopped.values()), end),
+            10,
+            f"after this, the servers send each other {what}, until {end:.1f} s",
+        )
 
 
 def _missing(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
@@ -165,10 +169,10 @@ def _links(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
                 batches.append([])
             batches[-1].append(event)
             latest = event.t
-        elif event.kind == "fail" and event.t > latest:  # a server may have noticed the change
+        elif event.kind == "request" and event.t <= latest + TOGETHER and _uses(event, batches[-1]):
             latest = -math.inf
     state: dict[tuple[str, str], str] = {}
-    for batch in batches:
+    for batch, until in zip(batches, [*(batch[0].t for batch in batches[1:]), math.inf], strict=False):
         before = {(each.src, each.dst): "cut" if each.kind == "join" else "join" for each in reversed(batch)} | state
         after = {(each.src, each.dst): each.kind for each in batch}
         state.update(after)
@@ -178,7 +182,11 @@ def _links(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
             if (pairs := sorted(pair for pair in after if after[pair] == kind != before[pair]))
         ]
         if changes:
-            yield Line(batch[0].t, 7.5, "; ".join(changes))
+            yield Line(batch[0].t, 7.5 if until >= batch[0].t + SHORT else 4, "; ".join(changes))
+
+
+def _uses(request: Event, changes: Iterable[Event]) -> bool:
+    return any((each.src, each.dst) == (request.src, request.dst) for each in changes)
 
 
 def _pairs(pairs: Sequence[tuple[str, str]]) -> str:

@@ -16,7 +16,7 @@ from labs.traces.events import HARNESS, Event
 from labs.traces.exchanges import LATE, Call, Exchange, exchanges_of
 from labs.traces.setbacks import setbacks
 from labs.traces.shortening import is_count, is_telling, parts_of
-from labs.traces.subject import Subject, carried, has_key
+from labs.traces.subject import LONG_WAIT, Subject, carried, has_key
 from labs.traces.tables import TableHistory
 from labs.traces.wording import NamedMessage, content, is_below, said
 
@@ -117,13 +117,15 @@ class Relevance:
         calls = exchange.calls
         weight = any(call.is_late for call in calls) + any(call.overtaken or call.reply_overtaken for call in calls)
         weight += any(call.reply and call.fate for call in calls)
+        goes_on = exchange.request.t + LONG_WAIT < self._end < exchange.until + LONG_WAIT / 2
+        weight += 4 * (goes_on and self._subject.answer is None and exchange.request.src != HARNESS)
         weight += 4 * any(reply.text for reply in exchange.replies)
         return weight + 3 * (exchange in self.setbacks)
 
     def _aside(self, exchange: Exchange) -> float:
         """Return the weight that an exchange loses because it probably had no effect on the failure."""
         request = exchange.request
-        loss = 2 * (exchange.until < self._prelude - LATE)
+        loss = 2.0 * (exchange.until < self._prelude - LATE)
         if self._is_try(exchange) or self._is_change(exchange):
             return loss
         loss += 3.5 * is_below(request) + 1.5 * (not exchange.replies)

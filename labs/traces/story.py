@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
+from labs.course import Course
 from labs.support.text import visible
 from labs.traces.circumstances import circumstances, last_line, roles
 from labs.traces.events import Event, Header
@@ -46,21 +47,21 @@ class Story(NamedTuple):
     lines: Sequence[Line] = ()
 
 
-def tell(header: Header, events: Sequence[Event]) -> list[str]:
+def tell(header: Header, events: Sequence[Event], course: Course | None = None) -> list[str]:
     """Return the rows of the story of a failed run."""
-    return story_of(header, events).rows
+    return story_of(header, events, course).rows
 
 
-def story_of(header: Header, events: Sequence[Event]) -> Story:
+def story_of(header: Header, events: Sequence[Event], course: Course | None = None) -> Story:
     """Return the story of a failed run. It has no rows if the run passed, or if the trace lacks messages."""
     verdict = events[-1] if events and events[-1].kind == "verdict" else None
     if verdict is None or not verdict.text or not header.complete:
         return Story([], [], events[-1].t if events else 0.0)
-    events = named_run(events)
+    events = named_run(events, course)
     subject = subject_of(events, verdict)
     end = subject.answer.t if subject.answer is not None else verdict.t
     before = [event for event in events if event.t <= end]
-    table = follow(header, before)
+    table = follow(header, before, course)
     relevance = Relevance(before, subject, verdict.text, table)
     topics = [*circumstances(before, subject, end), roles(before, table.roles if table else ())]
     folded = _folded(before)
@@ -105,7 +106,7 @@ def _by_importance(relevance: Relevance, topics: list[list[Line]]) -> Iterator[t
         yield best, weight(best)
         told[topic.pop(best)] += 1
         if isinstance(best, Exchange):
-            told[relevance.kinds[best]] += 1
+            told[relevance.kinds[best]] += 1 + is_below(best.request)
             for cause, gain in relevance.causes(best):
                 gains[cause] = max(gain, gains.get(cause, 0))
 

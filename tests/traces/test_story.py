@@ -323,3 +323,10 @@ def test_the_story_does_not_repeat_a_panic():
     told = run.told("pb-1 ended by itself", 1.2)
     assert "view 1" in told
     assert "goroutine" not in told
+
+
+def test_a_link_that_was_used_between_two_changes_has_both():
+    run = Run("a", "b")
+    run.events += [Event(1.0, "join", "a", "b"), Event(1.002, "cut", "a", "b")]
+    run.message(1.001, "a", "b", "Go", [])
+    assert "1.0020  links cut: a → b" in run.told("it failed", 2.0)
