@@ -11,6 +11,7 @@ Real processes and the simulation write the same file format, so every tool that
 * `causality`: Finds which events can have influenced which others.
 * `filters`: Selects events, such as those of one server or one key.
 * `shapes`: Describes the classes of a solution's messages. `naming` gives the fields in a trace their names with them.
+* `state_table`: The base class of a lab's table. `tables` fills it from events, and `table_text` prints it.
 * `wording`: Describes an event in a few words.
 * `story`: Tells in a few lines how a run came to its failure.
   * `subject` finds out what the failure is about, and `exchanges` what became of each request.
