@@ -11,10 +11,11 @@ from labs.traces.lines import Line
 from labs.traces.recorder import LEFT_OUT
 from labs.traces.shortening import shortened
 from labs.traces.subject import Subject
+from labs.traces.tables import Role
 from labs.traces.wording import content, is_below, said, scalars
 
 SHORT: Final = 0.1
-"""Servers that are paused for fewer seconds than this are left out."""
+"""Servers that are paused for fewer seconds than this are left out, and such brief changes of links weigh less."""
 SILENCE: Final = 5.0
 """If the servers send nothing new for this many seconds before the end, the story says so."""
 _FAULTS: Final = {"kill": "is killed", "start": "starts again"}
@@ -25,6 +26,24 @@ def circumstances(events: Sequence[Event], subject: Subject, end: float) -> list
     absent = _silence(events, end) if subject.answer is None else _missing(events, subject)
     notes = [Line(each.t, 10, each.text) for each in events if each.kind == "note" and LEFT_OUT not in each.text]
     return [[*absent], notes, [*_faults(events)], [*_links(events, subject)], [*_logs(events)]]
+
+
+def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:
+    """Return a line for each role that the lab's table gives to servers, just after the messages that show it."""
+    servers = servers_of(events)
+    logged = {(event.src, event.t) for event in events if event.kind == "log"}
+    waves: dict[tuple[float, str, str], set[str]] = {}
+    began: dict[str, float] = {}
+    for role in taken:
+        time = events[role.event].t
+        if role.text and role.server in servers and (role.server, time) not in logged:
+            if time > began.get(role.text, -math.inf) + TOGETHER:
+                began[role.text] = time
+            waves.setdefault((began[role.text], role.kind, role.text), set()).add(role.server)
+    return [
+        Line(math.nextafter(time, math.inf), 7 if kind == "leads" else 3.5, f"{' '.join(sorted(names))}: now {text}")
+        for (time, kind, text), names in waves.items()
+    ]
 
 
 def last_line(events: Sequence[Event], subject: Subject, end: float) -> Line:
@@ -60,7 +79,11 @@ def _silence(events: Sequence[Event], end: float) -> Iterator[Line]:
     if stopped:
         own = [method for method in stopped if not is_below(latest[method])] or stopped
         what = f"no {' and no '.join(own)}" if len(stopped) < len(last) else "nothing"
-        yield Line(max(stopped.values()), 10, f"after this, the servers send each other {what}, until {end:.1f} s")
+        yield Line(
+            math.nextafter(max(stopped.values()), end),
+            10,
+            f"after this, the servers send each other {what}, until {end:.1f} s",
+        )
 
 
 def _missing(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
@@ -109,11 +132,16 @@ def servers_of(events: Iterable[Event]) -> set[str]:
 def _faults(events: Sequence[Event]) -> Iterator[Line]:
     """Yield what the test did to the servers and their disks."""
     servers = servers_of(events)
+    kills, starts = ({(each.src, each.t) for each in events if each.kind == kind} for kind in _FAULTS)
+    restarts = kills & starts
     started: set[str] = set()
     paused: dict[str, float] = {}
     for event in events:
         if event.kind in _FAULTS and event.src in (started if event.kind == "start" else servers):
-            yield Line(event.t, 9, f"{event.src} {_FAULTS[event.kind]}")
+            if (event.src, event.t) not in restarts:
+                yield Line(event.t, 8.5, f"{event.src} {_FAULTS[event.kind]}")
+            elif event.kind == "start":
+                yield Line(event.t, 8.5, f"{event.src} is killed and starts again")
             paused.pop(event.src, None)
         elif event.kind == "pause":
             paused[event.src] = event.t
@@ -141,10 +169,10 @@ def _links(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
                 batches.append([])
             batches[-1].append(event)
             latest = event.t
-        elif event.kind == "fail" and event.t > latest:  # a server may have noticed the change
+        elif event.kind == "request" and event.t <= latest + TOGETHER and _uses(event, batches[-1]):
             latest = -math.inf
     state: dict[tuple[str, str], str] = {}
-    for batch in batches:
+    for batch, until in zip(batches, [*(batch[0].t for batch in batches[1:]), math.inf], strict=False):
         before = {(each.src, each.dst): "cut" if each.kind == "join" else "join" for each in reversed(batch)} | state
         after = {(each.src, each.dst): each.kind for each in batch}
         state.update(after)
@@ -154,18 +182,25 @@ def _links(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
             if (pairs := sorted(pair for pair in after if after[pair] == kind != before[pair]))
         ]
         if changes:
-            yield Line(batch[0].t, 6.5, "; ".join(changes))
+            yield Line(batch[0].t, 7.5 if until >= batch[0].t + SHORT else 4, "; ".join(changes))
+
+
+def _uses(request: Event, changes: Iterable[Event]) -> bool:
+    return any((each.src, each.dst) == (request.src, request.dst) for each in changes)
 
 
 def _pairs(pairs: Sequence[tuple[str, str]]) -> str:
-    """List links, and those from one server together. A link in both directions is listed once."""
-    ends: dict[str, list[str]] = {}
+    """List links, and those with the same ends together. A link in both directions is listed once."""
+    ends: dict[tuple[str, str], list[str]] = {}
     for src, dst in pairs:
         if src == dst:
-            ends["all →"] = [*ends.get("all →", ()), dst]
+            ends.setdefault(("all", "→"), []).append(dst)
         elif (dst, src) not in pairs or src <= dst:
-            ends.setdefault(f"{src} {'↔' if (dst, src) in pairs else '→'}", []).append(dst)
-    return "; ".join(f"{src} {' '.join(to)}" for src, to in ends.items())
+            ends.setdefault((src, "↔" if (dst, src) in pairs else "→"), []).append(dst)
+    sources: dict[str, list[str]] = {}
+    for (src, arrow), to in ends.items():
+        sources.setdefault(f"{arrow} {' '.join(to)}", []).append(src)
+    return "; ".join(f"{' '.join(names)} {to}" for to, names in sources.items())
 
 
 def _logs(events: Sequence[Event]) -> Iterator[Line]:
