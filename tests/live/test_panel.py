@@ -215,6 +215,7 @@ def test_a_disk_can_fail_and_be_lost(page: Page, tmp_path: Path) -> None:
 
 
 def test_new_events_appear_in_the_diagram(panel: Page) -> None:
+    expect(panel.locator("#table thead")).to_contain_text("primary")
     panel.get_by_role("tab", name="Space-time diagram").click()
     expect(panel.locator(".diagram canvas").first).to_be_visible()
     count = panel.evaluate("panel.diagram.trace.length")
@@ -269,9 +270,8 @@ def test_shards_are_shown_with_their_owners(page: Page, tmp_path: Path) -> None:
         page.keyboard.press("/")
         page.keyboard.type("join 101\n")
         expect(page.locator(".heading").last).to_contain_text("group 101 · owner of 5 6 7 8 9")
-        page.get_by_role("tab", name="Shards").click()
-        expect(page.locator(".shards tbody tr").nth(7)).to_contain_text("group 101gone")
-        expect(page.locator(".shards .shard-serving")).to_have_count(10)
+        for server in ("kv-100-0", "kv-101-0"):
+            expect(page.locator("#table tr", has_text=server).locator(".strong")).to_have_count(5)
 
 
 # --- other web pages cannot use the panel ----------------------------------------------------------------------------
@@ -337,6 +337,7 @@ def test_texts_of_a_submission_cannot_become_markup(page: Page, tmp_path: Path) 
     with live("viewservice", tmp_path, "--submission", str(tmp_path / "mine")) as session:
         show(page, session)
         expect(page.locator("#headline")).to_contain_text(HOSTILE)
+        expect(page.locator("#table")).to_contain_text("<img")
         page.keyboard.press("/")
         page.keyboard.type(f'ping "{HOSTILE}"\n')
         expect(page.locator(".transcript")).to_contain_text(f"RuntimeError: {HOSTILE}")

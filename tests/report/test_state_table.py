@@ -74,5 +74,6 @@ def test_the_picture_reaches_the_failure_and_labels_the_story(report: Page) -> N
     assert view["from"] < 0.1 < 2.0 < view["until"]
     assert report.evaluate("report.diagram.painter.tags.map((tag) => tag.letter + tag.text)") == ["BCopy", "AStore"]
     assert report.evaluate("report.diagram.painter.drawn.arrows") == 2, "the test's other call stays hidden"
-    covered = "report.diagram.painter.strips.filter((each) => each.bottom > report.diagram.painter.line(each.band.lane))"
+    painter = "report.diagram.painter"
+    covered = f"{painter}.strips.filter((each) => each.bottom > {painter}.line(each.band.lane))"
     assert report.evaluate(f"{covered}.map((each) => each.band.text)") == ["head of chain 1"], "a cut covers no lane"

@@ -6,6 +6,8 @@ const SVG = "http://www.w3.org/2000/svg";
 export const SIGNS = {running: "●", paused: "‖", dead: "✕"};
 /** With few servers, all links that were ever used are drawn. With more, only those used in the last seconds. */
 const FEW = 8, LATELY = 6;
+/** If more links than this are cut, they are drawn pale. */
+const FEW_CUTS = 4;
 
 /** Makes an SVG element. Children that are strings become text, never markup. */
 function svg(name, given = {}, ...children) {
@@ -84,6 +86,7 @@ export class Graph {
   }
 
   _fill() {
+    this.root.classList.toggle("partitioned", this.picture.links.filter((link) => !link.up).length > FEW_CUTS);
     for (const text of this.layers.headings.children) text.textContent = this._groupWords(Number(text.dataset.gid));
     for (const server of this.picture.servers) this._node(server);
     for (const link of this.picture.links) this._link(link);
@@ -170,8 +173,7 @@ export class Graph {
   }
 }
 
-function dutyWords(server) {
-  return server.duty.replace(/^owner of nothing$/, "no shard").replace(/,? ?owner of .*$/, (owns) => (owns.startsWith(",") ? "" : "owner")) || server.role;
-}
-
-const cut = (text, most = 19) => (text.length > most ? `${text.slice(0, most - 1)}…` : text);
+/** The most letters that fit into a server's box. */
+const ROOM = 19;
+const dutyWords = ({duty, role}) => (duty.length > ROOM ? duty.split(", ")[0] : duty) || role;
+const cut = (text) => (text.length > ROOM ? `${text.slice(0, ROOM - 1)}…` : text);

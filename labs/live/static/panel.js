@@ -40,6 +40,13 @@ class Connection {
   }
 }
 
+/** Returns a table for a lab that has none, but whose observer fills in `ClusterPicture.shards`. */
+function shardTable({shards}) {
+  const rows = [...new Set(shards.flatMap(([, , states]) => Object.keys(states)))];
+  return {title: "Shards", legend: "", rows, columns: shards.map(([shard]) => shard),
+    cells: rows.map((name) => shards.map(([, , states]) => states[name] && {text: states[name].join(", keys: ")}))};
+}
+
 class Page {
   constructor() {
     this.selected = null;
@@ -95,8 +102,9 @@ class Page {
     this.graph.show(picture);
     this.about.show(picture, this.selected);
     this._fillHistory(picture.operations);
-    $("table").hidden = !picture.table;
-    if (picture.table) this.table.show(picture.table);
+    const table = picture.table ?? shardTable(picture);
+    $("table").hidden = !table.rows.length;
+    this.table.show(table);
     this._fillLogNames(picture.servers);
   }
 
@@ -239,7 +247,7 @@ class Page {
   _legend() {
     const all = el("input", {type: "checkbox", onchange: () => this.graph.all(all.checked)});
     $("legend").append(
-      ...[["●", "runs"], ["‖", "paused"], ["✕", "dead, or a link that is cut"], ["‖3", "holds three requests"], ["≈", "faults"]]
+      ...[["●", "runs"], ["‖", "paused"], ["✕", "dead"], ["┄✕┄", "cut"], ["‖3", "holds three requests"], ["≈", "faults"]]
         .map(([sign, means]) => el("span", {}, el("b", {}, sign), ` ${means}`)),
       el("label", {}, all, " all links"));
   }
