@@ -13,7 +13,8 @@ from labs.report.gathering import FailedTest, ReportedRun, gather
 from labs.report.page import page as page_of
 from labs.report.showing import write
 from labs.scoring.results import Failure
-from labs.traces import events
+from labs.traces import events, tables
+from labs.traces.naming import named_run
 from labs.traces.events import Event, Header
 from tests.traces.made_up import made_up
 
@@ -256,8 +257,10 @@ def test_the_event_that_the_verdict_mentions_is_marked(opened: Open) -> None:
 def test_events_can_be_added_in_small_groups(opened: Open) -> None:
     header, found = made_up(COUNT)
     page = opened(header, found)
+    history = tables.follow(header, named_run(found))
+    assert history
     one, other = page.evaluate(
-        """(events) => {
+        """([events, roles]) => {
           const {diagram} = report;
           const told = () => {
             const {logical, bands, roles, arrows, operations, culprit} = diagram.trace;
@@ -266,10 +269,12 @@ def test_events_can_be_added_in_small_groups(opened: Open) -> None:
           };
           const whole = told();
           diagram.load(diagram.trace.header, []);
-          for (let i = 0; i < events.length; i += 7) diagram.append(events.slice(i, i + 7));
+          for (let i = 0; i < events.length; i += 7) {
+            diagram.append(events.slice(i, i + 7), roles.map(([event, ...role]) => [event - i, ...role]));
+          }
           return [whole, told()];
         }""",
-        msgspec.to_builtins(found),
+        msgspec.to_builtins([found, history.for_page()["roles"]]),
     )
     assert len(one) > 10_000
     assert one == other

@@ -25,6 +25,8 @@ const BEFORE = 60;
 const NEAR = 3;
 /** With this many lines of story, the first view is at most `SQUEEZED` times as long as their last two thirds. */
 const LONG_STORY = 6, SQUEEZED = 8;
+/** Seconds without messages that the first view never leaves out. */
+const SILENCE = 5;
 /** Pixels of the window's height that the page needs for other things than the lanes. */
 const AROUND = 330, BELOW = 110;
 
@@ -577,7 +579,7 @@ export class Diagram {
   /** Chooses the first view: the story up to the failure, or else the failure, or else the whole run. */
   _home() {
     this.fit();
-    const {lines, end} = this.trace.story, times = lines.map((line) => line.t);
+    const {lines} = this.trace.story, end = this._storyEnd(), times = lines.map((line) => line.t).filter((t) => t <= end);
     // A few early lines must not squeeze all others into a corner.
     const longest = times.length < LONG_STORY ? Infinity : SQUEEZED * (end - times[Math.floor(times.length / 3)]);
     const from = times.find((t) => end - t <= longest), margin = (end - from) * MARGIN;
@@ -585,6 +587,14 @@ export class Diagram {
       this._look(from - margin, end + margin);
       this._toLane(this.state.culprit?.lane);
     } else if (this.trace.hasFailed) this.toFailure();
+  }
+
+  /** Returns the time of the failure. If the run is almost only a silent wait for it, returns when the silence began. */
+  _storyEnd() {
+    const {trace} = this, {lines, end} = trace.story;
+    if (!lines.length || trace.culprit?.event >= 0) return end;
+    const last = trace.t.findLast((t, event) => t <= end && trace.call[event] >= 0 && trace.isDrawn(event));
+    return end - last > Math.max(SILENCE, SQUEEZED * (last - lines[0].t)) ? last : end;
   }
 
   // --- drawing ------------------------------------------------------------------------------------------------------

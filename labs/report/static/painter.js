@@ -642,9 +642,10 @@ export class Painter {
 
   _flag({event, status}) {
     const {context: c, colours} = this, x = this.x(this.plan.at[event]);
-    if (x < this.labels || x > this.width + 1) return;
+    if (x < this.labels) return;
+    const later = x > this.width + 1 ? ` at ${this.plan.trace.t[event].toFixed(2)} s →` : "";
     c.font = `bold ${SANS}`;
-    const text = `✗ ${status === "inconclusive" ? "inconclusive" : "the test fails"}`, width = c.measureText(text).width + 12;
+    const text = `✗ ${status === "inconclusive" ? "inconclusive" : "the test fails"}${later}`, width = c.measureText(text).width + 12;
     const left = Math.min(x - 1, this.width - width);
     c.fillStyle = colours.mark;
     c.fillRect(left, 4, width, 19);
