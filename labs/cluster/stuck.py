@@ -352,7 +352,8 @@ def _own_tasks(cluster: Cluster, snapshot: Snapshot) -> str:
     if not places:
         return "no task is running" if cluster.world == "sim" and not snapshot.tasks else ""
     ((place, _),) = places.most_common(1)
-    return f"a task waits at {os.path.basename(place.file)}:{place.line} in {place.function}"
+    file = os.path.basename(place.file) if os.path.isabs(place.file) else place.file  # Go's paths are short already
+    return f"a task waits at {file}:{place.line} in {place.function}"
 
 
 def _tasks(snapshot: Snapshot) -> list[str]:
