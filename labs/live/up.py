@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from common.main import new_event_loop
 from labs.building import built
+from labs.cluster import stuck
 from labs.course import Course
 from labs.course.submission import check_offered, commands, module_path
 from labs.live import key_value, network_commands, scripts, server_commands
@@ -186,6 +187,8 @@ async def _live(
             return FAILED
         except Trouble as error:
             show(f"the cluster could not be started: {error}")
+            if all(map(cluster.running, cluster.names)):  # otherwise the error already shows why a server has ended
+                show(stuck.summary(await stuck.describe(cluster)))
             return FAILED
         finally:
             session.close()
