@@ -20,11 +20,11 @@ from labs.report.columns import columns, meanings
 from labs.report.gathering import FailedTest, ReportedRun
 from labs.support.html import render
 from labs.support.paths import LABS, command, short
-from labs.traces import events, story
+from labs.traces import events, story, tables
 from labs.traces.events import Event, Header
 from labs.traces.naming import named_run
 
-MODULES: Final = ("dom", "model", "painter", "list", "details", "diagram", "report")
+MODULES: Final = ("dom", "model", "labels", "painter", "list", "details", "diagram", "table", "timeline", "report")
 """The modules of the script. Each comes after the modules that it imports."""
 MOST: Final = 48 * 1024**2
 """The maximum size of all traces in one page, in bytes on disk. Failures are added first."""
@@ -51,12 +51,6 @@ class Section:
     story: list[str] = field(default_factory=list)
     parting: str = ""
     """A random delay or fault without which the run passes."""
-
-    @property
-    def window(self) -> list[str]:
-        """The times of the first and the last line of the story."""
-        times = [line[:9].strip() for line in self.story if line[:9].strip()]
-        return [times[0], times[-1]]
 
 
 def page(run: ReportedRun, course: Course | None = None) -> str:
@@ -94,7 +88,8 @@ def _sections(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[S
             try:
                 header, found = events.read(scene.trace)
                 found = named_run(found, course)
-                section.data, section.story = pack(header, found), story.tell(header, found)
+                told = story.story_of(header, found, course)
+                section.data, section.story = pack(header, found, told, course), told.rows
                 section.parting = found[-1].body.get("parting", "") if section.story else ""
             except (events.Unreadable, OSError) as error:
                 section.problem = f"The trace cannot be shown: {error}"
@@ -117,7 +112,10 @@ def _script() -> str:
     return f'"use strict";\n{{\n{"".join(parts)}}}\n'
 
 
-def pack(header: Header, found: list[Event]) -> str:
+def pack(header: Header, found: list[Event], told: story.Story, course: Course | None) -> str:
     """Return a trace as base64 text, which is safe inside HTML."""
-    whole = msgspec.json.encode({"header": header, "columns": columns(found) | meanings(found)})
+    history = tables.follow(header, found, course)
+    lines = [{"t": line.time, "calls": line.calls} for line in told.lines]
+    data = {"header": header, "columns": columns(found) | meanings(found), "story": {"end": told.end, "lines": lines}}
+    whole = msgspec.json.encode(data | {"table": history and history.for_page()})
     return b64encode(gzip.compress(whole, COMPRESSION, mtime=0)).decode()

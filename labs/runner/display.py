@@ -22,6 +22,7 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
+from labs.course import Course
 from labs.processes.system import CRASHES
 from labs.runner import output, summary
 from labs.runner.in_simulation import SeedsLeft
@@ -42,7 +43,7 @@ from labs.scoring.results import (
 from labs.support import jsonlines
 from labs.support.paths import command, runs_folder, short
 from labs.support.usage import BadUsage, discard
-from labs.traces import events, story
+from labs.traces import events, story, table_text, tables
 
 Simplify = Callable[[str, Failure, Callable[[str], object]], Failure | None]
 """Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
@@ -76,6 +77,7 @@ class Reporter:
         table: bool = False,
         out_of_100: Collection[str] = (),
         counts_seeds: bool = False,
+        course: Course | None = None,
     ) -> None:
         """`report` writes the report and returns its file, or returns None if there is nothing to report.
 
@@ -85,6 +87,7 @@ class Reporter:
         self._out_of_100 = out_of_100
         self._counts_seeds = counts_seeds
         self._table = table
+        self._course = course
         self._announced = False
         self.animated = console.is_terminal
         """Whether to show the running tests. That would overwrite the prompt of a debugger."""
@@ -327,14 +330,17 @@ class Reporter:
         return first.failure
 
     def _explain(self, attempt: Attempt) -> None:
-        """Replace the failure by the one of the simplest run, and add the story of this run."""
+        """Replace the failure by the one of the simplest run, and add the story and the state table of this run."""
         assert attempt.failure
         if attempt.world == "sim" and attempt.status == "failed" and self._simplify and not self.interrupted:
             test = attempt.test.removesuffix("[sim]")
             with self.console.status("looking for the simplest run that fails") as status, suppress(KeyboardInterrupt):
                 attempt.failure = self._simplify(test, attempt.failure, status.update) or attempt.failure
         with suppress(OSError, events.Unreadable):
-            attempt.failure.story = story.tell(*events.read(Path(attempt.failure.folder) / events.FILE))
+            trace = events.read(Path(attempt.failure.folder) / events.FILE)
+            attempt.failure.story = story.tell(*trace, self._course)
+            if history := tables.follow(*trace, self._course):
+                attempt.failure.table = table_text.at_the_end(history.feed, max(40, self.console.width - 4))
         jsonlines.write(self.folder / ATTEMPTS, self.attempts())
 
     def _commands(self, failure: Failure) -> None:

@@ -13,7 +13,8 @@ from labs.report.gathering import FailedTest, ReportedRun, gather
 from labs.report.page import page as page_of
 from labs.report.showing import write
 from labs.scoring.results import Failure
-from labs.traces import events
+from labs.traces import events, tables
+from labs.traces.naming import named_run
 from labs.traces.events import Event, Header
 from tests.traces.made_up import made_up
 
@@ -136,7 +137,7 @@ def test_the_server_that_answered_while_cut_off_is_marked(opened: Open) -> None:
         """() => {
           const {trace, state} = report.diagram, {operation, call} = state.culprit;
           return {server: trace.lanes[call.to].name, key: operation.key, result: operation.result,
-            bands: state.culprit.states.map((band) => band.text), newer: state.culprit.newer.all};
+            bands: state.culprit.states.map((band) => band.text)};
         }"""
     )
     assert told == {
@@ -144,7 +145,6 @@ def test_the_server_that_answered_while_cut_off_is_marked(opened: Open) -> None:
         "key": "a",
         "result": "1",
         "bands": ["primary of view 2", "cannot call vs"],
-        "newer": "view 3: primary pb-2, backup none",
     }
     ((x, y),) = page.evaluate(
         """() => {
@@ -257,8 +257,10 @@ def test_the_event_that_the_verdict_mentions_is_marked(opened: Open) -> None:
 def test_events_can_be_added_in_small_groups(opened: Open) -> None:
     header, found = made_up(COUNT)
     page = opened(header, found)
+    history = tables.follow(header, named_run(found))
+    assert history
     one, other = page.evaluate(
-        """(events) => {
+        """([events, roles]) => {
           const {diagram} = report;
           const told = () => {
             const {logical, bands, roles, arrows, operations, culprit} = diagram.trace;
@@ -267,10 +269,12 @@ def test_events_can_be_added_in_small_groups(opened: Open) -> None:
           };
           const whole = told();
           diagram.load(diagram.trace.header, []);
-          for (let i = 0; i < events.length; i += 7) diagram.append(events.slice(i, i + 7));
+          for (let i = 0; i < events.length; i += 7) {
+            diagram.append(events.slice(i, i + 7), roles.map(([event, ...role]) => [event - i, ...role]));
+          }
           return [whole, told()];
         }""",
-        msgspec.to_builtins(found),
+        msgspec.to_builtins([found, history.for_page()["roles"]]),
     )
     assert len(one) > 10_000
     assert one == other
@@ -643,7 +647,6 @@ def test_the_layer_below_is_folded_and_its_entries_can_be_searched(opened: Open)
         found += [Event(number + 0.5, "arrive", "a", "b", number, method)]
     page = opened(Header(world="sim", package="lab"), found)
     assert page.evaluate("report.diagram.painter.drawn.arrows") == 1
-    assert page.evaluate("report.diagram.painter.labelled.filter(([text]) => text === 'configuration 3').length") == 2
     page.get_by_label("search messages and logs").fill("num=3")
     assert page.locator(".found").text_content() == "1 match"
     page.get_by_label("the layer below").check()
