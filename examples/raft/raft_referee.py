@@ -40,7 +40,7 @@ class Referee:
     def require(self, holds: object, rules: str, otherwise: str) -> None:
         """Fail with the rule and the newest events, unless a condition holds."""
         if not holds and (self.checks_logs or rules.startswith("A")):
-            raise AssertionError("\n  ".join([f"{REAL} {otherwise} (rule {rules}). Last events:", *self._events[-8:]]))
+            raise AssertionError("\n  ".join([f"{REAL} {otherwise} (rule {rules}).\nLast events:", *self._events[-8:]]))
 
     # --- states ------------------------------------------------------------------------------------------------------
 

@@ -118,7 +118,7 @@ async def test_old_messages_do_not_restart_the_timer(cluster: Cluster) -> None:
 
 async def votes_of_next_election(it: Stage, after: int) -> list[Call]:
     """Wait until the real peer has asked all puppets for their votes in a later term. Return a request to each."""
-    what = f"{REAL} to start an election after term {after}. A candidate that times out starts a new one (§5.2)"
+    what = f"{REAL} to ask every peer for its vote in one term after {after}. Each election asks them all (rule A1)"
 
     async def asked() -> list[Call]:
         calls = [call for call in await it.calls() if isinstance(call.request, RequestVote)]

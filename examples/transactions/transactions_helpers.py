@@ -117,9 +117,9 @@ class Store(Service):
         """Wait until a group has locked a key."""
         await self.until_locks(self.groups[gid], lambda locks: key in locks.keys, f"group {gid} to hold {key!r} locked")
 
-    async def until_unlocked(self) -> None:
+    async def until_unlocked(self, when: str = "") -> None:
         """Wait until no key is locked."""
-        await self.until_locks(self.servers(), lambda locks: not locks.keys, "all keys to be unlocked")
+        await self.until_locks(self.servers(), lambda locks: not locks.keys, f"all keys to be unlocked{when}")
 
 
 @fixture

@@ -287,5 +287,5 @@ class Transactions(StoreStage):
             await store.append(store.ck, key, f"last {key} ")
         for phase in "Prepare", "":  # Prepares first, because a copy of a decision could undo their harm
             await self._deliver_again(watch.requests(seen, phase))
-            await store.until_unlocked()
+            await store.until_unlocked(f" after late copies of each {phase or 'request'} had arrived (rule T10)")
         await store.read(*(key for keys in self.keys_at.values() for key in keys), *self._spare)

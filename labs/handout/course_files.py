@@ -115,6 +115,7 @@ def _add_tests(course: Course, lab: Lab, folder: Path) -> None:
             manifest[key] = code.name
             files.append(code)
     _write_toml(target / MANIFEST, manifest)
+    copy_all(matching(lab.folder, ["order.toml"]), target)
     modules = (manifest[key] for key in ("messages", "layout", "table", "history"))
     for file in helpers.needed_by([*files, *helpers.files_of(modules, course.helper_folders)], course.helper_folders):
         copied = (target if file in files and file.parent != lab.edition else folder / _home(course, file)) / file.name

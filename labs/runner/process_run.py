@@ -11,6 +11,7 @@ from common.snapshot import Snapshot
 from labs import linearizability
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, log_warnings, stuck
 from labs.cluster.grading import Inconclusive, NoStart, in_episode, no_start, play
+from labs.cluster.last_look import last_look
 from labs.cluster.verdicts import HARNESS_FAILED, NotLinearizable, judge, status_of
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
@@ -113,6 +114,8 @@ class ProcessRun:
             with suppress(AssertionError):  # a later mistake must not hide this one
                 notes += _task_errors(await stuck.examine(cluster))
         failure.stuck = notes.rstrip()
+        if self._launcher.is_trusted:
+            await last_look(cluster)
 
     def _failed(self, error: Exception) -> Status:
         """Describe a failure. Return "inconclusive" if a busy machine may have caused it."""

@@ -38,8 +38,16 @@ Function = ast.FunctionDef | ast.AsyncFunctionDef
 SKELETONS: Final = sorted(ROOT.glob("tests/graded/*/start/**/*.py"))
 TUTORIAL: Final = ROOT / "examples/counter"
 TEXTBOOK: Final = ROOT / "examples/lab2-textbook"
+
+
+def reference_of(skeleton):
+    parts = skeleton.relative_to(ROOT).parts
+    of_edition = ROOT.joinpath(*parts[:3], "solution", *parts[4:])
+    return of_edition if of_edition.exists() else ROOT.joinpath(*parts[4:])
+
+
 PAIRS: Final = {
-    **{skeleton: ROOT.joinpath(*skeleton.relative_to(ROOT).parts[4:]) for skeleton in SKELETONS},
+    **{skeleton: reference_of(skeleton) for skeleton in SKELETONS},
     **{file: TUTORIAL / "solution" / file.relative_to(TUTORIAL / "start") for file in TUTORIAL.glob("start/*/*.py")},
 }
 """Each file of the skeletons, with the same file of the reference solution."""

@@ -53,7 +53,7 @@ def result(folder, way, *words):
     ("roles", "cause"),
     [
         ("def broken(:", "not loaded"),
-        (SERVER.format("print('x cannot be imported:'); raise ImportError('could not be imported:\\n')"), ""),
+        (SERVER.format("print('x cannot be imported:'); raise ImportError('could not be imported:\\n')"), "no start"),
     ],
     ids=["syntax", "log"],
 )
