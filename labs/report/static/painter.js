@@ -481,7 +481,7 @@ export class Painter {
     for (const drawn of this.arrows.toSorted((one, other) => first(one) - first(other))) {
       const {arrow, y0, y1} = drawn, importance = this._importance(arrow);
       if (!arrow.forward || arrow.call.isTold || Math.abs(y1 - y0) < 26 || importance === "dim") continue;
-      const box = labels.place(drawn, arrow.call.method.length * CHARACTER, false);
+      const box = labels.place(drawn, (arrow.call.method.length + 2) * CHARACTER, false);
       if (!box) continue;
       const x = box.left, y = box.top + 11;
       c.lineWidth = 3;

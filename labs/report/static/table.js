@@ -74,7 +74,7 @@ function shownColumns(columns, cells, focus) {
   const look = (place) => JSON.stringify(cells.map(({[place]: cell}) => cell && [cell.text, cell.colour, cell.mark]));
   const runs = [];
   for (const place of numbered.filter(isKnown)) {
-    if (runs.length && look(place - 1) === look(place)) runs.at(-1).push(place);
+    if (columns[place - 1] === columns[place] - 1 && look(place - 1) === look(place)) runs.at(-1).push(place);
     else runs.push([place]);
   }
   const kept = runs.flatMap((run) => (run.length < RUN ? run : [run[0], GAP, run.at(-1)]));

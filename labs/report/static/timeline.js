@@ -45,6 +45,7 @@ export class Timeline {
     this.when.textContent = `at ${trace.t[event].toFixed(4)} s${event === trace.failure && trace.hasFailed ? ", the failure" : ""}`;
     this.slider.setAttribute("aria-valuetext", this.when.textContent);
     this.cause.textContent = this.cause.title = latest === undefined ? "Nothing is known yet."
+      : latest === trace.verdict?.event ? "Last change: the servers' answers when they were asked after the test."
       : `Last change, at ${trace.t[latest].toFixed(4)} s: ${trace.lanes[trace.lane[latest]]?.name ?? ""} ${trace.describe(latest)}`;
   }
 }
