@@ -50,7 +50,9 @@ def failing_run(folder: Path, world: str) -> Path:
     ]
     command = [sys.executable, "-m", "labs", *map(str, words)]
     subprocess.run(command, cwd=ROOT, check=False, stdout=subprocess.DEVNULL)
-    return folder / world / "report.html"
+    report = folder / world / "report.html"
+    report.write_text(report.read_text().replace(f"{folder}/", ""))  # the temporary folder means nothing to a reader
+    return report
 
 
 def made_up_run(folder: Path) -> Path:
@@ -94,12 +96,13 @@ def the_failure(opened: Page) -> None:
 def the_message(opened: Page) -> None:
     """Select the wrong answer, so that the events before and after it are highlighted."""
     the_failure(opened)
-    opened.evaluate("report.diagram.select(report.diagram.state.culprit.call.replied)")
+    opened.evaluate("report.diagram.toFailure(); report.diagram.select(report.diagram.state.culprit.call.replied)")
 
 
 def whole_run(opened: Page) -> None:
-    """Show the whole run."""
+    """Show the whole run, without the text around the picture."""
     opened.evaluate("report.diagram.fit()")
+    opened.add_style_tag(content=".account, .command, .files { display: none; }")
 
 
 def main() -> None:

@@ -14,8 +14,8 @@ from labs.report.page import page as page_of
 from labs.report.showing import write
 from labs.scoring.results import Failure
 from labs.traces import events, tables
-from labs.traces.naming import named_run
 from labs.traces.events import Event, Header
+from labs.traces.naming import named_run
 from tests.traces.made_up import made_up
 
 COUNT: Final = 900

@@ -36,6 +36,8 @@ const NOWHERE = new Set([CODE.cut, CODE.join, CODE.tap, CODE.hold, CODE.release,
 
 /** An answer at most this many seconds before the verdict may be the one on which the test failed. */
 const JUST_BEFORE = 1;
+/** A verdict within this many seconds of the failure counts as the same moment. */
+const AT_ONCE = 0.05;
 /** The caller's name in calls that the test itself makes to a server (labs/traces/events.py). */
 export const HARNESS = "the harness";
 /** Links that are cut within this many seconds count as one partition. */
@@ -99,9 +101,9 @@ export class Trace {
     return this.verdict !== null && this.verdict.status !== "passed";
   }
 
-  /** The last event up to the failure, or the last of all. */
+  /** The last event up to the failure, or the last of all. A verdict that follows at once has the servers' last answers. */
   get failure() {
-    return this.upTo(this.story.end);
+    return this.end - this.story.end < AT_ONCE ? this.length - 1 : this.upTo(this.story.end);
   }
 
   /**
