@@ -96,7 +96,7 @@ def verdict_of(
 def keep(outcome: Outcome, folder: Path, failure: Failure) -> None:
     """Save the logs and the history of a simulated run next to its trace, and add the verdict to the trace."""
     if (folder / events.FILE).exists():
-        last = verdict_of(outcome.status, outcome.virtual_seconds, failure, outcome.operations)
+        last = verdict_of(outcome.status, outcome.virtual_seconds, failure, outcome.operations, outcome.answers)
         events.append(folder / events.FILE, last)
     logs = folder / "logs"
     logs.mkdir(parents=True, exist_ok=True)

@@ -220,7 +220,7 @@ class ProcessRunner:
             original_paths = self._launcher.original_paths
             failure.message, failure.stuck = original_paths(failure.message), original_paths(failure.stuck)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}
-            recorder.add(verdict_of(status, cluster.recorded_until, failure, cluster.history))
+            recorder.add(verdict_of(status, cluster.recorded_until, failure, cluster.history, cluster.last_answers))
         finally:
             recorder.close()
             cluster.save_history()  # only when `Watch` has ended: a slow disk does not mean that the machine was busy

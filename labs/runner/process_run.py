@@ -11,6 +11,7 @@ from common.snapshot import Snapshot
 from labs import linearizability
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, log_warnings, stuck
 from labs.cluster.grading import Inconclusive, NoStart, in_episode, no_start, play
+from labs.cluster.last_look import last_look
 from labs.cluster.verdicts import HARNESS_FAILED, NotLinearizable, judge, status_of
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
@@ -107,12 +108,14 @@ class ProcessRun:
         if isinstance(error, NotInTime | CallFailed):
             self.has_hung = cluster.now() >= SHORT_RUN
             failure.stuck = await _stuck(cluster, self._folder)
-            return
-        notes = log_warnings.describe(logs.values())
-        if type(error) in (AssertionError, NoStart) and self._launcher.is_trusted:
-            with suppress(AssertionError):  # a later mistake must not hide this one
-                notes += _task_errors(await stuck.examine(cluster))
-        failure.stuck = notes.rstrip()
+        else:
+            notes = log_warnings.describe(logs.values())
+            if type(error) in (AssertionError, NoStart) and self._launcher.is_trusted:
+                with suppress(AssertionError):  # a later mistake must not hide this one
+                    notes += _task_errors(await stuck.examine(cluster))
+            failure.stuck = notes.rstrip()
+        if self._launcher.is_trusted:
+            await last_look(cluster)
 
     def _failed(self, error: Exception) -> Status:
         """Describe a failure. Return "inconclusive" if a busy machine may have caused it."""

@@ -62,7 +62,16 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
         table = options.table or options.until_confident or options.repeat is not None  # it has the pass rates
         console = Terminal(file=terminal, width=width)
         reporter = Reporter(
-            console, heading, expected, report, total, simplify, table, out_of_100, options.seeds_by_time
+            console,
+            heading,
+            expected,
+            report,
+            total,
+            simplify,
+            table,
+            out_of_100,
+            options.seeds_by_time,
+            options.course,
         )
         reporter.animated &= not prompt
         os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # an installed plugin could skip, repeat or stop tests
