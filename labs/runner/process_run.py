@@ -108,12 +108,12 @@ class ProcessRun:
         if isinstance(error, NotInTime | CallFailed):
             self.has_hung = cluster.now() >= SHORT_RUN
             failure.stuck = await _stuck(cluster, self._folder)
-            return
-        notes = log_warnings.describe(logs.values())
-        if type(error) in (AssertionError, NoStart) and self._launcher.is_trusted:
-            with suppress(AssertionError):  # a later mistake must not hide this one
-                notes += _task_errors(await stuck.examine(cluster))
-        failure.stuck = notes.rstrip()
+        else:
+            notes = log_warnings.describe(logs.values())
+            if type(error) in (AssertionError, NoStart) and self._launcher.is_trusted:
+                with suppress(AssertionError):  # a later mistake must not hide this one
+                    notes += _task_errors(await stuck.examine(cluster))
+            failure.stuck = notes.rstrip()
         if self._launcher.is_trusted:
             await last_look(cluster)
 
