@@ -43,7 +43,7 @@ from labs.scoring.results import (
 from labs.support import jsonlines
 from labs.support.paths import command, runs_folder, short
 from labs.support.usage import BadUsage, discard
-from labs.traces import events, story, table_text, tables
+from labs.traces import events, story, table_text
 
 Simplify = Callable[[str, Failure, Callable[[str], object]], Failure | None]
 """Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
@@ -338,9 +338,9 @@ class Reporter:
                 attempt.failure = self._simplify(test, attempt.failure, status.update) or attempt.failure
         with suppress(OSError, events.Unreadable):
             trace = events.read(Path(attempt.failure.folder) / events.FILE)
-            attempt.failure.story = story.tell(*trace, self._course)
-            if history := tables.follow(*trace, self._course):
-                attempt.failure.table = table_text.at_the_end(history.feed, max(40, self.console.width - 4))
+            told, width = story.story_of(*trace, self._course), max(40, self.console.width - 4)
+            attempt.failure.story = told.rows
+            attempt.failure.table = table_text.at_the_failure(*trace, told.end, self._course, width)
         jsonlines.write(self.folder / ATTEMPTS, self.attempts())
 
     def _commands(self, failure: Failure) -> None:

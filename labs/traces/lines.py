@@ -1,7 +1,7 @@
 """The lines of a story, and the wording of an exchange: who sent what, what came back, and what was late or lost."""
 
 import textwrap
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
 from labs.support.text import visible
@@ -15,7 +15,7 @@ from labs.traces.wording import NamedMessage, content, said
 WIDTH: Final = 84
 """Longer lines are wrapped."""
 MANY: Final = 4
-"""A list that is the same in more messages than this is left out."""
+"""A list that is the same in more messages than this is shown only once."""
 SIZES: Final = ((170, 90), (108, 56), (90, 50), (68, 44))
 """The characters for a request and for a reply. A line has the largest size that costs no extra row."""
 
@@ -114,7 +114,7 @@ class Narrator:
         return answer if call.returned else f"{answer}, not received"
 
     def _brief(self, message: Event, most: int, setback: Setback | None = None) -> str:
-        value = _value(message, self._constant)
+        value = _value(message, {name for name, first in self._constant.items() if first is not message})
         values = carried(message, self._subject)
         wanted = [f"{setback.field}={setback.value}", said(setback.field)] if setback else []
         wanted += [said(text) for text in (*values[-2:], self._subject.key) if text]
@@ -130,17 +130,19 @@ class Narrator:
         return f"{text} with {shortened(hidden[0], most)}" if len(hidden) == 1 else text
 
 
-def _constant(messages: Sequence[Event]) -> set[str]:
-    """Return the fields in which many messages carry the same list of numbers, and none carries another."""
+def _constant(messages: Sequence[Event]) -> dict[str, Event]:
+    """Return the fields that have one list of numbers in many messages and no other, each with its first message."""
+    first: dict[str, Event] = {}
     found: dict[str, list[Any]] = {}
     for message in messages:
         for name, each in parts_of(content(message)).items():
             if isinstance(name, str) and each and isinstance(each, list) and type(each[0]) is int:
                 found.setdefault(name, []).append(each)
-    return {name for name, lists in found.items() if lists.count(lists[0]) == len(lists) > MANY}
+                first.setdefault(name, message)
+    return {name: first[name] for name, lists in found.items() if lists.count(lists[0]) == len(lists) > MANY}
 
 
-def _value(message: Event, omitted: set[str]) -> Any:
+def _value(message: Event, omitted: Container[str]) -> Any:
     value = content(message)
     if isinstance(value, NamedMessage):
         return value._replace(

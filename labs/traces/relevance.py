@@ -44,6 +44,7 @@ class Relevance:
         self._facts = {(word.lower(), int(number)) for word, number in re.findall(r"\b(\w+)[ =](\d{1,18})\b", message)}
         self._suspects = self._servers & {*self._words, subject.answer and answering_server(events, subject.answer)}
         exchanges = _after_start(exchanges_of(events), events)
+        self._for_answer = _for_answer(exchanges, subject)
         self.setbacks = setbacks(exchanges)
         self._values = {each: _values(each, subject) for each in exchanges}
         exchanges = [each for each in exchanges if not is_below(each.request) or self._stands_out(each)]
@@ -107,7 +108,7 @@ class Relevance:
         elif request.src in self._servers and any(has_key(each, subject) for each in messages):
             weight += 2.5
         weight += 2.5 * bool(numbers & self._facts) + any(number == subject.instance for _, number in numbers)
-        weight += 0.5 * (request.method in self._words)
+        weight += 0.5 * (request.method in self._words) + 7 * (exchange in self._for_answer)
         weight += bool(self._suspects & {request.src, *(call.request.dst for call in exchange.calls if call.arrived)})
         return weight + any(call.request.id in self._changing for call in exchange.calls)
 
@@ -174,6 +175,13 @@ def _heard(exchanges: Sequence[Exchange]) -> dict[str, list[tuple[float, Exchang
             if call.returned:
                 heard.setdefault(call.request.src, []).append((call.returned, each))
     return {server: sorted(found, key=lambda entry: entry[0]) for server, found in heard.items()}
+
+
+def _for_answer(exchanges: Sequence[Exchange], subject: Subject) -> list[Exchange]:
+    """Return the last request that a server sent while it prepared the wrong answer, if there is one."""
+    asked = [each.calls[0].request for each in exchanges if _is_last_line(each, subject)][-1:]
+    sent = [each for one in asked for each in exchanges if each.request.src == one.dst and each.until >= one.t]
+    return sent[-1:]
 
 
 def _after_start(exchanges: Sequence[Exchange], events: Sequence[Event]) -> list[Exchange]:

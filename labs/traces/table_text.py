@@ -1,18 +1,32 @@
 """Write a state table as lines for the terminal."""
 
 import textwrap
+from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
+from labs.course import Course
+from labs.traces.events import Event, Header
 from labs.traces.state_table import Cell, cut
-from labs.traces.tables import Grid, TableFeed
+from labs.traces.tables import Grid, TableFeed, follow
 
 MOST_NUMBERS: Final = 16
 MOST_ROWS: Final = 12
 LONGEST_NAMES: Final = 27
 
 
-def at_the_end(feed: TableFeed, width: int) -> list[str]:
+def at_the_failure(
+    header: Header, events: Sequence[Event], time: float, course: Course | None, width: int
+) -> list[str]:
+    """Return the table at this time. The servers' answers after the test count if it has not changed in between."""
+    history, when = follow(header, events, course), ""
+    causes = (events[change.event] for change in history.changes) if history else ()
+    if any(event.t > time and event.kind != "verdict" for event in causes):
+        history, when = follow(header, [event for event in events if event.t <= time], course), f"at {time:.4f} s, "
+    return at_the_end(history.feed, width, when) if history else []
+
+
+def at_the_end(feed: TableFeed, width: int, when: str = "") -> list[str]:
     """Return a heading, the table with as many columns as fit, and its legend. Empty if nothing is known."""
     for most in range(MOST_NUMBERS, 0, -1):
         if (grid := feed.grid(most)) is None:
@@ -25,7 +39,7 @@ def at_the_end(feed: TableFeed, width: int) -> list[str]:
     assert grid
     asked = [name for name in grid.rows if name in feed.asked]
     if not asked:
-        source = "as messages last showed them"
+        source = f"{when}as messages last showed them"
     elif asked == grid.rows:
         source = "after the test"
     else:

@@ -109,7 +109,7 @@ def test_only_the_original_tests_are_graded(staff):
     done = lab(*words, folder=staff, status=0)
     assert [test.title for test in Journal(inherited_course(), staff / "grades").grades["wrong"].tests] == ["Draw once"]
     assert "out of 100: 100 to 100, median 100" in done.stdout
-    assert "(100 out of 100)" in (staff / "grades/students/wrong.html").read_text()
+    assert "which is 100%" in (staff / "grades/students/wrong.html").read_text()
 
 
 def test_the_original_tests_are_also_shown_out_of_100(staff):

@@ -9,7 +9,7 @@ import pytest
 from labs.course import read_course
 from labs.traces.events import Event, Header, Kind, LastAnswer, RunVerdict
 from labs.traces.state_table import Cell, StateTable
-from labs.traces.table_text import at_the_end
+from labs.traces.table_text import at_the_end, at_the_failure
 from labs.traces.tables import TableFeed, follow
 
 COURSE = read_course("")
@@ -56,6 +56,13 @@ def test_the_last_answers_replace_what_messages_have_shown() -> None:
     verdict = RunVerdict("failed", answers=[LastAnswer("a", {"class": "GetShards"}, reply)])
     assert rows("transactions", *query) == ["a,b 1 100"]
     assert rows("transactions", *query, Event(0, "verdict", body=verdict)) == ["a 1 1 on*", "b 1 100"]
+
+
+def test_the_terminal_shows_no_state_from_after_the_failure():
+    views = [Event(number, "log", "a", text=f"view {number}: primary a, backup b") for number in (1, 2)]
+    heading, _, row, *_ = at_the_failure(Header(world="sim", package="lab1_pbservice"), views, 1.5, COURSE, 80)
+    assert heading.startswith("Views at 1.5000 s")
+    assert row.split() == ["a", "1", "a", "b"]
 
 
 def test_a_narrow_table_keeps_the_column_in_which_servers_disagree() -> None:

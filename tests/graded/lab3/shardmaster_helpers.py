@@ -539,7 +539,8 @@ def check_order(configs: Sequence[Config], asked: Sequence[Asked]) -> None:
             if first.asked.end < then.asked.start and first.after > then.before:
                 raise AssertionError(
                     f"{then.asked} was executed when configuration {then.before} was the newest. But it started after "
-                    f"{first.asked} had been answered, and by then there was configuration {first.after}"
+                    f"{first.asked} had been answered, and by then there was configuration {first.after}, unless "
+                    "a late copy of that request was executed again"
                 )
 
 
