@@ -6,7 +6,7 @@ from typing import Final
 
 import msgspec
 
-from common.host import CallFailed, CallRefused
+from common.host import CallRefused
 from labs.cluster import Cluster
 from labs.traces.events import LastAnswer
 from labs.traces.tables import TableFeed, fields_of
@@ -25,7 +25,7 @@ async def last_look(cluster: Cluster) -> None:
     feed.table.roles = dict(cluster.started_as)
 
     async def ask(name: str) -> None:
-        with suppress(CallFailed, AssertionError):  # a later mistake must not hide the test's failure
+        with suppress(Exception):  # a later mistake, even the table's own, must not hide the test's failure
             for question in feed.questions(name):
                 with suppress(CallRefused):
                     reply = await cluster.peek(name, question, ASK_WITHIN * cluster.patience)

@@ -29,19 +29,20 @@ def circumstances(events: Sequence[Event], subject: Subject, end: float) -> list
 
 
 def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:
-    """Return a line for each role that the lab's table gives to servers, just after the messages that show it."""
+    """Return a line for each role that the lab's table gives to servers, before a request that shows it."""
     servers = servers_of(events)
     logged = {(event.src, event.t) for event in events if event.kind == "log"}
     waves: dict[tuple[float, str, str], set[str]] = {}
     began: dict[str, float] = {}
     for role in taken:
-        time = events[role.event].t
-        if role.text and role.server in servers and (role.server, time) not in logged:
+        event = events[role.event]
+        time = math.nextafter(event.t, 0 if event.kind == "request" else math.inf)
+        if role.text and role.server in servers and (role.server, event.t) not in logged:
             if time > began.get(role.text, -math.inf) + TOGETHER:
                 began[role.text] = time
             waves.setdefault((began[role.text], role.kind, role.text), set()).add(role.server)
     return [
-        Line(math.nextafter(time, math.inf), 7 if kind == "leads" else 3.5, f"{' '.join(sorted(names))}: now {text}")
+        Line(time, 7 if kind == "leads" else 3.5, f"{' '.join(sorted(names))}: now {text}")
         for (time, kind, text), names in waves.items()
     ]
 

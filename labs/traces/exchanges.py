@@ -31,6 +31,8 @@ class Call:
     reply_overtaken: bool = False
     """Whether the reply to a later request arrived before the reply to this one."""
     reply: Event | None = None
+    other_reply: Event | None = None
+    """The reply to the last copy of the request, if it differs from the first one."""
     returned: float = 0.0
     """When the reply arrived. 0 if it did not."""
     fate: str = ""
@@ -133,6 +135,7 @@ def _follow(call: Call, event: Event, is_overtaken: bool) -> None:
             call.arrived.append(event.t)
         case "reply":
             call.reply = call.reply or event
+            call.other_reply = event if event.body != call.reply.body and not event.text else None
         case "return" if not call.returned:
             call.reply_overtaken = is_overtaken and not call.overtaken
             call.returned = event.t

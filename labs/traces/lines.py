@@ -79,7 +79,8 @@ class Narrator:
 
     def _end(self, call: Call, most: int) -> str:
         if not self._is_apart(call) or len(call.arrived) > 1:
-            return ", ".join(filter(None, [self._result(call, most), _timing(call)]))
+            again = "" if self._is_apart(call) else self._again(call)
+            return ", ".join(filter(None, [self._result(call, most), _timing(call)])) + again
         if not call.arrives_late:
             return "the reply comes later"
         return f"delayed, {call.fate}" if call.fate and not call.reply else "delayed"
@@ -102,8 +103,11 @@ class Narrator:
             return f"{_caller(request)} gets {result} from {callees} for its {which}"
         text = f"{_caller(request)}'s {which} arrives at {callees}"
         if len(call.arrived) > 1:
-            return f"{text} again"
+            return f"{text} again{self._again(call)}"
         return f"{text} → {result}{f', back at {call.returned:.4f} s' * call.returns_late}" if call.reply else text
+
+    def _again(self, call: Call) -> str:
+        return f" → then {self._brief(call.other_reply, SIZES[-1][1])}" if call.other_reply else ""
 
     def _result(self, call: Call, most: int) -> str:
         if call.reply is None:

@@ -70,12 +70,16 @@ def _falls(arrivals: Sequence[_Arrival]) -> Iterator[tuple[Exchange, Setback]]:
 
 
 def _numbered(value: Any, path: tuple[object, ...]) -> Iterator[tuple[tuple[object, ...], str, dict[Any, Any]]]:
-    """Yield each record with the name of its first number. The path has its ids: each client counts for itself."""
+    """Yield each record that carries data, with its first number. The path has its ids: each client counts alone."""
     parts = parts_of(value)
     if parts and not isinstance(value, list):
         path = (*path, (value.name if isinstance(value, NamedMessage) else "", *filter(is_id, parts.values())))
     for each in [*parts.values()][-1 if isinstance(value, list) else 0 :]:  # the newest item of a list is its last
         yield from _numbered(each, path)
     field = next((key for key, each in parts.items() if is_count(each)), None)
-    if isinstance(field, str) and field.isidentifier():
+    if (
+        isinstance(field, str)
+        and field.isidentifier()
+        and any(isinstance(each, list | dict) for each in parts.values())
+    ):
         yield path, field, parts

@@ -112,8 +112,10 @@ def _compact(value: Any) -> str:
     """Write a value without encoded data, with only the end of a long id, and with a count for a repeated number."""
     text = re.sub(r'\{"hex":"[^"]*"\}', "…", said(value))
     text = re.sub(r'("(?:[^"\\]|\\.)*")|,(?! )', lambda found: found[1] or ", ", text)  # so that rows can break there
-    text = re.sub(r'(?<![\w"])\d{9,}(\d{3})', r"…\1", text)
-    return re.sub(r"(?<=[\[ ])(-?\d+)(?:, \1\b){4,}", lambda run: f"{run[1]} ({run[0].count(',') + 1} times)", text)
+    text = re.sub(r'(?<![\w".])(?=\d{12})\d+?(\d{3}(?:000)*)(?![\d.])', r"…\1", text)
+    return re.sub(
+        r"(?<=[\[ ])(-?\d+)(?:, \1(?![\w.])){4,}", lambda run: f"{run[1]} ({run[0].count(',') + 1} times)", text
+    )
 
 
 def is_telling(value: Any) -> bool:

@@ -117,6 +117,7 @@ class StateTable:
         cell = Cell(str(cell)) if isinstance(cell, str | int) else cell
         if cell == old:
             return
+        printable(cell)  # a wrong type raises here, where the lab's code is guarded
         self._before.setdefault((server, column), old)
         if cell is None:
             del self._rows[server][column]
@@ -147,5 +148,5 @@ def printable(cell: Cell | None) -> Cell | None:
 
 def cut(text: str, most: int) -> str:
     """Return a text as one line of at most `most` characters."""
-    text = visible(text[: most + 1]).replace("\n", " ")
+    text = visible(str(text)[: most + 1]).replace("\n", " ")
     return text if len(text) <= most else f"{text[: most - 1]}…"

@@ -102,7 +102,8 @@ class TableFeed:
         try:
             yield
         except Exception as error:
-            place = traceback.extract_tb(error.__traceback__)[-1]
+            places = traceback.extract_tb(error.__traceback__)
+            place = max(reversed(places), key=lambda each: Path(each.filename).parent != Path(__file__).parent)
             self.problem = f"The lab's table has failed at {Path(place.filename).name}:{place.lineno}: {error!r}"
             self.table = StateTable()
 
@@ -136,6 +137,8 @@ class TableFeed:
                     self.table.forget(server)
                     self.table.put(server, PROCESS, None)
             elif event.kind == "verdict":
+                for server in self.table.roles:
+                    next(self.questions(server), None)  # only to show a mistake in them
                 with suppress(msgspec.ValidationError):
                     for answer in msgspec.convert(event.body, RunVerdict).answers:
                         self.hear(answer)
@@ -167,7 +170,10 @@ class TableFeed:
     def questions(self, server: str) -> Iterator[Request[Any]]:
         """Yield the table's questions to a server."""
         with self._guard():
-            yield from self.table.questions(server)
+            for question in self.table.questions(server):
+                if not isinstance(question, Request):
+                    raise TypeError(f"questions must return requests, and {question!r} is none")
+                yield question
 
     def hear(self, answer: LastAnswer) -> None:
         """Take note of the reply to a question."""

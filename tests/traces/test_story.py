@@ -330,3 +330,23 @@ def test_a_link_that_was_used_between_two_changes_has_both():
     run.events += [Event(1.0, "join", "a", "b"), Event(1.002, "cut", "a", "b")]
     run.message(1.001, "a", "b", "Go", [])
     assert "1.0020  links cut: a → b" in run.told("it failed", 2.0)
+
+
+@pytest.mark.parametrize(
+    ("value", "text"),
+    [
+        (1.2345678901234, "1.2345678901234"),
+        (1798577200123456000, "…456000"),
+        (1798577200123456780, "…780"),
+        ([1, 1, 1, 1, 1.5], "[1, 1, 1, 1, 1.5]"),
+    ],
+)
+def test_numbers_keep_the_digits_that_tell_them_apart(value, text):
+    assert shortened(value, 90) == text
+
+
+def test_a_copy_shows_its_own_reply():
+    run = lost_write(1.004)
+    call = {"src": "pb-1", "dst": "pb-2", "id": 2, "method": "Forward"}
+    run.events += [Event(2.5, "arrive", **call), Event(2.5, "reply", **call, body=["Twice"])]
+    assert "Twice" in run.told(STALE, 3.1)

@@ -65,6 +65,22 @@ def test_the_terminal_shows_no_state_from_after_the_failure():
     assert row.split() == ["a", "1", "a", "b"]
 
 
+def test_a_second_decision_does_not_hide_the_first():
+    first, second = (call("Paxos.Decide", [{"Seq": 0, "V": value}], {}) for value in "xy")
+    assert rows("lab2_kvpaxos", *first, *second) == ["a,b x*"]
+
+
+@pytest.mark.parametrize(
+    "slip",
+    [{"questions": lambda *_: [Cell]}, {"logged": lambda table, *_: table.put("a", 0, Cell("x", colour="red"))}],
+)
+def test_a_wrong_type_in_a_table_is_shown(slip):
+    feed = TableFeed(type("Table", (StateTable,), slip))
+    for kind in "start", "log", "verdict":
+        feed.see(Event(0, kind, "a"))
+    assert "TypeError" in " ".join(at_the_end(feed, 80))
+
+
 def test_a_narrow_table_keeps_the_column_in_which_servers_disagree() -> None:
     feed = TableFeed(StateTable)
     for index in range(50):
@@ -78,7 +94,7 @@ def test_the_example_of_the_guide_works_and_its_exceptions_are_shown() -> None:
     names: dict[str, Any] = {}
     exec(re.findall(r"```python\n(.*?)```", guide, re.DOTALL)[0], names)
     feed = TableFeed(names["TABLE"])
-    for event in call("GetCount", [], ["Count", 3]):
+    for event in (Event(0, "start", "b", text="server"), *call("GetCount", [], ["Count", 3])):
         feed.see(event)
     assert at_the_end(feed, 80)[2] == "b  3"
     assert not list(feed.questions("nobody"))

@@ -13,6 +13,7 @@ from labs.testing import Cell, SeenCall, StateTable
 
 ACCEPTS: Final = re.compile(r"accept(args|req|request)?", re.IGNORECASE)
 DECIDES: Final = re.compile(r"(decided?|decision|learn|chosen|commit)(args|req|request)?", re.IGNORECASE)
+ID: Final = re.compile(r"[0-9a-f-]{16,}")
 INSTANCE: Final = ("seq", "instance", "slot")
 VALUE: Final = ("value", "v", "val")
 VERDICT: Final = ("ok", "accepted", "success", "err", "reply", "response", "status")
@@ -28,7 +29,7 @@ class Instances(StateTable):
     """The value that each peer has accepted or learned in each instance."""
 
     title = "Paxos instances"
-    legend = "Marked values are decided, as the peer said or was told. It has accepted the others."
+    legend = "Marked values are decided, as the peer said or was first told. It has accepted the others."
     facts = ("min", "max", "applied")
 
     def __init__(self) -> None:
@@ -63,8 +64,7 @@ class Instances(StateTable):
             if not _is_yes(call.reply):
                 return
             for seq, value in _values(call.request):
-                if not self.row(call.dst).get(seq, Cell("")).mark:
-                    self._show(call.dst, seq, value, is_decided=False)
+                self._show(call.dst, seq, value, is_decided=False)
         for seq, value in self._decisions(call):
             if not isinstance(missing := _field(call.reply, ("missing",)), list) or seq not in missing:
                 self._show(call.dst, seq, value, is_decided=True)
@@ -101,7 +101,7 @@ class Instances(StateTable):
                 self.put(peer, "applied", None if is_cut else len(operations))
 
     def _show(self, peer: str, seq: int, value: Any, is_decided: bool) -> None:
-        if peer not in self.roles or self.row(peer).get(seq) == FORGOTTEN:
+        if peer not in self.roles or self.row(peer).get(seq, Cell("")).mark:  # decided or forgotten
             return
         self.put(peer, seq, _cell(value, is_decided))
         if seq > self.number(peer, "max"):
@@ -138,11 +138,11 @@ def _values(request: Any) -> Iterator[tuple[int, Any]]:
 
 
 def _cell(value: Any, is_decided: bool) -> Cell:
-    """Show the texts in a value, as in `put a 1`. Its numbers are mostly ids, so they are only in the detail."""
+    """Show the texts in a value, as in `put a 1`. Its ids and numbers are in the detail and the colour."""
     parts = [*_parts(value)]
     detail = " ".join(map(str, parts))
-    text = " ".join(each for each in parts if isinstance(each, str) and each) or detail or '""'
-    return Cell(text, sum(map(ord, text[:40])), "strong" if is_decided else "", detail)
+    text = " ".join(each for each in parts if isinstance(each, str) and each and not ID.fullmatch(each))
+    return Cell(text or detail or '""', sum(map(ord, detail[:80])), "strong" if is_decided else "", detail)
 
 
 def _parts(value: Any) -> Iterator[Any]:
