@@ -7,7 +7,7 @@ from labs.course import editions, read_course
 from labs.handout import handout
 from labs.runner.selection import catalogue
 from labs.support.usage import BadUsage
-from tests.commands import lab, lab_of
+from tests.commands import ROOT, lab, lab_of
 
 LABS = ["lab1", "lab2", "lab3"]
 
@@ -51,6 +51,13 @@ def test_a_handout_has_the_rules_and_tests_of_its_edition_but_no_solution(tmp_pa
     said = lab_of(tmp_path, "test", "shardkv::test_change_is_complete_when_it_returns", "--world", "sim").stdout
     assert "could not reach the starting state" in said
     assert "This test catches" not in said
+
+
+@pytest.mark.parametrize("name", ["eecs491", "mit2015"])
+def test_the_reference_passes_the_own_tests_of_an_edition(name, tmp_path, effort):
+    files = [file for file in ROOT.glob(f"tests/graded/{name}/test_*.py") if effort > 1 or "sweeps" not in file.name]
+    options = "--edition", name, "--out", tmp_path / "run", "--world", "both" if effort > 1 else "sim", "--seed", 1
+    lab("test", *files, *options, status=0)
 
 
 def test_the_masters_that_push_get_full_points(tmp_path, effort):
