@@ -40,7 +40,7 @@ def _group(item: pytest.Function) -> object:
     if item.get_closest_marker("sampled"):
         return item.function
     if (grade := grade_of(item.function)) and item.name.endswith("[process]"):
-        return item.path.parent if grade.episodes else item.path  # the sweeps of a lab share their stage
+        return "sweeps" if grade.episodes else item.path
     return item
 
 

@@ -108,7 +108,7 @@ def prepare(project):
     assert not run(project, f"lab test {tests} --world sim --seed 1 -n 0 --submission wrong --out example")
 
 
-def failures(place, project, pages, quick):
+def failures(project, pages, quick):
     """Run the commands of the pages, and yield a text for each one that fails."""
     mine, latest, seen = project / "mine", project / "runs/latest", set()
     skeletons = shutil.copytree(mine, project.with_name("skeletons"))
@@ -120,8 +120,6 @@ def failures(place, project, pages, quick):
             (project / name).parent.mkdir(exist_ok=True)
             (project / name).write_text(code)
         for line in (completed(each, quick) for each in commands_in(text) if not SKIPPED.search(each)):
-            if quick and " --submission mine " in f"{line} " and page != Path("README.md") and place == "checkout":
-                continue  # the handout runs the same command on the same code
             if (key := (line, go.is_root(mine))) not in seen or line.startswith("lab new "):
                 seen.add(key)
                 latest.unlink(missing_ok=True)
@@ -130,7 +128,7 @@ def failures(place, project, pages, quick):
                     yield f"{page}: {failure}"
 
 
-@pytest.mark.parametrize("place", PAGES)
+@pytest.mark.parametrize("place", [pytest.param("checkout", marks=pytest.mark.slow), "python", "go"])
 def test_every_documented_command_runs(place, tmp_path, effort):
     create(place, project := tmp_path / "project")
     files = [file for pattern in PAGES[place] for file in sorted(project.glob(pattern))]
@@ -145,7 +143,7 @@ def test_every_documented_command_runs(place, tmp_path, effort):
         prepare(project)
     missing = {program for program in ("go", "node") if not shutil.which(program)}
     pages = {file: text for file, text in pages.items() if missing.isdisjoint(re.split(r"\W", f"{place}/{file}"))}
-    if found := "\n".join(failures(place, project, pages, quick=effort == 1)):
+    if found := "\n".join(failures(project, pages, quick=effort == 1)):
         pytest.fail(found, pytrace=False)
     if missing:
         pytest.skip(f"the pages that need {' and '.join(missing)} were left out")

@@ -112,6 +112,7 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
         cluster.stop()
 
 
+@pytest.mark.slow
 def test_grades_are_the_same_as_on_one_machine_even_if_a_worker_dies(tmp_path: Path, cluster: Cluster) -> None:
     for name in ("alice", "carol"):
         right(tmp_path / "class" / name)

@@ -250,6 +250,7 @@ def count_finished(out: Path) -> int:
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
 @pytest.mark.sampled
+@pytest.mark.slow
 def test_an_interrupted_grader_continues_where_it_stopped(tmp_path: Path, number: int) -> None:
     for name in ("alice", "bob", "carol"):
         right(tmp_path / "class" / name)

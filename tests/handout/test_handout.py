@@ -124,6 +124,7 @@ def test_a_repository_contains_no_file_of_the_solution(repository: Path) -> None
         assert not (repository / name).exists()
 
 
+@pytest.mark.slow
 def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_path: Path) -> None:
     """Students can install the package, and then begin with `lab new`."""
     source = shutil.copytree(repository, tmp_path / "course", ignore=shutil.ignore_patterns("__pycache__", "runs"))
@@ -171,6 +172,7 @@ def check_no_textbook(folder: Path) -> None:
     assert not list(folder.rglob("*textbook*"))
 
 
+@pytest.mark.slow
 def test_the_textbook_solution_is_not_handed_out_with_the_reference(tmp_path: Path) -> None:
     handout(inherited_course(), tmp_path / "course", ["lab2"])
     shutil.unpack_archive(

@@ -77,6 +77,7 @@ def test_mypy_accepts_the_skeletons_and_knows_their_types(repository):
     assert re.match(r'mine/wrong.py:2: .*expected "Host"', error)
 
 
+@pytest.mark.slow
 def test_an_update_adds_editor_settings_but_keeps_the_students_own(published, tmp_path):
     shutil.copytree(published, tmp_path, dirs_exist_ok=True)
     for file in (tmp_path / ".vscode").iterdir():

@@ -10,6 +10,7 @@ from labs.cluster.disks import DiskFaults
 
 @pytest.mark.simulated("lab3_shardkv")
 @pytest.mark.parametrize("delays", [(0, 1, 1), (2, 2, 2)], ids=str)
+@pytest.mark.slow
 async def test_shards_move_between_slow_disks(cluster, delays):
     service = await DurableShards.start(cluster, 2, A)
     ck = await service.clerk("ck")

@@ -98,6 +98,7 @@ def liar(random):
 
 
 @pytest.mark.parametrize("suite", COURSE.suites, ids=lambda suite: suite.name)
+@pytest.mark.sampled
 def test_senseless_replies_crash_no_test(suite, effort, monkeypatch):
     COURSE.load_modules()
     monkeypatch.syspath_prepend(COURSE.known[suite.lab].solution)

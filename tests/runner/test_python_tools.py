@@ -106,6 +106,7 @@ def test_a_breakpoint_has_a_prompt_in_a_terminal(tmp_path, last, end):
         os.close(ours)
 
 
+@pytest.mark.slow
 def test_an_editor_stops_in_a_server(tmp_path):
     """Play the editor's part of the Debug Adapter Protocol, on 127.0.0.1."""
 
