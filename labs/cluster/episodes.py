@@ -6,7 +6,7 @@ Its name has all three, so the name is enough to play it again.
 
 import re
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping
 from hashlib import sha256
 from typing import Final, NamedTuple
 
@@ -69,6 +69,11 @@ class Episode(NamedTuple):
         caller, callee, method, is_reply, number = self.step
         return f"{caller}:{callee}:{method}:{'reply' if is_reply else 'request'}:{number}:{self.trap}:{self.meanwhile}"
 
+    @property
+    def is_outage(self) -> bool:
+        """Whether the step is lost and its caller cut off for ten seconds, so that the caller tries most often."""
+        return self.trap == "held" and self.meanwhile == "the_caller_is_cut_off_for_ten_seconds"
+
     def in_words(self) -> str:
         """Describe the episode in a sentence."""
         step = self.step
@@ -79,6 +84,23 @@ class Episode(NamedTuple):
             message = f"the reply to {message}"
         said = TRAPS[self.trap].format(message=message, caller=caller, callee=callee, meanwhile=meanwhile)
         return said + STALLED * self.trap.endswith("stalls")
+
+
+def routine_steps(of_action: Collection[Step], idle: Collection[Step], is_needed: Callable[[Step], bool]) -> set[Step]:
+    """Return the steps that are only idle traffic, given those seen during the action and in the idle service.
+
+    Whether an idle message falls into the action is a race, and so is which of several replicas sends it. The result
+    depends on neither: a request is routine for all roles if the idle service sends it at all.
+
+    But some idle replicas agree on empty operations, with the same requests as for real ones. `is_needed` says that the
+    action cannot end unless a step's caller calls its callee. If all steps between these two look like idle traffic,
+    they must be those of the action.
+    """
+    idle_methods = {step.method for step in idle}
+    steps = {*of_action, *idle}
+    routine = {step for step in steps if step.method in idle_methods}
+    with_own_steps = {(step.caller, step.callee) for step in steps - routine}
+    return {step for step in routine if (step.caller, step.callee) in with_own_steps or not is_needed(step)}
 
 
 def in_order(weights: Mapping[Episode, float], title: str) -> list[Episode]:
@@ -99,9 +121,3 @@ def in_order(weights: Mapping[Episode, float], title: str) -> list[Episode]:
             alike[episode.step, episode.trap].append(episode)
     scores = {each: weights[each] / (2 + rank) for group in alike.values() for rank, each in enumerate(group)}
     return sorted(scores, key=lambda each: first(each, scores[each]))
-
-
-def of_seed(order: Sequence[str], size: int, seed: int) -> Sequence[str]:
-    """Return the episodes of a seed: the first `size` for seed 1, the next for seed 2. At the end, begin again."""
-    start = (seed - 1) % max(1, -(-len(order) // size)) * size
-    return order[start : start + size]

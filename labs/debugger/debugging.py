@@ -122,6 +122,6 @@ def _introduce(console: Console, subject: DebuggedRun, session: DebugSession) ->
     for line in message.splitlines():
         console.print(Text(visible(line), "red"))
     if subject.item.episode:
-        console.print(Text(subject.item.with_episode("" if outcome.episode else NOT_ARISEN).strip()))
+        console.print(Text(subject.item.with_episode("" if outcome.arose else NOT_ARISEN).strip()))
     first = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""
     console.print(Text(f"{first}`help` lists the commands", "dim"))

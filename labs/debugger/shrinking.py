@@ -81,7 +81,7 @@ def shrink(
         console.print("Repeating the shrunk run gave a different run, so nothing was saved.")
         return FAILED
     message, _ = parse_traceback(best.message)
-    message = item.with_episode(message)
+    message = item.with_episode(message, best.arose)
     Schedule.of(item, patience, message, best).write(out)
     console.print(f"before  {count(first.choices)}; {first.messages} messages in {first.virtual_seconds:.1f} s")
     console.print(f"after   {count(best.choices)}; {best.messages} messages in {best.virtual_seconds:.1f} s")

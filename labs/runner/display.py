@@ -42,6 +42,7 @@ from labs.scoring.results import (
 )
 from labs.support import jsonlines
 from labs.support.paths import command, runs_folder, short
+from labs.support.text import counted
 from labs.support.usage import BadUsage, discard
 from labs.traces import events, story, table_text
 
@@ -211,7 +212,9 @@ class Reporter:
     def _line(self, attempt: Attempt) -> None:
         failed = f", {len(attempt.failed_seeds)} failed" if attempt.failed_seeds else ""
         rate = f" at {attempt.runs / attempt.seconds:.1f} a second" if attempt.runs > 1 and attempt.seconds else ""
-        episodes = f", {attempt.episodes[0]} episodes" if attempt.episodes[0] > 1 else ""
+        episodes = f", {counted(attempt.episodes[0], 'episode')}" if attempt.episodes[1] else ""
+        if attempt.missed_episodes:
+            episodes += f", {attempt.missed_episodes} more did not arise"
         seeds = f", {attempt.runs} seed{'s' * (attempt.runs != 1)}{rate}{failed}" if attempt.world == "sim" else ""
         self.console.print(
             Text.assemble(
@@ -286,9 +289,12 @@ class Reporter:
         if self._counts_seeds and (line := summary.seeds(self.attempts())):
             self.console.print(Text(line), soft_wrap=True)
         simulated = [each for each in self.attempts() if each.world == "sim"]
-        if not any(each.failure for each in simulated) and (
-            line := summary.sweeps(each.episodes for each in simulated)
-        ):
+        line = summary.sweeps(
+            played=sum(each.episodes[0] for each in simulated),
+            missed=sum(each.missed_episodes for each in simulated),
+            known=sum(each.episodes[1] for each in simulated),
+        )
+        if line and not any(each.failure for each in simulated):
             self.console.print(Text(line), soft_wrap=True)
         for remark in remarks(self.attempts()):
             self.console.print(Text(f"* {remark}", "yellow"), soft_wrap=True)

@@ -32,7 +32,7 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
     message = given.original_paths(message)
     stopped = "\nTraceback (most recent call last):" in message  # then the server's own traceback is enough
     return Failure(
-        message=item.with_episode(no_start(message) if cause == "no start" else message),
+        message=item.with_episode(no_start(message) if cause == "no start" else message, outcome.arose),
         seed=outcome.seed,
         replay=replay,
         folder=folder,

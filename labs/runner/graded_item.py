@@ -10,6 +10,7 @@ from msgspec.structs import replace as replace_fields
 
 from labs.cluster.episodes import Episode
 from labs.cluster.grading import GradedTest, GradingInfo
+from labs.cluster.playlist import Tally
 from labs.course.manifest import Suite
 from labs.course.submission import module_path
 from labs.runner.options import TestOptions
@@ -20,6 +21,8 @@ from labs.support.paths import command, short
 from labs.support.usage import BadUsage
 
 World = Literal["process", "sim"]
+
+BEFORE_EPISODE: Final = "The episode of this run had not arisen, so it is not the cause."
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,9 +63,13 @@ class GradedItem:
         job = SimJob(self.suite.package, str(self.file), self.name, list(seeds), list(map(str, path)), options.patience)
         return replace_fields(job, **{"limit": self.grade.within * options.patience, "episode": self.episode} | fields)
 
-    def with_episode(self, message: str) -> str:
+    def with_episode(self, message: str, arose: bool = True) -> str:
         """Add the description of the episode, if there is one, to the message of a failure."""
-        return f"{message}\nThe episode: {Episode.named(self.episode).in_words()}." if self.episode else message
+        if not self.episode:
+            return message
+        if not arose:
+            return f"{message}\n{BEFORE_EPISODE}"
+        return f"{message}\nThe episode: {Episode.named(self.episode).in_words()}."
 
     def is_own(self) -> bool:
         """Whether the test is in a file that the user has written, and not part of a suite."""
@@ -86,8 +93,8 @@ class GradedItem:
 
 
 NOT_ARISEN: Final = (
-    "this episode did not arise: the solution did not send its message, or the sweep has no such episode. If you have"
-    " changed your messages, leave --episode out."
+    "this episode did not arise: the solution did not send its message, the sweep's own action had to wait for that"
+    " message, or the sweep has no such episode. If you have changed your messages, leave --episode out."
 )
 
 
@@ -106,8 +113,8 @@ class WorldReport:
     decision: Decision = ""
     earlier_seconds: float = 0.0
     """The real time of the first seed, if it ran ahead of the others."""
-    episodes: tuple[int, int] = 0, 0
-    """Of a sweep: how many episodes were tried, and how many there are."""
+    tally: Tally = field(default_factory=Tally)
+    """Of a sweep: the episodes that it has played."""
     repeat: Repeat = ""
 
     @classmethod
@@ -124,3 +131,4 @@ class WorldReport:
         self.failed_seeds += run.failed_seeds
         self.undecided += run.undecided
         self.starved += run.starved
+        self.tally.add(run.tally)

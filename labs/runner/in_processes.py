@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from common.main import STAMP_OUTPUT
+from labs.cluster import playlist
 from labs.course.submission import module_path
 from labs.processes.busyness import wait_for_ports
 from labs.processes.interruption import run
@@ -110,26 +111,23 @@ class ProcessRunner:
     def _sweep(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
         """Learn the steps of a sweep, and play its first episodes until one fails. Keep only the last run's files."""
         room, starved = self._room, 0
+        report = WorldReport("passed", 1)
 
-        def play(one: GradedItem) -> WorldReport:
-            nonlocal starved
-            for _ in range(TRIES_OF_AN_EPISODE if one.episode else 1):
-                shutil.rmtree(folder, ignore_errors=True)
-                self._room = room
-                report = self._conclusively(one, seed, folder)
-                starved += report.starved
-                if report.status != "passed" or self._arose:
-                    break
+        def run_episode(name: str) -> playlist.EpisodeRun:
+            nonlocal report, starved
+            shutil.rmtree(folder, ignore_errors=True)
+            self._room = room
+            report = self._conclusively(item.playing(name), seed, folder)
+            starved += report.starved
+            return playlist.EpisodeRun(report.status == "passed", self._arose)
+
+        if not item.episode and not run_episode("").passed:
             return report
-
-        report = play(item)
-        if item.episode and report.status == "passed" and not self._arose:
+        order = [item.episode] if item.episode else self._learned
+        tally = playlist.play(order, item.grade.episodes, run_episode, TRIES_OF_AN_EPISODE)
+        if item.episode and report.status == "passed" and not tally.played:
             return WorldReport.not_arisen(item, self.options, "process", seed, folder)
-        order, tried = self._learned, 0
-        while report.status == "passed" and tried < min(len(order), item.grade.episodes):
-            report = play(item.playing(order[tried]))
-            tried += 1
-        return replace(report, starved=starved, episodes=(tried, len(order)))
+        return replace(report, starved=starved, tally=tally)
 
     def _conclusively(self, item: GradedItem, seed: int, folder: Path, explains: bool = True) -> WorldReport:
         """Run the test once. If it fails on a busy machine, repeat it `PROOF` times, while no other test runs.
@@ -216,7 +214,7 @@ class ProcessRunner:
             self.has_hung = played.has_hung
             self._learned, self._arose = cluster.episodes, cluster.episode_arose
             failure.tidy()
-            failure.message, failure.episode = item.with_episode(failure.message), item.episode
+            failure.message, failure.episode = item.with_episode(failure.message, self._arose), item.episode
             original_paths = self._launcher.original_paths
             failure.message, failure.stuck = original_paths(failure.message), original_paths(failure.stuck)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}

@@ -31,6 +31,7 @@ import psutil
 import pytest
 
 from labs.cluster.grading import grade_of
+from labs.cluster.playlist import PLAYED_FEW
 from labs.course import inherited_course
 from labs.course.loading import load_tests
 from labs.course.submission import packages, submission_around
@@ -363,7 +364,11 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     attempt.seconds += report.earlier_seconds
     attempt.failed_seeds, attempt.failure = report.failed_seeds, report.failure
     attempt.undecided, attempt.starved, attempt.decision = report.undecided, report.starved, report.decision
-    attempt.episodes, attempt.repeat = report.episodes, report.repeat
+    attempt.repeat, tally = report.repeat, report.tally
+    attempt.episodes, attempt.missed_episodes = (len(tally.played), tally.known), len(tally.missed)
+    is_whole_sweep = grade.episodes and not config.stash[ASKED].episode
+    if is_whole_sweep and report.status == "passed" and tally.played_few(grade.episodes):
+        attempt.remark = PLAYED_FEW
     pyfuncitem.stash[ATTEMPT] = attempt
     if attempt.failure is not None:
         pytest.fail(f"{grade.title}: {attempt.status}\n{attempt.failure.text()}", pytrace=False)

@@ -13,11 +13,12 @@ from typing import Final
 
 from rich.console import Console
 
+from labs.cluster.playlist import Tally
 from labs.runner import suites_run, summary
 from labs.runner.display import Simplify
 from labs.runner.graded_item import GradedItem
-from labs.runner.in_simulation import Swept
 from labs.runner.options import TestOptions
+from labs.runner.order import quick_first
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
 from labs.simulation.workers import MANY_SEEDS, SimWorker
@@ -68,13 +69,24 @@ def _check(options: TestOptions) -> None:
 def turns(tests: Sequence[str], first: int, sweeps: Collection[str] = ()) -> Iterator[tuple[str, int]]:
     """Yield the test and the seed of each run, without an end.
 
-    In each round, all tests run once, and then the storms, attacks and sweeps run `EXTRA` times more. Some rare
-    mistakes are only noticed by these, because the others do not combine several faults. Each test counts its own
-    seeds, so that a sweep skips no episode.
+    In each round, all tests run once. The sweeps come last, because one seed of a sweep is many runs. Then the storms,
+    attacks and sweeps run `EXTRA` times more. Some rare mistakes are only noticed by these, because the others do not
+    combine several faults. Each test counts its own seeds, so that a sweep skips no episode.
     """
+    tests = sorted(tests, key=lambda test: test in sweeps)
     random = [test for test in tests if re.search(r"::.*(storm|attack)", test) or test in sweeps]
     seeds = {test: count(first) for test in tests}
     return ((test, next(seeds[test])) for test in cycle([*tests, *random * EXTRA]))
+
+
+def not_reached(items: Sequence[GradedItem], reached: Collection[str]) -> str:
+    """Name the tests whose keys are not among the `reached` ones. Name a suite if that is true of all its tests."""
+    left = [item for item in items if item.key not in reached]
+    if not left:
+        return ""
+    begun = {item.suite for item in items if item.key in reached}
+    names = dict.fromkeys(item.key if item.suite in begun or item.is_own() else item.suite.name for item in left)
+    return f"{len(left)} of the {len(items)} tests had no turn, so give them more time: {' '.join(names)}"
 
 
 class _Search:
@@ -85,7 +97,7 @@ class _Search:
         self._items = {f"{item.file}::{item.name}": item for item in suites_run.selected(options)}
         self._first = self._newest = options.seeds_from()[0]
         """The first seed, and the newest one."""
-        self._swept: defaultdict[str, Swept] = defaultdict(Swept)
+        self._tallies: defaultdict[str, Tally] = defaultdict(Tally)
         self._passed: list[str] = []
         """The test of each run that passed."""
         self.failed: tuple[GradedItem, Outcome] | None = None
@@ -96,7 +108,7 @@ class _Search:
         with SimWorker(self._options.sim_workers) as workers:
             for job, outcome in workers.run_jobs(self._jobs()):
                 test = f"{job.file}::{job.test}"
-                self._swept[test].add(outcome)
+                self._tallies[test].add(outcome.tally)
                 if outcome.status != "passed":
                     self.failed = self._items[test], outcome
                     return
@@ -106,17 +118,23 @@ class _Search:
 
     def _jobs(self) -> Iterator[SimJob]:
         sweeps = [test for test, item in self._items.items() if item.grade.episodes]
-        for test, seed in turns(list(self._items), self._first, sweeps):
+        for test, seed in turns(quick_first(self._options.course, self._items), self._first, sweeps):
             self._newest = max(self._newest, seed)
             yield self._items[test].job(self._options, [seed])
 
     def summary(self) -> str:
-        """Say how many runs passed, and with which seeds."""
-        number = len(set(self._passed))
-        tests = counted(number, "test")
-        end = ", and one failed" if self.failed else ""
-        swept = summary.sweeps(each.counts for each in self._swept.values())
-        return (swept and f"{swept}\n") + (
-            f"{len(self._passed):,} runs of {tests} passed{end}, with seeds {self._first} to {self._newest}."
-            f" To go on with new seeds, add --seed {self._newest + 1}."
+        """Say how many runs passed, with which seeds, and which tests had no turn."""
+        reached = {self._items[test].key for test in self._passed}
+        tallies = self._tallies.values()
+        sweeps = summary.sweeps(
+            played=sum(len(each.played) for each in tallies),
+            missed=sum(len(each.missed) for each in tallies),
+            known=sum(each.known for each in tallies),
         )
+        end = ", and one failed" if self.failed else ""
+        runs = (
+            f"{len(self._passed):,} runs of {counted(len(reached), 'test')} passed{end}, with seeds {self._first} to"
+            f" {self._newest}. To go on with new seeds, add --seed {self._newest + 1}."
+        )
+        left = "" if self.failed else not_reached(list(self._items.values()), reached)
+        return "\n".join(filter(None, [runs, sweeps, left]))

@@ -1,7 +1,7 @@
 """The parts of the screen at the end of `lab test`: the points, one failure, and the causes of the others."""
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
@@ -63,12 +63,16 @@ def seeds(attempts: list[Attempt]) -> str:
     return f"Each passed test ran with {count}. More seeds find rarer mistakes: add --seeds 200, or --for 5m."
 
 
-def sweeps(counts: Iterable[tuple[int, int]]) -> str:
-    """Say how many episodes the sweeps have tried, given the counts of each. Empty if there are none."""
-    tried, there = map(sum, zip((0, 0), *counts, strict=True))
-    if tried == there:
-        return f"The sweeps tried all their {there:,} episodes." if there else ""
-    return f"The sweeps tried {tried:,} of their {there:,} episodes. More seeds try the next ones."
+def sweeps(played: int, missed: int, known: int) -> str:
+    """Say how many episodes the sweeps have played, and how many more did not arise. Empty if there are none."""
+    if played == known:
+        return f"The sweeps played all their {known:,} episodes." if known else ""
+    line = f"The sweeps played {played:,} of their {known:,} episodes."
+    if missed:
+        line += f" Another {missed:,} did not arise."
+    if played + missed < known:
+        line += " More seeds play the next ones."
+    return line
 
 
 def table_of_tests(lab: str, tests: list[list[Attempt]], selected: list[TestResult], label: str) -> Table:

@@ -128,12 +128,14 @@ class Attempt(msgspec.Struct):
     policy: Policy = "all"
     """The policy that decides which runs must pass for the points."""
     remark: str = ""
-    """Names a measurement that the test left out, because the system cannot make it."""
+    """Names what the test left out: a measurement that the system cannot make, or episodes that did not arise."""
     essential: bool = False
     """Whether a failure limits the points of the suite, see `labs.scoring.points`."""
     repeat: Repeat = ""
     episodes: tuple[int, int] = 0, 0
-    """Of a sweep: how many episodes were tried, and how many there are."""
+    """Of a sweep: how many episodes were played, and how many there are."""
+    missed_episodes: int = 0
+    """Of a sweep: how many more episodes were tried, but did not arise."""
 
 
 class TestResult(msgspec.Struct):

@@ -62,6 +62,8 @@ class Pair(StoreStage):
             return 0
         if step.callee == "vs":
             return 0.1 if self.is_steady else 0.3
+        if episode.is_outage and step.number == 1 and step.is_reply == (step.caller == "ck-1"):
+            return 100.0  # it does most harm if the clerk's request was executed, or if the backup has got nothing
         if step.caller == "ck-1":
             return 0.1 if episode.trap == "held" or not self.is_steady else 0.6
         return 1.0 / step.number
@@ -174,6 +176,9 @@ class Pair(StoreStage):
     async def the_primary_restarts(self) -> None:
         await self._retry()
         await self._restart((await self._view()).primary)
+        await self._write_and_read()
+
+    async def go_on(self) -> None:
         await self._write_and_read()
 
     # --- afterwards --------------------------------------------------------------------------------------------------

@@ -4,7 +4,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Coroutine, Sequence
 from typing import Any, Final
 
-from labs.testing import Cluster, Episode, Routine, Stage
+from labs.testing import Cluster, Episode, Routine, Stage, Step
 
 SOON: Final = 0.4
 """Seconds to wait for an answer from a majority. It may first have to notice that its leader is stalled."""
@@ -22,6 +22,7 @@ class Replicas(Stage, ABC):
     def __init__(self, cluster: Cluster, names: Sequence[str]) -> None:
         super().__init__(cluster)
         self.names = names
+        self.clerk = CLERK
         self.at = {name: f"ck-at-{name}" for name in names}
         self._restarted = ""
 
@@ -39,23 +40,35 @@ class Replicas(Stage, ABC):
 
     async def start_clerks(self, last: int) -> None:
         """Start the clerks. The replica with the number `last` makes the last change, so it may be the leader."""
-        known = {CLERK: self.names} | {clerk: [name] for name, clerk in self.at.items()}
+        known = {self.clerk: self.names} | {clerk: [name] for name, clerk in self.at.items()}
         await self.cluster.gather(*(self.start_clerk(*each) for each in known.items()))
-        self.confine(CLERK, self.names[0])
-        for clerk in [self.at[self.names[last]], CLERK, *[self.at[self.names[last]]] * (last > 0)]:
+        self.confine(self.clerk, self.names[0])
+        for clerk in [self.at[self.names[last]], self.clerk, *[self.at[self.names[last]]] * (last > 0)]:
             await self.write(clerk)
             await self.finish_all()
         await self.cluster.sleep(MOMENT)  # the others hear of the decision
 
     def role(self, name: str) -> str:
-        return name if name in (CLERK, self.names[0]) else "a peer" if name in self.names else ""
+        return name if name in (self.clerk, self.names[0]) else "a peer" if name in self.names else ""
 
     def group(self, name: str) -> Sequence[str]:
         return self.names if name in self.names else ()
 
     def weight(self, episode: Episode, is_routine: bool) -> float:
-        is_plain_delay = episode.trap == "held" and episode.step.caller == CLERK
-        return 0.1 if is_routine or is_plain_delay else 0.6 if episode.step.caller == CLERK else 1.0
+        is_clerks = episode.step.caller == self.clerk
+        if episode.meanwhile == self.a_rival_answers_with_the_slow_servers_vote.__name__:
+            is_useful = episode.trap == "held" and not is_clerks and not is_routine  # a server that stalls cannot vote
+            return 4.0 if is_useful else 0.0
+        if is_routine:
+            return 0.1
+        if episode.is_outage and episode.step.is_reply:
+            return 100.0  # the request was executed, but the caller does not know that
+        if is_clerks:
+            return 0.1 if episode.trap == "held" else 0.6
+        return 1.0
+
+    def is_needed(self, step: Step) -> bool:
+        return step.caller == self.names[0]
 
     @property
     def meanwhiles(self) -> list[Routine]:
@@ -67,6 +80,7 @@ class Replicas(Stage, ABC):
             self.the_clerk_restarts,
             self.many_requests_pile_up,
             self.a_rival_answers_and_is_cut_off,
+            self.a_rival_answers_with_the_slow_servers_vote,
         ]
 
     @property
@@ -117,22 +131,22 @@ class Replicas(Stage, ABC):
 
     async def the_clerk_reads_elsewhere(self) -> None:
         await self._go_elsewhere()
-        await self.read(CLERK, SOON)
+        await self.read(self.clerk, SOON)
         await self.others_write_and_read()
 
     async def the_clerk_writes_elsewhere_and_returns(self) -> None:
         slow, rival, _ = self._cast
         await self._go_elsewhere()
         await self.write(self.at[rival], SOON)
-        await self.write(CLERK, SOON)
-        self.confine(CLERK, slow)
-        await self.read(CLERK, 3 * MOMENT)
+        await self.write(self.clerk, SOON)
+        self.confine(self.clerk, slow)
+        await self.read(self.clerk, 3 * MOMENT)
 
     async def the_clerk_restarts(self) -> None:
-        self.abandon(CLERK)
-        await self._restart(CLERK)
+        self.abandon(self.clerk)
+        await self._restart(self.clerk)
         await self._go_elsewhere()
-        await self.write(CLERK, SOON)
+        await self.write(self.clerk, SOON)
         await self.others_write_and_read()
 
     async def the_slow_server_restarts(self) -> None:
@@ -144,18 +158,18 @@ class Replicas(Stage, ABC):
     async def many_requests_pile_up(self) -> None:
         slow, rival, witness = self._cast
         await self.write(self.at[slow], MOMENT)
-        self.hang_up(CLERK)
+        self.hang_up(self.clerk)
         await self.cluster.sleep(3 * MOMENT)
         for name in 3 * (rival, witness):
             await self.write(self.at[name], SOON)
 
     async def a_rival_answers_and_is_cut_off(self) -> None:
-        slow, _, witness = self._cast
         await self._change_unannounced()
-        await self.release()
-        await self.is_answered(CLERK, SOON)
-        for name in slow, witness:
-            await self.read(self.at[name], SOON)
+        await self._go_on_without_the_rival()
+
+    async def a_rival_answers_with_the_slow_servers_vote(self) -> None:
+        await self._change_unannounced(by_slow_server=True)
+        await self._go_on_without_the_rival()
 
     async def a_rival_answers_and_its_voter_restarts(self) -> None:
         slow, _, self._restarted = self._cast
@@ -185,8 +199,11 @@ class Replicas(Stage, ABC):
         await self._change_unannounced()
         await self.crash_twice(witness)
         await self.release()
-        await self.is_answered(CLERK, SOON)
+        await self.is_answered(self.clerk, SOON)
         await self.read(self.at[slow], SOON)
+
+    async def go_on(self) -> None:
+        await self.others_write_and_read()
 
     async def crash_twice(self, *names: str) -> None:
         """Crash replicas twice. Many read their log after the first crash, and a snapshot of it after the second."""
@@ -200,8 +217,15 @@ class Replicas(Stage, ABC):
         self.cluster.partition([slow], others)
         await self.crash(*names)
         await self.release()
-        await self.is_answered(CLERK, MOMENT)
+        await self.is_answered(self.clerk, MOMENT)
         await self.others_write_and_read()
+
+    async def _go_on_without_the_rival(self) -> None:
+        slow, _, witness = self._cast
+        await self.release()
+        await self.is_answered(self.clerk, SOON)
+        for name in slow, witness:
+            await self.read(self.at[name], SOON)
 
     async def _restart(self, name: str) -> None:
         await self.cluster.kill(name)
@@ -209,20 +233,24 @@ class Replicas(Stage, ABC):
 
     async def _go_elsewhere(self) -> None:
         """Let the clerk give up on its server, and repeat its request at the others."""
-        self.confine(CLERK, *self._cast[1:])
-        await self.is_answered(CLERK, SOON)
+        self.confine(self.clerk, *self._cast[1:])
+        await self.is_answered(self.clerk, SOON)
 
-    async def _change_unannounced(self) -> None:
-        """Let the rival make a change with a bare majority, and cut it off before it can announce the decision."""
+    async def _change_unannounced(self, by_slow_server: bool = False) -> None:
+        """Let the rival make a change with a bare majority, and cut it off before it can announce the decision.
+
+        The other vote comes from the third server, or else from the slow one.
+        """
         slow, rival, witness = self._cast
+        voter, unaware = (slow, witness) if by_slow_server else (witness, slow)
 
         async def is_done() -> bool:
             return self.is_free(self.at[rival])
 
-        self.cluster.partition([slow], [rival])
+        self.cluster.partition([unaware], [rival])
         await self.write(self.at[rival])
         news = await self.in_rounds([rival], self.names, is_done)
-        self.cluster.partition([rival], [witness])
+        self.cluster.partition([rival], [voter])
         news.drop()
 
     # --- afterwards --------------------------------------------------------------------------------------------------
@@ -233,7 +261,7 @@ class Replicas(Stage, ABC):
         if self._restarted:
             await self.is_answered(self.at[self._restarted], 3 * MOMENT)
             self.abandon(self.at[self._restarted])
-            self.confine(CLERK, *self.voters)
+            self.confine(self.clerk, *self.voters)
         await self.finish_all()
         self.repeat()
         for name in self.voters:

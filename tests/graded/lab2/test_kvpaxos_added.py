@@ -91,7 +91,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(put, get)
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="A8 B9")
+@graded(part="B+", points=1, within=60.0, rules="A8 B9")
 async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     """Half of the servers are no majority.
 

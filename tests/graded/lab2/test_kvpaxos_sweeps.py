@@ -80,3 +80,15 @@ async def test_sweep_of_catching_up(cluster: Cluster) -> None:
 
     await stage.sweep(put(), *stage.meanwhiles)
     await stage.check()
+
+
+@graded(part="B+", points=0.5, within=120.0, rules="B8 B9 B11", episodes=3, long=True, unhurried=True)
+async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
+    """Each step of an Append may be stopped for ten seconds.
+
+    ck-1 appends at kv-0. Catches: a clerk or server that gives up after some tries, or that begins again with a new
+    request number; a table of executed requests whose entries expire.
+    """
+    stage = await Store.start(cluster)
+    await stage.sweep(stage.write(CLERK), *stage.long_meanwhiles)
+    await stage.check()

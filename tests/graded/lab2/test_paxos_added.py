@@ -417,7 +417,7 @@ async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     await peers.until_decided(0, among=["px-0", "px-1"])
 
 
-@graded(part="A+", points=2, within=90.0, rules="A8")
+@graded(part="A+", points=1.5, within=90.0, rules="A8")
 async def test_dead_minority(cluster: Cluster) -> None:
     """Four or five peers can decide while three are alive, but not with two.
 

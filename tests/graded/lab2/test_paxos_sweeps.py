@@ -5,6 +5,7 @@ repeats one message, or stalls a peer from that message on. Other things happen 
 At the end, every peer proposes. No two peers may ever report different values.
 """
 
+import math
 from collections.abc import Sequence
 from functools import partial
 from itertools import product
@@ -12,7 +13,7 @@ from typing import Final, Self
 
 from paxos_helpers import Peers
 
-from labs.testing import Cluster, Faults, Routine, Stage, Trap, fixture, graded
+from labs.testing import Cluster, Episode, Faults, Routine, Stage, Trap, fixture, graded
 
 SUITE = "paxos"
 SEQ: Final = 1
@@ -44,6 +45,13 @@ class Agreement(Stage):
     def group(self, name: str) -> Sequence[str]:
         return self.names
 
+    def weight(self, episode: Episode, is_routine: bool) -> float:
+        if episode.is_outage and episode.step.caller == "px-0" and not episode.step.is_reply:
+            return 100.0
+        if episode.meanwhile == self.a_rival_decides_with_the_proposers_vote.__name__:
+            return 4.0 if episode.trap == "held" else 0.0  # a peer that stalls cannot vote
+        return super().weight(episode, is_routine)
+
     @property
     def meanwhiles(self) -> list[Routine]:
         """What can happen while a step is stopped, apart from restarts."""
@@ -52,6 +60,9 @@ class Agreement(Stage):
             self.a_rival_gets_promises,
             self.a_rival_goes_on_to_the_next_instance,
             self.the_instance_is_forgotten,
+            self.a_rival_decides_with_the_proposers_vote,
+            self.ballots_reach_only_some_peers_and_a_loser_retries,
+            self.ballots_reach_only_some_peers_and_a_voter_proposes,
         ]
 
     async def agree(self) -> None:
@@ -113,15 +124,65 @@ class Agreement(Stage):
             await self._propose(name, seq)
             await self._hope_for(name, seq, SOON / 5)
 
+    async def a_rival_decides_with_the_proposers_vote(self) -> None:
+        rival = self._rivals_side[-1]
+        news = await self._rival_proposes(SEQ, side=["px-0", *self._rivals_side[1:]])
+        self._reach_only(rival, [rival])
+        news.drop()
+        await self.release()
+        await self._hope_for("px-0", SEQ)
+
+    async def ballots_reach_only_some_peers_and_a_loser_retries(self) -> None:
+        accepts = await self._two_partial_ballots(self._rivals_side)
+        accepts.drop()
+        await self._hope_for(self._rivals_side[-1], SEQ, 2 * SOON)
+
+    async def ballots_reach_only_some_peers_and_a_voter_proposes(self) -> None:
+        side = self.names[len(self.names) // 2 + 1 : 0 : -1]  # a solution may treat peers by their order
+        await self._two_partial_ballots(side)
+        await self._propose(side[0], SEQ)
+        await self._hope_for(side[0], SEQ)
+
+    async def _two_partial_ballots(self, side: Sequence[str]) -> Trap:
+        """Leave a bare majority without px-0 with two accepted values, of which only the newer one is decided.
+
+        The last peer of this `side` gets its promises, but its next requests miss the first peer. Then px-0 decides
+        with that peer and those outside the side, and is cut off. Return the trap with the requests of the loser.
+        """
+        minority = side[1:]
+        loser = minority[-1]
+        sent = self.cluster.trap(loser, self.names, count=math.inf, holds=False)
+
+        async def has_promises() -> bool:
+            return len({message.method for message in sent.caught}) > 1
+
+        self._reach_only(loser, side)
+        proposal = self.cluster.spawn(self._propose(loser, SEQ))
+        accepts = await self.in_rounds([loser], self.names, has_promises, rounds=10)
+        await proposal
+        for message in accepts.held:
+            if message.dst in minority:
+                message.release()
+        self.cluster.partition(["px-0"], minority)
+        deciding = self.cluster.spawn(self.in_rounds(["px-0"], self.names, partial(self._knows, "px-0", SEQ)))
+        await self.release()
+        news = await deciding
+        self.cluster.partition([name for name in self.names if name not in side], side)
+        news.drop()
+        return accepts
+
+    def _reach_only(self, name: str, side: Sequence[str]) -> None:
+        self.cluster.partition([name], [other for other in self.names if other not in side])
+
     @property
     def _rivals_side(self) -> list[str]:
         """A bare majority without px-0. The rival comes last."""
         return self.names[len(self.names) // 2 :]
 
-    async def _rival_proposes(self, seq: int, rounds: float = 10) -> Trap:
+    async def _rival_proposes(self, seq: int, rounds: float = 10, side: Sequence[str] = ()) -> Trap:
         """Let the rival propose to its side only, until it knows the decision. Return the trap with later requests."""
         rival = self._rivals_side[-1]
-        self.cluster.partition([rival], [name for name in self.names if name not in self._rivals_side])
+        self._reach_only(rival, side or self._rivals_side)
         proposal = self.cluster.spawn(self._propose(rival, seq))
         trap = await self.in_rounds([rival], self.names, partial(self._knows, rival, seq), rounds)
         await proposal
@@ -190,4 +251,18 @@ async def test_sweep_of_five_peers(cluster: Cluster) -> None:
     """
     stage = await Agreement.start(cluster, 5, first=0)
     await stage.sweep(stage.agree(), *stage.meanwhiles, until=stage.until_decided)
+    await stage.check()
+
+
+@graded(part="A+", points=0.5, within=120.0, rules="A5 A9", episodes=3, long=True)
+async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
+    """Each step of an agreement may be stopped for ten seconds.
+
+    Only px-0 proposes. Afterwards, all three peers must learn the decision without another Start. Catches: a proposer
+    that gives up after some tries, or that stops announcing its decision.
+    """
+    stage = await Agreement.start(cluster, 3, first=2)
+    await stage.sweep(stage.agree(), *stage.long_meanwhiles, until=stage.until_decided)
+    await stage.heal()
+    await stage.peers.until_decided(SEQ)
     await stage.check()

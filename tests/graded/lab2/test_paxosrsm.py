@@ -37,7 +37,7 @@ SUITE = "paxosrsm"
 # --- one order -------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=2, within=60.0, rules="B1 B2")
+@graded(part="B+", points=1.5, within=60.0, rules="B1 B2")
 async def test_places(cluster: Cluster) -> None:
     """Submit returns the index of the operation, once everything up to it is applied there.
 
@@ -119,7 +119,7 @@ async def test_evil(cluster: Cluster) -> None:
 # --- cut off ---------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="B1 B9")
+@graded(part="B+", points=1, within=60.0, rules="B1 B9")
 async def test_minority_waits(cluster: Cluster) -> None:
     """Operations submitted to a minority wait for a majority, and are applied once.
 
@@ -140,7 +140,7 @@ async def test_minority_waits(cluster: Cluster) -> None:
     expect_equal("the number of operations applied", len(await replicas.flush()), 6)
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="A8 B9")
+@graded(part="B+", points=1, within=60.0, rules="A8 B9")
 async def test_two_halves_wait(cluster: Cluster) -> None:
     """Half of the replicas are no majority.
 

@@ -1,11 +1,12 @@
 """The sharded service as the stage of a sweep, and all that can happen while a step is stopped."""
 
+import math
 from collections.abc import Sequence
 from typing import Final, Self
 
 from shardkv_helpers import A, B, Service, has_state, shards_of
 
-from labs.testing import Clerk, Cluster, Episode, Routine, StoreStage, fixture
+from labs.testing import Clerk, Cluster, Episode, Routine, Step, StoreStage, fixture
 
 SOON: Final = 0.5
 """Seconds to wait for an answer that needs a move, which the stopped step may prevent."""
@@ -13,6 +14,8 @@ MOMENT: Final = 0.015
 """Seconds that a request gets to reach a server that probably cannot answer it."""
 POLL: Final = 0.15
 """Seconds in which a group usually hears of a new configuration, or tries the next step of a move."""
+MOVED_WITHIN: Final = 3.0
+"""Seconds for a whole move without faults, if the groups do not report that it is over. Each pause may be a second."""
 
 
 class Groups(StoreStage):
@@ -27,6 +30,8 @@ class Groups(StoreStage):
     shard: int
     other: int
     """A shard that starts at group 101."""
+    neighbour: int
+    """A shard that stays at group 100."""
 
     def __init__(self, cluster: Cluster, replicated: int) -> None:
         super().__init__(cluster)
@@ -40,7 +45,7 @@ class Groups(StoreStage):
         """The group of the swept shard in the newest configuration."""
         self._restarted = ""
         self._keys: list[str] = []
-        """Further keys in the swept shard."""
+        """Further keys that `check` reads."""
 
     @classmethod
     @fixture
@@ -60,13 +65,15 @@ class Groups(StoreStage):
         stage.ck, stage.writer, stage.reader = await cluster.gather(*map(service.clerk, ("ck-1", "writer", "reader")))
         config = await service.config()
         stage.shard, stage.other = shards_of(config, A)[0], shards_of(config, B)[-1]
+        stage.neighbour = shards_of(config, A, at_least=2)[1]
         for ck, shard in (stage.ck, stage.other), (stage.reader, stage.shard), (stage.ck, stage.shard):
             await stage.write(ck, service.keys[shard])
             await stage.finish_all()
         for number in range(3 * large):
             stage._keys.append(key := f"{stage.key} large {number}")
             await service.put(stage.writer, key, str(number) * 130_000)
-        await service.give_time(SOON)
+        # The messages of the first moves must not be learned as steps of the action. An episode can bear them.
+        await service.give_time(SOON if cluster.episode else MOVED_WITHIN)
         return stage
 
     @property
@@ -90,7 +97,12 @@ class Groups(StoreStage):
             return factor * self.is_moving * (0.7 if episode.trap == "caller_stalls" and step.is_reply else 0.1)
         if step.caller == step.callee:
             return factor * (0.05 if is_routine else 0.5)
+        if episode.is_outage and step.caller != "ck-1" and not step.is_reply:
+            return 100.0  # the other group has heard nothing yet
         return factor * (0.2 if episode.trap == "held" and step.caller == "ck-1" else 1.0)
+
+    def is_needed(self, step: Step) -> bool:
+        return step.caller == step.callee
 
     @property
     def during_an_operation(self) -> list[Routine]:
@@ -100,6 +112,7 @@ class Groups(StoreStage):
             self.the_groups_exchange_shards,
             self.the_shard_moves_and_its_old_copy_stays,
             self.the_clerk_goes_on_and_the_shard_moves_away_and_back,
+            self.the_clerk_goes_on_with_other_shards,
         ]
 
     @property
@@ -109,7 +122,18 @@ class Groups(StoreStage):
             self.the_groups_exchange_shards,
             self.the_shard_begins_to_move_back,
             self.the_shard_moves_back_and_begins_to_leave_again,
+            self.the_clerk_goes_on_with_other_shards,
         ]
+
+    async def append_unheard(self) -> None:
+        """Let ck-1 append to the swept shard, and lose the reply. The clerk reaches no group until `check`."""
+        replies = self.cluster.trap_if(
+            lambda each: each.is_reply and each.src == self.ck.name and each.dst in self.service.groups[A]
+        )
+        await self.write(self.ck, self.key)
+        await replies.next(POLL)
+        self.confine(self.ck.name, *self.service.masters)
+        replies.drop()
 
     async def move(self) -> None:
         """Begin to move the swept shard to group 101."""
@@ -118,7 +142,7 @@ class Groups(StoreStage):
 
     async def until_moved(self) -> None:
         """Give the groups the time to finish the move."""
-        await self.service.give_time(2 * SOON)
+        await self.service.give_time(MOVED_WITHIN)
 
     # --- meanwhile ---------------------------------------------------------------------------------------------------
 
@@ -149,6 +173,27 @@ class Groups(StoreStage):
             await self._move()
             await self._write(self.key)
         await self._read_at_slow_server()
+
+    async def the_clerk_goes_on_with_other_shards(self) -> None:
+        """It writes at both groups. The shard moves away and back, and each time copies of these requests arrive."""
+        servers = self.service.servers(self._slow)
+        requests = self.cluster.trap(self.ck.name, servers, count=math.inf, holds=False)
+        self.confine(self.ck.name, *self.service.masters, *servers)
+        await self.is_answered(self.ck.name, SOON)
+        self._keys.append(self.service.keys[self.neighbour])
+        for shard in self.neighbour, self.other:
+            await self.write(self.ck, self.service.keys[shard], SOON)
+        await self.release()
+        if not self.is_moving:
+            await self._move()
+        await self._write(self.key)
+        requests.repeat()
+        await self._move()
+        await self._write(self.key)
+        requests.repeat()
+
+    async def go_on(self) -> None:
+        await self.others_write_and_read()
 
     async def the_shard_begins_to_move_back(self) -> None:
         await self._write(self.key)

@@ -215,7 +215,7 @@ async def test_group_starts_late(cluster: Cluster) -> None:
 # --- moves that take long --------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=120.0, rules="B4 B15 B16")
+@graded(part="B+", points=0.5, within=120.0, rules="B4 B15 B16")
 async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     """Shards that do not move are served while another cannot move.
 

@@ -61,3 +61,17 @@ async def test_sweep_of_receiving_a_shard(cluster: Cluster) -> None:
     stage = await Groups.start(cluster, replicated=B, large=True)
     await stage.sweep(stage.move(), *stage.during_a_move, stage.a_server_restarts, until=stage.until_moved)
     await stage.check()
+
+
+@graded(part="B+", points=0.5, within=120.0, rules="B5 B6 B12", episodes=2, long=True, unhurried=True)
+async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
+    """Each step of a move may be stopped for ten seconds.
+
+    The reply to an Append of ck-1 is lost, and its shard moves from group 100 to group 101. Until the end, ck-1 reaches
+    no group. Catches: a group that gives up on a move, and then deletes the shard or serves it without its data; a
+    clerk that gives up, or that begins again with a new request number.
+    """
+    stage = await Groups.start(cluster, replicated=A)
+    await stage.append_unheard()
+    await stage.sweep(stage.move(), *stage.long_meanwhiles, until=stage.until_moved)
+    await stage.check()

@@ -108,7 +108,7 @@ async def test_no_group_is_left(cluster: Cluster) -> None:
         expect_equal("the shards without any group", config.shards, [NOBODY] * shard_count(cluster.parameters))
 
 
-@graded(part="A+", points=1, within=90.0, rules="A3 A6")
+@graded(part="A+", points=0.5, within=90.0, rules="A3 A6")
 async def test_fewest_moves(cluster: Cluster) -> None:
     """Joins and Leaves divide the shards evenly, with the fewest moves.
 

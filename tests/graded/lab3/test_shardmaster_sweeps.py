@@ -50,3 +50,15 @@ async def test_sweep_of_a_query(cluster: Cluster) -> None:
     stage.newest = NEWEST
     await stage.sweep(stage.ask(NEWEST), *stage.meanwhiles, *stage.restarts)
     await stage.check()
+
+
+@graded(part="A+", points=0.5, within=120.0, rules="A9 A12", episodes=2, long=True, unhurried=True)
+async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
+    """Each step of a Join may be stopped for ten seconds.
+
+    ck-1 lets group 99 join, and another clerk may let it leave. Catches: a clerk or master that gives up after some
+    tries, or that begins again with a new request number; a table of executed requests whose entries expire.
+    """
+    stage = await Configurations.start(cluster)
+    await stage.sweep(stage.ask(Join(99, ["kv-99"]), Leave(99)), *stage.long_meanwhiles)
+    await stage.check()

@@ -29,16 +29,6 @@ class DurableGroups(Groups):
             self.all_servers_crash_twice_and_the_shard_moves_back,
         ]
 
-    async def append_unheard(self) -> None:
-        """Let ck-1 append to the swept shard, and lose the reply. The clerk reaches no group until `check`."""
-        replies = self.cluster.trap_if(
-            lambda each: each.is_reply and each.src == self.ck.name and each.dst in self.service.groups[A]
-        )
-        await self.write(self.ck, self.key)
-        await replies.next(POLL)
-        self.confine(self.ck.name, *self.service.masters)
-        replies.drop()
-
     async def move(self) -> None:
         for name in self.service.servers():
             self.cluster.disturb_disk(name, SLOWER_THAN_A_MESSAGE)

@@ -1,0 +1,65 @@
+"""Which episodes of its order a sweep plays. Real processes and the simulation both use this loop.
+
+The invariant: an episode counts only if it arose, that is, if its step was stopped and its meanwhile ran.
+"""
+
+from collections.abc import Callable, Sequence
+from typing import Final, NamedTuple
+
+import msgspec
+
+MOST_REPLACEMENTS: Final = 8
+"""A sweep replaces at most this many episodes that did not arise. At the next such episode, it ends."""
+PLAYED_FEW: Final = (
+    "a sweep played few episodes or none, because the solution did not send the messages that it waited for. This"
+    " costs no points"
+)
+
+
+class EpisodeRun(NamedTuple):
+    """The result of one try of an episode."""
+
+    passed: bool
+    arose: bool
+
+
+class Tally(msgspec.Struct):
+    """The episodes that one sweep has played."""
+
+    known: int = 0
+    """How many episodes its order has."""
+    played: set[str] = set()
+    missed: set[str] = set()
+    """The episodes that were tried, but never arose."""
+
+    def add(self, other: "Tally") -> None:
+        """Add the episodes of another seed."""
+        self.known = max(self.known, other.known)
+        self.played |= other.played
+        self.missed = (self.missed | other.missed) - self.played
+
+    def played_few(self, size: int) -> bool:
+        """Whether a sweep of `size` episodes has played none, or has missed so many that it played less than half."""
+        return not self.played or (bool(self.missed) and 2 * len(self.played) < min(size, self.known))
+
+
+def play(order: Sequence[str], size: int, run: Callable[[str], EpisodeRun], tries: int, seed: int = 1) -> Tally:
+    """Run episodes until `size` of them have arisen, or one does not pass.
+
+    Seed 1 begins with the first episode, seed 2 after the first `size`, and so on. At the end, the seeds begin again.
+    An episode that does not arise in any of its `tries` is replaced by the next one in the order.
+    """
+    seeds_for_all = max(1, -(-len(order) // size))
+    tally = Tally(len(order))
+    for name in order[(seed - 1) % seeds_for_all * size :]:
+        for _ in range(tries):
+            passed, arose = run(name)
+            if arose or not passed:
+                break
+        if arose:
+            tally.played.add(name)
+        else:
+            tally.missed.add(name)
+        if not passed or len(tally.played) == size or len(tally.missed) > MOST_REPLACEMENTS:
+            break
+    return tally
