@@ -23,7 +23,7 @@ HARNESS_ONLY: Final = {
     "Attack": "draw_odds strike",
     "Clerk": "__init__",
     "Cluster": "__init__ all_held episode episodes fixtures last_messages record recorded_until recorder rules "
-    "stop_recording",
+    "starting stop_recording",
     "DiskFaults": "in_words",
     "Edit": "apply",
     "Faults": "as_dict draw in_words simplest",

@@ -7,8 +7,8 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
   and `links`, and raises the `errors`.
 * `faults`: The odds that a message is lost, delayed, duplicated or reordered.
 * `traps`: Catch a single request or reply, and release, drop or repeat it later.
-* `sweep`: Stops each step of a solution in turn. `episodes` names and orders these runs, and `playlist` counts
-  those that arose.
+* `sweep`: Stops each step of a solution in turn. `episodes` names and orders these runs, `episode_trap` stops the
+  step of one, and `playlist` plays them until enough have arisen.
 * `grading`: The `@graded` decorator, with a test's part, points and time limit, and common assertions.
 * `last_look`: Asks the servers for their state after a test, for the lab's table.
 * `verdicts`: Judges the history after a test, and gives each exception its status.

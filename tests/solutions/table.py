@@ -13,6 +13,7 @@ from labs.course import inherited_course
 from labs.course.mistakes import Edit, load_all
 from labs.mistakes.measuring import expected_tests
 from tests.solutions.raft_variants import RAFT
+from tests.solutions.sweep_variants import SWEPT
 from tests.solutions.variant import Variant
 
 HERE = Path(__file__).parent
@@ -199,7 +200,7 @@ TEXTBOOK = [
     for suite in inherited_course().find_suites("lab2")
 ]
 PLANTED = list(planted())
-VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *UNPLANNED, *TUTORIAL, *INDEPENDENT, *TEXTBOOK, *RAFT, *PLANTED]
+VARIANTS = [*NOT_REPLICATED, *WRONG, *UNUSUAL, *UNPLANNED, *TUTORIAL, *INDEPENDENT, *TEXTBOOK, *RAFT, *SWEPT, *PLANTED]
 QUICK = [*NOT_REPLICATED, *UNPLANNED]
 QUICK += [group[0] for group in (WRONG, UNUSUAL, TUTORIAL, INDEPENDENT, TEXTBOOK, PLANTED)]
 """The variants that run without `--full`."""

@@ -45,8 +45,8 @@ def test_a_solution_gets_its_expected_results(variant, tmp_path):
 
 
 def test_all_changes_fit_the_reference_and_name_existing_tests(tmp_path):
-    for variant in VARIANTS:
-        for file, text in changed_files(*changes(variant, tmp_path)).items():
+    for number, variant in enumerate(VARIANTS):
+        for file, text in changed_files(*changes(variant, tmp_path / str(number))).items():
             compile(text, f"{file} ({variant.name})", "exec")
         assert all(item_of(variant.suite, test) for test in variant.expected or ())
 

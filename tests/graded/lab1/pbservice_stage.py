@@ -12,6 +12,8 @@ OTHER_KEY: Final = "other"
 SOON: Final = 1.5 * PING_INTERVAL
 """Seconds to wait for an answer that the stopped step may prevent."""
 DEAD_WITHIN: Final = (DEAD_PINGS + 2) * PING_INTERVAL
+TRANSFER_WITHIN: Final = 3.0
+"""Seconds within which a backup must have the data (rule B5)."""
 
 
 class Pair(StoreStage):
@@ -111,11 +113,23 @@ class Pair(StoreStage):
         await self.write(self.ck, KEY, put=True)
 
     async def until_replicated(self) -> None:
-        """Let ck-1 append in the new view, and wait until the backup has reported that it has the data."""
+        """Let ck-1 append in the new view, and wait until the backup has reported that it has the data.
+
+        It is a race whether the primary knows its backup at the first Append. So two more follow, when it does.
+        """
         await self._until_pinged((await self._view()).primary, 1)
         await self.write(self.ck, KEY)
         await self.finish_all()
         await self._until_pinged((await self._view()).backup, 2)
+        for _ in range(self.repeats):
+            await self.write(self.ck, KEY)
+            await self.finish_all()
+
+    async def append_after_the_transfer(self) -> None:
+        """Give the new backup a few Pings to get the data. Then let ck-1 append."""
+        await self._until_pinged("pb-2", 4)
+        await self.write(self.ck, KEY)
+        await self.finish_all()
 
     # --- meanwhile ---------------------------------------------------------------------------------------------------
 
@@ -201,6 +215,19 @@ class Pair(StoreStage):
                 self.repeat()
                 await self._read_all(may_stop=True)
         self.abandon()
+
+    async def check_after_a_long_time(self) -> None:
+        """Like `check`. But if messages between the servers were stopped, the backup must then be able to take over."""
+        if self.caught is None or not {self.caught.src, self.caught.dst} <= {"pb-1", "pb-2"}:
+            await self.check()
+            return
+        await self.heal()
+        await self._read_all(may_stop=False)
+        await self.cluster.sleep(TRANSFER_WITHIN * self.cluster.patience)
+        self.repeat()
+        if (view := await self._view()).backup:
+            await self.cluster.kill(view.primary)
+            await self._read_all(may_stop=False)
 
     async def _read_all(self, may_stop: bool) -> bool:
         """Wait for all open operations, and read both keys. Return whether all was answered."""

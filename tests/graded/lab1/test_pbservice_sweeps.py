@@ -60,13 +60,14 @@ async def test_sweep_of_a_takeover(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B2 B3 B6", episodes=3, long=True, unhurried=True)
+@graded(part="B+", points=0.5, within=120.0, rules="B2 B5 B6", episodes=3, long=True, unhurried=True)
 async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
     """Each step of a transfer and an Append may be stopped for ten seconds.
 
-    pb-2 becomes the backup of pb-1, and ck-1 appends. Catches: a clerk or server that gives up after some tries, or
-    that begins again with a new request number; a primary that answers without its backup in the end.
+    pb-2 becomes the backup of pb-1, and ck-1 appends. Afterwards, the primary dies or restarts. Catches: a clerk or
+    server that gives up after some tries, or that begins again with a new request number; a primary that answers
+    without its backup in the end.
     """
     stage = await Pair.start(cluster, backup=False)
-    await stage.sweep(stage.add_backup(), *stage.long_meanwhiles, until=stage.until_replicated)
-    await stage.check()
+    await stage.sweep(stage.add_backup(), *stage.long_meanwhiles, until=stage.append_after_the_transfer)
+    await stage.check_after_a_long_time()

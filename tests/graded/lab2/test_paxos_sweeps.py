@@ -125,9 +125,9 @@ class Agreement(Stage):
             await self._hope_for(name, seq, SOON / 5)
 
     async def a_rival_decides_with_the_proposers_vote(self) -> None:
-        rival = self._rivals_side[-1]
-        news = await self._rival_proposes(SEQ, side=["px-0", *self._rivals_side[1:]])
-        self._reach_only(rival, [rival])
+        rivals = self._rivals_side[1:]
+        news = await self._rival_proposes(SEQ, side=["px-0", *rivals])
+        self.cluster.partition(rivals, [name for name in self.names if name not in rivals])
         news.drop()
         await self.release()
         await self._hope_for("px-0", SEQ)

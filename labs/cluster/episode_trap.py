@@ -1,0 +1,154 @@
+"""Recognize the steps of a sweep among the messages, and stop the step of one episode."""
+
+import asyncio
+from collections import Counter
+from collections.abc import Callable, Sequence
+from typing import Final, Protocol
+
+from labs.cluster import Cluster
+from labs.cluster.episodes import Episode, Step, word
+from labs.cluster.traps import Message
+
+BEAT: Final = 0.01
+"""Seconds that a server gets to react to a message, before the next ones arrive."""
+BLOCKED_AFTER: Final = 1.0
+"""If an action or the start of a server has not ended after this many seconds, it waits for a stopped message."""
+
+
+class Roles(Protocol):
+    """What a `Stage` says about its servers."""
+
+    def role(self, name: str) -> str:
+        """Return what episodes call a server or a clerk."""
+
+    def callee_role(self, caller: str, callee: str) -> str:
+        """Return what episodes call the callee of this caller."""
+
+    def group(self, name: str) -> Sequence[str]:
+        """Return all replicas of a server's group."""
+
+
+class StepCounter:
+    """Numbers the messages of each kind on each link."""
+
+    def __init__(self, roles: Roles) -> None:
+        self._roles = roles
+        self._counts: Counter[tuple[str, str, str, bool]] = Counter()
+
+    def step_of(self, message: Message) -> Step | None:
+        """Count a message, and return its step. Return None if one of its ends has no role."""
+        caller, callee = self._roles.role(message.src), self._roles.callee_role(message.src, message.dst)
+        if not (caller and callee):
+            return None
+        method = word(message.method)
+        key = message.src, message.dst, method, message.is_reply
+        self._counts[key] += 1
+        return Step(word(caller), word(callee), method, message.is_reply, self._counts[key])
+
+
+class EpisodeTrap:
+    """The trap of one episode. It calls `on_step` with the message of the step, and the server that stalls, if any."""
+
+    def __init__(
+        self, cluster: Cluster, roles: Roles, episode: Episode, on_step: Callable[[Message, str], None]
+    ) -> None:
+        self.arisen = asyncio.Event()
+        """Set when the step has come."""
+        self.is_released = False
+        self._cluster = cluster
+        self._roles = roles
+        self._episode = episode
+        self._on_step = on_step
+        self._counter = StepCounter(roles)
+        self._step: Message | None = None
+        self._stalled = ""
+        self._trap = cluster.trap_if(self._catches, holds=episode.trap != "copied")
+
+    async def release(self) -> None:
+        """Let the messages of the step arrive, then other replies, and then the requests that could bring news."""
+        self.is_released = True
+        if not self._trap.held:
+            self.repeat()
+        step = [each for each in self._trap.held if self._is_like_the_step(each)]
+        for messages in step, [each for each in self._trap.held if each.is_reply and each not in step]:
+            for message in messages:
+                message.release()
+            await self._cluster.sleep(BEAT if messages else 0)
+        self._trap.release()
+
+    def give_up(self) -> None:
+        """Release all messages at once."""
+        self.is_released = True
+        self._trap.release()
+
+    def drop(self) -> None:
+        """Lose the stopped messages, and stop no others."""
+        self._trap.drop()
+
+    def repeat(self) -> None:
+        """If the episode has a late request or a copy, deliver it once more."""
+        if self._episode.trap in ("late", "copied"):
+            self._trap.repeat()
+
+    def _catches(self, message: Message) -> bool:
+        if not self._wants(message) or self._blocks_a_start(message):
+            return False
+        if self._episode.trap in ("lost", "late"):
+            message.hang_up()
+        return True
+
+    def _wants(self, message: Message) -> bool:
+        if self._step is None:
+            self._look_for_the_step(message)
+        if self._step is None:
+            return False
+        if self._stalled:
+            ends = message.src, message.dst
+            return self._stalled in ends and all(end in self._roles.group(self._stalled) for end in ends)
+        if not (self._is_like_the_step(message) and self._has_the_callee(message)):
+            return False
+        if self._episode.trap in ("late", "copied"):  # retries must get through, or else nothing could move on
+            return all(each.dst != message.dst for each in self._trap.caught)
+        return True
+
+    def _look_for_the_step(self, message: Message) -> None:
+        step, wanted = self._counter.step_of(message), self._episode.step
+        if step is not None and step._replace(callee=wanted.callee) == wanted and self._has_the_callee(message):
+            self._step = message
+            self._stalled = {"caller_stalls": message.src, "callee_stalls": message.dst}.get(self._episode.trap, "")
+            self._on_step(message, self._stalled)
+            self.arisen.set()
+
+    def _is_like_the_step(self, message: Message) -> bool:
+        """Whether this is the step, or the same request by the same caller: a retry, or one to another server."""
+        step = self._step
+        return step is not None and _kind(message) == _kind(step)
+
+    def _has_the_callee(self, message: Message) -> bool:
+        """An episode that the user names may single out one role, where the order has one name for several."""
+        roles = self._roles.callee_role(message.src, message.dst), self._roles.role(message.dst)
+        return self._episode.step.callee in map(word, roles)
+
+    def _blocks_a_start(self, message: Message) -> bool:
+        """Whether a meanwhile has waited too long for the caller of this message to start.
+
+        A server may call others before it serves. Its calls are stopped like any others at first, because the harness
+        cannot tell them from those just after it has begun to serve. If it still does not serve, they go on.
+        """
+        cluster, began = self._cluster, self._cluster.starting.get(message.src)
+        if began is None or not cluster.episode_arose:
+            return False
+        left = began + BLOCKED_AFTER * cluster.patience - cluster.now()
+
+        async def release_later() -> None:
+            await cluster.sleep(left)
+            if cluster.starting.get(message.src) == began:
+                message.release()
+
+        if left > 0:
+            cluster.spawn(release_later())
+        return left <= 0
+
+
+def _kind(message: Message) -> tuple[str, str, bool]:
+    return message.src, message.method, message.is_reply
