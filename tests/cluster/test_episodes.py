@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from labs.cluster.episodes import TRAPS, Episode, Step, in_order, of_seed, word
+from labs.cluster.episodes import TRAPS, Episode, Step, in_order, routine_steps, word
 
 words = st.text(max_size=80).map(word)
 steps = st.builds(Step, words, words, words, st.booleans(), st.integers(1, 5))
@@ -46,6 +46,26 @@ def test_each_step_comes_once_before_any_comes_twice():
     assert {episode.step.method for episode in in_order(weights, "title")[:3]} == set("XYZ")
 
 
-def test_seeds_go_through_the_order_and_begin_again():
-    assert [of_seed("abcde", 2, seed) for seed in range(5)] == ["e", "ab", "cd", "e", "ab"]
-    assert not of_seed([], 2, 7)
+def requests(text):
+    return {Step(*each.split(":"), is_reply=False) for each in text.split()}
+
+
+def is_from_a(step):
+    return step.caller == "a"
+
+
+POLLS = sorted(requests("a:b:Poll b:a:Poll b:c:Poll"))
+EMPTY_AGREEMENTS = sorted(requests("a:b:Prepare a:b:Accept b:a:Prepare b:a:Accept b:c:Prepare b:c:Accept"))
+AGREEMENT = requests("ck:a:Put a:b:Prepare a:b:Accept")
+
+
+@given(st.sets(st.sampled_from(POLLS)), st.sets(st.sampled_from(POLLS), min_size=1))
+def test_a_poll_is_routine_whoever_sends_it_and_whenever(during_the_action, idle):
+    assert routine_steps(AGREEMENT | during_the_action, idle, is_from_a) == during_the_action | idle
+
+
+@given(st.sets(st.sampled_from(EMPTY_AGREEMENTS)), st.sets(st.sampled_from(["a:b", "b:a", "b:c"]), min_size=1))
+def test_idle_agreements_do_not_make_the_steps_of_the_action_routine(during_the_action, idle_links):
+    idle = {step for link in idle_links for step in requests(f"{link}:Prepare {link}:Accept")}
+    routine = routine_steps(AGREEMENT | during_the_action, idle, is_from_a)
+    assert routine == (during_the_action | idle) - AGREEMENT

@@ -12,7 +12,9 @@ from typing import Final
 import psutil
 import pytest
 
-from labs.runner.searching import EXTRA, turns
+from labs.course import inherited_course
+from labs.runner.searching import EXTRA, not_reached, turns
+from labs.runner.selection import select
 from tests import commands
 
 RARE: Final = """
@@ -53,6 +55,24 @@ def test_storms_and_attacks_run_more_often_and_no_seed_is_repeated() -> None:
 def test_a_sweep_skips_no_seed() -> None:
     rounds = islice(turns(["basic", "sweep"], 7, ["sweep"]), 2 * (2 + EXTRA))
     assert [seed for test, seed in rounds if test == "sweep"] == [*range(7, 7 + 2 * (1 + EXTRA))]
+
+
+def test_each_test_has_a_turn_before_any_sweep() -> None:
+    rounds = islice(turns(["sweep", "a.py::test_storm", "basic"], 1, ["sweep"]), 3)
+    assert [test for test, _ in rounds] == ["a.py::test_storm", "basic", "sweep"]
+
+
+def test_the_tests_without_a_turn_are_named_and_whole_suites_only_once() -> None:
+    items = select(inherited_course(), ["paxos::test_max", "paxos::test_rivals", "kvpaxos::test_basic"])
+    assert not_reached(items, [item.key for item in items]) == ""
+    assert not_reached(items, ["paxos::test_max"]) == (
+        "2 of the 3 tests had no turn, so give them more time: paxos::test_rivals kvpaxos"
+    )
+
+
+def test_a_short_search_says_which_tests_it_did_not_reach(rare: Path, tmp_path: Path) -> None:
+    done = commands.lab("test", rare, "--world", "sim", "--for", "0.001s", "-n", 1, folder=tmp_path, status=0)
+    assert re.search(r"^1 of the 2 tests had no turn.*test_rare.py::test_right$", done.stdout, re.MULTILINE)
 
 
 def test_the_search_ends_with_the_first_failure_and_explains_it(rare: Path, tmp_path: Path) -> None:

@@ -36,14 +36,14 @@ def counter_sweep(tmp_path):
 def test_a_correct_solution_passes_the_first_episodes_in_both_worlds(counter_sweep, tmp_path):
     done = lab("test", counter_sweep, "--world", "both", "--seeds", 1, "--out", tmp_path / "run", status=0)
     assert done.stdout.count("6 episodes)") == 2
-    assert "The sweeps tried 6 of their 10 episodes. More seeds try the next ones." in done.stdout
+    assert "The sweeps played 6 of their 10 episodes. More seeds play the next ones." in done.stdout
     assert len(list((tmp_path / "run").rglob("trace.jsonl"))) == 1
 
 
 @pytest.mark.parametrize("more", [("--seeds", 2), ("--for", "3s")])
 @pytest.mark.sampled
 def test_more_seeds_play_the_rest(counter_sweep, more):
-    assert "The sweeps tried all their 10 episodes." in lab("test", counter_sweep, "--world", "sim", *more).stdout
+    assert "The sweeps played all their 10 episodes." in lab("test", counter_sweep, "--world", "sim", *more).stdout
 
 
 @pytest.mark.parametrize(("world", "other"), [("sim", "process"), ("process", "sim")])
@@ -62,6 +62,40 @@ def test_a_failure_names_an_episode_that_fails_alone_in_either_world(counter_swe
 def test_an_episode_that_does_not_arise_has_no_verdict(counter_sweep, world):
     episode = "ck-1:counter:Renamed:reply:1:held:the_clerk_goes_on"
     assert "did not arise" in lab("test", counter_sweep, "--world", world, "--episode", episode, status=3).stdout
+
+
+def changed(file, old, new):
+    assert old in file.read_text()
+    file.write_text(file.read_text().replace(old, new))
+
+
+@pytest.mark.parametrize("world", ["sim", "process"])
+def test_a_sweep_whose_episodes_do_not_arise_says_so_and_keeps_its_points(counter_sweep, world):
+    action = 'stage.increment("ck-2" if cluster.episode else "ck-1"), stage.another_clerk_adds_one)'
+    changed(counter_sweep, 'stage.increment("ck-1"), stage.another_clerk_adds_one, stage.the_clerk_goes_on)', action)
+    changed(counter_sweep, "from labs.testing", "import labs.cluster.sweep\nfrom labs.testing")
+    changed(counter_sweep, 'SUITE = "counter"', 'SUITE = "counter"\nlabs.cluster.sweep.ARISES_WITHIN = 0.05')
+    said = lab("test", counter_sweep, "--world", world, "--seed", 1, status=0).stdout
+    assert "0 episodes, 5 more did not arise)" in said
+    assert "* in 1 test, a sweep played few episodes or none" in said
+    assert re.search(r"1/1 +points", said)
+
+
+@pytest.mark.parametrize("world", ["sim", "process"])
+def test_a_trap_cannot_block_the_action(counter_sweep, world):
+    changed(counter_sweep, 'stage.sweep(stage.increment("ck-1")', 'stage.sweep(stage.increment("ck-1", within=100)')
+    episode = "ck-1:counter:Add:reply:1:held:the_clerk_goes_on"
+    assert "did not arise" in lab("test", counter_sweep, "--world", world, "--episode", episode, status=3).stdout
+
+
+@pytest.mark.parametrize("world", ["sim", "process"])
+def test_a_failure_before_its_episode_does_not_blame_the_episode(counter_sweep, world):
+    changed(
+        counter_sweep, "    stage = Counter(cluster)", "    assert not cluster.episode\n    stage = Counter(cluster)"
+    )
+    said = lab("test", counter_sweep, "--world", world, status=1).stdout
+    assert "The episode of this run had not arisen" in said
+    assert "The episode:" not in said
 
 
 def test_an_episode_does_not_hide_an_error_in_the_code(counter_sweep, tmp_path):
