@@ -20,7 +20,8 @@
 How it works, and why:
 
 * Unfinished code fails with almost any seed. So the first seeds of all tests run first, and a failure ends its test.
-* A sweep runs once to learn its episodes, and then once for each. Only the files of its last run are kept.
+* A sweep runs once to learn its episodes, and then once for each (`labs/cluster/playlist.py`). Only
+  the files of its last run are kept.
 * Tests with real processes mostly wait, so several of them run at the same time on each core.
 * If a test fails on a busy machine, it is repeated while no other test runs. Some failures count at once, because a
   busy machine cannot cause them: a history that is not linearizable, or a server that stopped by itself.
