@@ -25,6 +25,8 @@ def parameters(thing):
     """Return the parameters as Python writes them, without types. Optional ones end with "=". None if unknown."""
     if not (inspect.isroutine(thing) or inspect.isclass(thing)) or getattr(thing, "_is_protocol", False):
         return None
+    if not callable(thing):  # `inspect` takes a `cached_property` for a routine
+        return None
     try:
         signature = inspect.signature(thing)
     except ValueError:

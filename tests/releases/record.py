@@ -4,23 +4,39 @@ The `lab` command of the checkout makes all files. They go into the folder NAME 
 
 * `names.txt`: The public names (see `names.py`).
 * `files.tar.xz`: The folders `given` (from `lab new`), `run`, `grading` and `data`, and the shrunk run `shrunk.json`.
+
+Since 0.5.0, the archive also has:
+
+* `late`: A grading folder with several hand-ins, a due date, an extension and a choice by staff.
+* `editions/NAME`: The `handout` of an edition without its harness and guides, and a `grading` folder.
+* `episodes`: A `wrong` solution, its failing runs of a sweep (`sim` and `process`), and the shrunk run `shrunk.json`.
 """
 
+import base64
 import io
+import json
+import re
 import shutil
 import subprocess
 import sys
 import tarfile
 import tempfile
+from functools import partial
 from pathlib import Path
 
 HERE = Path(__file__).parent
 GRADED = "first_primary or test_one_tick_is_enough"
+ONE_TEST = ("--lab", "viewservice", "-k", "first_primary")
 LEFT_OUT = ("*.html", "*.md", "*.svg", "*.pyc")
 """Pages and pictures are large, and no command reads them."""
 WRITE = "put a 1\nappend a 2\nput b 3"
 CHECK = "expect a 12\nexpect b 3"
 RELEASES = sorted(file.parent.name for file in HERE.glob("*/names.txt"))
+SINCE_0_5 = sorted(set(RELEASES) - {"d1997bd79", "36feb87c8", "2542e4a25", "7851120b6"})
+EDITIONS = ("eecs491", "mit2015")
+KEPT_OF_A_HANDOUT = ("course.toml", "setup.cfg", "labs/handout.sha256", "mine")
+"""The rest is mostly a copy of the release's harness, tests and guides, which `lab update` replaces."""
+SWEEP = "pbservice::test_sweep_of_a_get"
 
 
 def unpack(release, folder):
@@ -44,15 +60,17 @@ def run_on_data(python, data, script):
     assert "end-of-script" in done.stdout, done.stdout + done.stderr
 
 
+def run_lab(checkout, folder, *words, status=0):
+    """Run the `lab` command of the release in `folder`, and return its output."""
+    command = [checkout / ".venv/bin/python", "-m", "labs", *words]
+    done = subprocess.run(command, cwd=folder, input="", capture_output=True, text=True, check=False)
+    assert done.returncode == status, done.stdout + done.stderr
+    return done.stdout
+
+
 def make_files(checkout, folder):
     """Let the release make its files in `folder`."""
-
-    def lab(*words):
-        command = [checkout / ".venv/bin/python", "-m", "labs", *words]
-        done = subprocess.run(command, cwd=folder, input="", capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
-
+    lab = partial(run_lab, checkout, folder)
     for name in ("lab1", "lab2", "lab3", "counter"):
         lab("new", name, "given")
     lab("test", "pbservice", "-k", "test_single_primary", "--trace", "--out", "run")
@@ -66,13 +84,85 @@ def make_files(checkout, folder):
         for name in ("lab2", "lab3"):
             run_on_data(checkout / ".venv/bin/python", folder / "data" / name, f"{WRITE}\n{CHECK}")
 
+    if "--due" in lab("grade", "--help"):
+        make_late_work(checkout, folder)
+    if "--edition" in lab("--help"):
+        for name in EDITIONS:
+            make_edition(checkout, folder, name)
+    if "--episode" in lab("test", "--help"):
+        make_episodes(checkout, folder)
+
+
+def make_late_work(checkout, folder):
+    """Grade three students, each of whom hands in on time, and again two days late.
+
+    The late work of `late` counts, and so does that of `extended`, who gets one more day. For `chosen`, staff choose
+    the first hand-in.
+    """
+    lab = partial(run_lab, checkout, folder)
+    due = ("--due", "2026-03-02 23:59 America/Detroit", "--late-penalty", "10%", "--late-days", "3")
+    for download, time in (("first", "2026-03-02 12:00"), ("second", "2026-03-04 09:30")):
+        for student in ("chosen", "extended", "late"):
+            package = shutil.copytree(checkout / "lab1_pbservice", folder / download / student / "lab1_pbservice")
+            (package / "notes.txt").write_text(f"The {download} hand-in of {student}.\n")
+        lab("grade", download, "--out", "late", *ONE_TEST, *due, "--handed-in", time)
+        shutil.rmtree(folder / download)
+    lab("regrade", "late", "--student", "extended", "--extension", "1")
+    lab("regrade", "late", "--student", "chosen", "--choose", "1")
+
+
+def make_edition(checkout, folder, name):
+    """Make the handout of an edition, and grade one submission under its rules."""
+    lab = partial(run_lab, checkout, folder)
+    handout = folder / "editions" / name / "handout"
+    lab("handout", handout, "--edition", name)
+    for file in list(handout.rglob("*")):
+        if file.is_file() and not any(file.is_relative_to(handout / kept) for kept in KEPT_OF_A_HANDOUT):
+            file.unlink()
+
+    shutil.copytree(checkout / "lab1_pbservice", folder / "class/solved/lab1_pbservice")
+    lab("grade", "class", "--out", f"editions/{name}/grading", "--edition", name, *ONE_TEST)
+    shutil.rmtree(folder / "class")
+
+
+def make_episodes(checkout, folder):
+    """Let a sweep fail on a primary that trusts a reply from the backup of an earlier view."""
+    lab = partial(run_lab, checkout, folder)
+    package = shutil.copytree(checkout / "lab1_pbservice", folder / "episodes/wrong/lab1_pbservice")
+    server = package / "pbservice/server.py"
+    check = "if self.replica.view != view:\n                return False\n            if isinstance"
+    careless = check.replace("!= view:", "!= view and not isinstance(reply, Accepted):")
+    server.write_text(server.read_text().replace(check, careless))
+
+    wrong = ("--submission", "episodes/wrong")
+    lab("shrink", SWEEP, *wrong, "--seed", "1", "--out", "episodes/shrunk.json")
+    episode = json.loads((folder / "episodes/shrunk.json").read_text())["episode"]
+    for world, options in (("sim", ["--seed", "1"]), ("process", ["--trace"])):
+        run = ("--world", world, *options, "--out", f"episodes/{world}")
+        lab("test", SWEEP, *wrong, "--episode", episode, *run, status=1)
+
+
+def without_paths(content, checkout, folder):
+    """Replace the paths of this machine, also where they are relative, or in base64 as in a grading journal."""
+
+    def replaced(text):
+        return text.replace(bytes(folder), b"/course").replace(bytes(checkout), b"/release")
+
+    def replaced_in_base64(match):
+        return base64.b64encode(replaced(base64.b64decode(match[0])))
+
+    whole_groups = bytes(folder)[: len(bytes(folder)) // 3 * 3]  # base64 encodes three bytes at a time
+    content = re.sub(re.escape(base64.b64encode(whole_groups)) + rb"[\w+/=]*", replaced_in_base64, content)
+    content = re.sub(rb'(\.\./)+[^\s"]*/lab ', b"/release/lab ", content)
+    return replaced(content)
+
 
 def pack(checkout, folder, target):
     """Write the files into an archive, without the paths, users and times of this machine."""
     with tarfile.open(target, "w:xz") as archive:
         for file in sorted(folder.rglob("*")):
             if file.is_file() and not file.is_symlink() and not any(map(file.match, LEFT_OUT)):
-                content = file.read_bytes().replace(bytes(folder), b"/course").replace(bytes(checkout), b"/release")
+                content = without_paths(file.read_bytes(), checkout, folder)
                 member = tarfile.TarInfo(str(file.relative_to(folder)))
                 member.size = len(content)
                 archive.addfile(member, io.BytesIO(content))

@@ -1,16 +1,21 @@
 """Programs written for a release keep working, and its stored data keeps opening.
 
-`record.py` describes the files. The grading folders are tested in `tests/grade/test_regrade.py`.
+`record.py` describes the files. The folder `grading` is tested in `tests/grade/test_regrade.py`.
 """
 
+import json
 import subprocess
 import sys
 
 import pytest
 
-from tests.commands import lab
+from labs.course import read_course
+from labs.handout import handout
+from labs.starter import update
+from tests.commands import lab, lab_of
+from tests.grade.classes import results
 from tests.releases.names import accepts, problem
-from tests.releases.record import CHECK, HERE, RELEASES, run_on_data, unpack
+from tests.releases.record import CHECK, EDITIONS, HERE, RELEASES, SINCE_0_5, SWEEP, run_on_data, unpack
 
 CONTRADICTED = {
     "common.wire:Methods(requests)": "common.wire:Methods(handlers)",
@@ -23,6 +28,11 @@ CONTRADICTED = {
 
 @pytest.fixture(params=RELEASES)
 def files(request, tmp_path):
+    return unpack(request.param, tmp_path)
+
+
+@pytest.fixture(params=SINCE_0_5)
+def newer_files(request, tmp_path):
     return unpack(request.param, tmp_path)
 
 
@@ -117,3 +127,70 @@ def test_a_shrunk_run_replays(files):
 @pytest.mark.parametrize("release", [each for each in RELEASES if each != "d1997bd79"])  # it had no --data
 def test_a_data_folder_keeps_its_values(release, name, tmp_path):
     run_on_data(sys.executable, unpack(release, tmp_path) / "data" / name, CHECK)
+
+
+def points(grading):
+    return {student: grade["points"] for student, grade in results(grading).items()}
+
+
+def test_late_work_keeps_its_hand_ins_and_dates(newer_files):
+    """The test gives 2 points, and each day late costs a tenth of them."""
+    late = newer_files / "late"
+    assert points(late) == {"chosen": 2, "extended": 1.8, "late": 1.6}
+    hand_ins = output("regrade", late, "--hand-ins")
+    assert hand_ins.count("2026-03-02 12:00") == hand_ins.count("2026-03-04 09:30") == 3
+    output("regrade", late, "--late-penalty", "25%")
+    assert points(late) == {"chosen": 2, "extended": 1.5, "late": 1}
+    output("regrade", late, "--student", "chosen", "--choose", 2)
+    assert points(late) == {"chosen": 1, "extended": 1.5, "late": 1}
+
+
+@pytest.mark.parametrize("edition", EDITIONS)
+def test_the_grading_folder_of_an_edition_can_be_regraded(newer_files, edition):
+    """The folder knows its edition by a path in the release's checkout. That is gone, so the command names it."""
+    grading = newer_files / "editions" / edition / "grading"
+    (old,) = results(grading)["solved"]["tests"]
+    output("regrade", grading, "--edition", edition, "--workers", 1)
+    (new,) = results(grading)["solved"]["tests"]
+    assert (new["id"], new["status"], new["before"]) == (old["id"], "passed", old["points"])
+
+
+@pytest.mark.parametrize("edition", EDITIONS)
+def test_the_handout_of_an_edition_can_be_updated(newer_files, edition):
+    """The student has begun lab 3, so the release's skeleton stays, and must still start."""
+    old, new = newer_files / "editions" / edition / "handout", newer_files / "today"
+    course = read_course(str(old / "course.toml"))
+    assert course.settings.edition == edition
+    roles = old / "mine/lab3_shardkv/roles.py"
+    begun = roles.read_text() + "# begun\n"
+    roles.write_text(begun)
+    handout(course, new)
+    update.apply(new, old)
+    assert roles.read_text() == begun
+    assert update.version_of(old) == update.version_of(new)
+    done = lab_of(old, "test", "shardmaster::test_basic", "--world", "sim", "--seed", 1)
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "NotImplementedError" in done.stdout
+
+
+@pytest.mark.parametrize("world", ["sim", "process"])
+def test_a_failed_run_of_a_sweep_opens(newer_files, world):
+    run = newer_files / "episodes" / world
+    assert "the episode begins" in output("trace", min(run.rglob("trace.jsonl")))
+    assert "lost write" in lab("recheck", run, status=1).stdout
+    output("show", run, "--no-open")
+    (page,) = run.glob("*.html")
+    assert "is held back while the primary is replaced" in page.read_text()
+
+
+def test_a_shrunk_run_replays_its_episode(newer_files):
+    shrunk = newer_files / "episodes/shrunk.json"
+    assert "It passes. When it was saved, it failed" in output("replay", shrunk)
+    failed = lab("replay", shrunk, "--submission", newer_files / "episodes/wrong", status=1)
+    assert "the reply to the Forward from pb-1 to pb-2 is held back" in " ".join(failed.stdout.split())
+
+
+def test_the_name_of_an_episode_keeps_its_meaning(newer_files):
+    episode = json.loads((newer_files / "episodes/shrunk.json").read_text())["episode"]
+    options = ("--world", "sim", "--seed", 1, "--submission", "episodes/wrong", "--out", "again")
+    assert "lost write" in lab("test", SWEEP, "--episode", episode, *options, folder=newer_files, status=1).stdout
