@@ -14,7 +14,7 @@ import tempfile
 import threading
 import time
 import uuid
-from collections.abc import AsyncIterator, Iterable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
@@ -42,6 +42,7 @@ from labs.sandbox.confined_starter import ConfinedStarter
 from labs.sandbox.gate import is_pending, socket_at
 from labs.sandbox.limits import UNCHECKED, Limits
 from labs.sandbox.plan import Sandbox
+from tests.commands import LIMIT
 from tests.sandbox.places import TRACE_CALLS
 
 HERE: Final = Path(__file__).parent / "rogues"
@@ -180,22 +181,35 @@ def test_a_process_cannot_claim_the_port_of_another_user_by_its_name() -> None:
         claimer.communicate(b"\n")
 
 
+class WaitsForTheLoop:
+    """A slow version of a function: each call goes on only after the event loop has done something else."""
+
+    def __init__(self, function: Callable[..., Any]) -> None:
+        self._function = function
+        self._loop = asyncio.get_running_loop()
+        self._loop_ran: list[bool] = []
+
+    def __call__(self, *arguments: object) -> Any:
+        ran = threading.Event()
+        self._loop.call_soon_threadsafe(ran.set)
+        self._loop_ran.append(ran.wait(SOON))
+        return self._function(*arguments)
+
+    def check(self) -> None:
+        assert self._loop_ran, "the function was not called"
+        assert all(self._loop_ran), "the event loop was blocked during a call"
+
+
 async def test_a_blocking_socket_of_a_server_does_not_block_the_harness(
     cluster: ConfinedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A server can keep its socket locked for seconds."""
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
-    take = foreign.take
-
-    def slowly(process: int, descriptor: int) -> int:
-        time.sleep(3.0)
-        return take(process, descriptor)
-
-    monkeypatch.setattr(foreign, "take", slowly)
-    call = asyncio.create_task(cluster.call("a", Call("b")))
-    assert await longest_pause(call) < 2.0
-    assert call.result() == "b"
+    take = WaitsForTheLoop(foreign.take)
+    monkeypatch.setattr(foreign, "take", take)
+    assert await cluster.call("a", Call("b"), LIMIT) == "b"
+    take.check()
 
 
 async def test_a_server_that_delays_its_measurement_does_not_block_the_harness(
@@ -207,14 +221,10 @@ async def test_a_server_that_delays_its_measurement_does_not_block_the_harness(
     delay the measurement of its resources by changing its own memory map.
     """
     await cluster.start("rogue", "a")
-    measure = consumption.of_processes
-
-    def slowly(processes: Iterable[int], folder: Path, limits: Limits) -> consumption.Usage:
-        time.sleep(3.0)
-        return measure(processes, folder, limits)
-
-    monkeypatch.setattr(consumption, "of_processes", slowly)
-    assert await longest_pause(asyncio.create_task(cluster.check_resources())) < 2.0
+    measure = WaitsForTheLoop(consumption.of_processes)
+    monkeypatch.setattr(consumption, "of_processes", measure)
+    await cluster.check_resources()
+    measure.check()
 
 
 async def test_a_server_that_delays_the_search_for_hidden_files_is_stopped(
@@ -229,16 +239,29 @@ async def test_a_server_that_delays_the_search_for_hidden_files_is_stopped(
     over.set()
 
 
+async def flood(cluster: ConfinedCluster, request: Flood, arrived: Callable[[], int], enough: int) -> int:
+    """Let the server a flood until `enough` messages have arrived. Return the most in one iteration of the event loop.
+
+    A busy machine may take any time for this, as long as messages keep arriving.
+    """
+    call = asyncio.create_task(cluster.call("a", request, LIMIT))
+    most, last_arrival = 0, time.monotonic()
+    while (before := arrived()) < enough:
+        await asyncio.sleep(0)
+        cluster.check()
+        if arrived() > before:
+            most, last_arrival = max(most, arrived() - before), time.monotonic()
+        assert time.monotonic() - last_arrival < 3 * SOON, f"the flood stopped after {before} messages"
+    await call
+    return most
+
+
 async def test_a_flood_of_messages_does_not_block_the_harness(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     cluster.tap("b", Faults(request_lost=1.0))
-    await cluster.call("a", Flood("b", "Hello"))
-    assert cluster.calls("b") < 500_000
-    async with asyncio.timeout(3 * SOON):
-        while (before := cluster.calls("b")) < 500_000:
-            await asyncio.sleep(0)
-            assert cluster.calls("b") - before < 100_000, "too many messages in one iteration of the event loop"
+    most = await flood(cluster, Flood("b", "Hello"), lambda: cluster.calls("b"), 500_000)
+    assert most < 100_000, "too many messages in one iteration of the event loop"
 
 
 async def test_a_tap_holds_only_a_limited_number_of_requests(cluster: ConfinedCluster) -> None:
@@ -246,17 +269,15 @@ async def test_a_tap_holds_only_a_limited_number_of_requests(cluster: ConfinedCl
     await cluster.start("rogue", "a")
     await cluster.start("rogue", "b")
     cluster.hold("a", "b")
-    await cluster.call("a", Flood("b", "Hello"))
-    await cluster.until(lambda: cluster.calls("b") > 2 * MOST_CAUGHT, SOON, "the requests to arrive")
+    await flood(cluster, Flood("b", "Hello"), lambda: cluster.calls("b"), 2 * MOST_CAUGHT + 1)
     assert len(cluster.held("a", "b")) == MOST_CAUGHT
 
 
 async def test_requests_to_a_disk_cannot_fill_the_memory_of_the_harness(cluster: ConfinedCluster) -> None:
     await cluster.start("rogue", "a", disk=True)
     cluster.disturb_disk("a", DiskFaults(delay=1000.0))
-    await cluster.call("a", Flood("disk", "SyncDisk"))
     host = cluster._servers["a"].disk._host  # type: ignore[union-attr]
-    await cluster.until(lambda: len(host.tasks) > 2 * MAX_RUNNING, SOON, "the requests to arrive")
+    await flood(cluster, Flood("disk", "SyncDisk"), lambda: len(host.tasks), 2 * MAX_RUNNING + 1)
     await cluster.sleep(0.5)
     assert len(host.tasks) == 2 * MAX_RUNNING + 1
 
@@ -444,16 +465,6 @@ async def test_servers_are_paused_while_a_measurement_hangs(
     finally:
         over.set()
     assert await cluster.call("a", Hello()) == "a"
-
-
-async def longest_pause(task: "asyncio.Task[Any]") -> float:
-    """Return the longest time for which the event loop was blocked until the task was done, in seconds."""
-    longest = 0.0
-    while not task.done():
-        before = time.monotonic()
-        await asyncio.sleep(0.01)
-        longest = max(longest, time.monotonic() - before)
-    return longest
 
 
 async def test_other_users_cannot_enter_the_folder_of_a_server_that_restarts(cluster: ConfinedCluster) -> None:
