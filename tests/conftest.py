@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from common.main import new_event_loop
-from labs.cluster.grading import grade_of
 from labs.support.paths import editions
 from tests.editing import edit as edit
+from tests.quick import quick_tests
 from tests.simulating import run
 
 collect_ignore = [str(file.parent) for file in editions()]
@@ -21,27 +21,15 @@ collect_ignore = [str(file.parent) for file in editions()]
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the option that `lab check` uses."""
-    parser.addoption("--quick", action="store_true", help="Leave out the long studies, as `lab check` does.")
+    parser.addoption("--quick", action="store_true", help="Run only the tests of `lab check` without --full.")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """With `--quick`, leave out the tests marked `slow`, and keep only the first test of each group."""
+    """With `--quick`, keep only the tests of the quick check."""
     if config.getoption("quick"):
-        first = {}
-        for item in items:
-            if not item.get_closest_marker("slow"):
-                first.setdefault(_group(item), item)
-        config.hook.pytest_deselected(items=list(set(items) - set(first.values())))
-        items[:] = first.values()
-
-
-def _group(item: pytest.Function) -> object:
-    """Return the same value for the cases of a `sampled` test, and for similar graded tests in real processes."""
-    if item.get_closest_marker("sampled"):
-        return item.function
-    if (grade := grade_of(item.function)) and item.name.endswith("[process]"):
-        return "sweeps" if grade.episodes else item.path
-    return item
+        kept = quick_tests(items)
+        config.hook.pytest_deselected(items=list(set(items) - set(kept)))
+        items[:] = kept
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -64,6 +52,7 @@ def pytest_configure(config: pytest.Config) -> None:
         examples = 100 if config.getoption("quick") else 500
         settings.register_profile("any machine", patient, derandomize=True, max_examples=examples)
         settings.load_profile("any machine")
+    config.addinivalue_line("markers", "command(*names): the quick check's test of these commands, from end to end")
     config.addinivalue_line("markers", "sampled: only the first case runs without `lab check --full`")
     config.addinivalue_line("markers", "slow: only runs with `lab check --full`")
     config.addinivalue_line(

@@ -34,6 +34,7 @@ def test_an_append_is_compared_with_a_put_where_the_peer_has_no_append() -> None
     ]
 
 
+@pytest.mark.command("bench")
 def test_a_submission_can_be_measured(tmp_path: Path) -> None:
     package = tmp_path / "lab1_pbservice"
     package.mkdir()
@@ -49,7 +50,6 @@ def test_a_submission_can_be_measured(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("service", ["kvpaxos", "pbservice"])
-@pytest.mark.sampled
 def test_a_small_measurement(service: str, tmp_path: Path) -> None:
     """The command starts the service and the load, and writes a table, the numbers as JSON, and a page."""
     options = ["--rounds=1", "--seconds=0.1", "--clerks=1", "--clerks=4", "--json=a.json", "--html=a.html"]
@@ -71,7 +71,6 @@ def test_a_small_measurement(service: str, tmp_path: Path) -> None:
     assert "://" not in text
 
 
-@pytest.mark.slow
 def test_if_the_peer_is_not_installed_the_others_are_measured(tmp_path: Path) -> None:
     ran = python("-m", "labs.benchmark.kvpaxos", "--peers", "--rounds=1", "--seconds=0.1", PATH=str(tmp_path))
     assert ran.returncode == 0, ran.stderr

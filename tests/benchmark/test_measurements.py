@@ -27,7 +27,6 @@ def measured(name: str, folder: Path, *options: str) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("name", ["start", "sim", "checker", "disk", "overload", "suites", "grading"])
-@pytest.mark.sampled
 def test_each_benchmark_writes_figures_and_a_page(name: str, tmp_path: Path) -> None:
     report = measured(name, tmp_path, "--small", "--html", str(tmp_path / "a.html"))
     assert report["service"] == name

@@ -36,9 +36,7 @@ def no_trial(monkeypatch):
     monkeypatch.setattr(rehearsal, "in_sandbox", lambda *_: [])
 
 
-@pytest.mark.parametrize(
-    "tool", ["make", "cargo", *(pytest.param(each, marks=pytest.mark.slow) for each in ("cmake", "javac"))]
-)
+@pytest.mark.parametrize("tool", ["make", "cargo", "cmake", "javac"])
 def test_what_was_built_at_home_is_packed_without_products_and_gets_its_points(tool, no_trial):
     build, _, files = PROJECTS[tool]
     subprocess.run(build, shell=True, cwd=project("mine", tool), check=True, env=os.environ | {"LC_ALL": "C.UTF-8"})

@@ -41,7 +41,6 @@ def course_in(name):
     return read_course(str(Path(name).absolute()))
 
 
-@pytest.mark.slow
 def test_a_renamed_copy_of_lab_1_is_a_lab_of_its_own():
     shutil.copytree(ROOT / "tests/graded/lab1", "copy", ignore=shutil.ignore_patterns("__pycache__"))
     shutil.copytree(ROOT / "lab1_pbservice", "copy/solution/replicas", ignore=shutil.ignore_patterns("__pycache__"))

@@ -325,7 +325,6 @@ def points(folder: Path, *words: object) -> tuple[float, str]:
 
 
 @pytest.mark.parametrize("world", ["process", "sim"])
-@pytest.mark.sampled
 def test_lab_3_uses_the_paxos_of_the_submission_if_there_is_one(tmp_path: Path, world: str) -> None:
     seeds = ["--seeds", "1"] if world == "sim" else []
     words = ["shardmaster", "-k", "test_historical_queries", "--world", world, *seeds]

@@ -19,6 +19,7 @@ def mine(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return planted("lab1_pbservice", MISTAKE, tmp_path_factory.mktemp("mine"))
 
 
+@pytest.mark.command("debug")
 def test_the_cause_of_a_failure_can_be_found_by_going_back(mine: Path) -> None:
     typed = "failure\nlast ck-old\nlast Read\nstate pb-1\nlinks\nwhere"
     done = lab("debug", TEST, "--seed", 1, "--submission", mine, typed=typed, status=0)

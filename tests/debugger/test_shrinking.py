@@ -212,7 +212,6 @@ def small(mine: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     raise AssertionError("none of the seeds fails")
 
 
-@pytest.mark.slow
 def test_an_interruption_saves_the_smallest_run_so_far(
     mine: Path, small: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -237,6 +236,7 @@ def test_an_interruption_saves_the_smallest_run_so_far(
     assert lab(*shlex.split(replay)[1:]).returncode == 1
 
 
+@pytest.mark.command("shrink", "replay")
 def test_a_shrunk_failure_is_small_and_replayed_exactly(mine: Path, small: Path, tmp_path: Path) -> None:
     schedule = Schedule.read(small)
     assert schedule.item(inherited_course()).name == "test_peers_in_a_storm"

@@ -25,7 +25,7 @@ PAGES = {"checkout": (*GUIDES, "lab?_*/*.md"), "python": (*GUIDES, "mine/*/*.md"
 CODE = re.compile(r"(?ms)^ *```(\w*)[^\n]*\n(.*?)^ *```$|`([^`]+)`")
 COMMAND = re.compile(r"(\w+=\S+ )*(\./lab|\.venv/bin/(?!python$)|(lab|cd|git|go|mypy|node|pip|pytest|python3?)\s)")
 SAVED_FILE = re.compile(r"(?s)Save this[^`]* as `(\S+)`.*?```python\n(.*?)```")
-SKIPPED = re.compile(r"lab check$|pip install ")
+SKIPPED = re.compile(r"lab check( --full)?$|pip install ")
 
 FAILURE = "example/pbservice/test_old_primary_serves_no_gets/1"
 BLANKS = {
@@ -39,8 +39,6 @@ BLANKS = {
     r"(?<=lab )update$": "update ../published",
 }
 """The words that readers replace or add, and their values here."""
-CHEAP = {"lab test|pytest": "-x -n 0", "lab test(?!.*--world)": "--no-trace", "lab grade": "-k test_first_primary"}
-"""The options that are added with `--quick`."""
 LONG = re.compile(r"lab test(?!.* --(out|help))|pytest| --web| --follow")
 """The commands that are interrupted. After `--out`, the next command needs the files."""
 AT_WORK = r"(?m)still to be written|^(passed|inconclusive) |the panel is at|^ +\d+\.\d{6} |^(\S+\.py )?[.F]+( |$)"
@@ -59,15 +57,14 @@ def commands_in(text):
             yield from re.findall(r"(?m)^ *(?:\$ |(?=\./lab ))(.*)", code)
 
 
-def completed(line, quick):
+def completed(line):
     """Return a command with its blanks filled in. A name such as `lab debug` only shows its help."""
     if re.fullmatch(r"lab \S+", line):
         return f"{line} --help"
     for blank, value in BLANKS.items():
         line = re.sub(rf"(?<!\S)(?:{blank})(?!\S)", value, line)
     assert not re.search(r"(?<!\S)([A-Z]{2,}\b(?!=)|…)", line), f"Add the placeholder to BLANKS: {line}"
-    cheap = [options for pattern, options in CHEAP.items() if quick and re.search(pattern, line)]
-    return " ".join([re.sub(r"^(LAB_PYTHON=\S+ )?\./lab\b", "lab", line), *cheap])
+    return re.sub(r"^(LAB_PYTHON=\S+ )?\./lab\b", "lab", line)
 
 
 def run(project, line):
@@ -108,7 +105,7 @@ def prepare(project):
     assert not run(project, f"lab test {tests} --world sim --seed 1 -n 0 --submission wrong --out example")
 
 
-def failures(project, pages, quick):
+def failures(project, pages):
     """Run the commands of the pages, and yield a text for each one that fails."""
     mine, latest, seen = project / "mine", project / "runs/latest", set()
     skeletons = shutil.copytree(mine, project.with_name("skeletons"))
@@ -119,7 +116,7 @@ def failures(project, pages, quick):
         for name, code in SAVED_FILE.findall(text):
             (project / name).parent.mkdir(exist_ok=True)
             (project / name).write_text(code)
-        for line in (completed(each, quick) for each in commands_in(text) if not SKIPPED.search(each)):
+        for line in (completed(each) for each in commands_in(text) if not SKIPPED.search(each)):
             if (key := (line, go.is_root(mine))) not in seen or line.startswith("lab new "):
                 seen.add(key)
                 latest.unlink(missing_ok=True)
@@ -128,8 +125,8 @@ def failures(project, pages, quick):
                     yield f"{page}: {failure}"
 
 
-@pytest.mark.parametrize("place", [pytest.param("checkout", marks=pytest.mark.slow), "python", "go"])
-def test_every_documented_command_runs(place, tmp_path, effort):
+@pytest.mark.parametrize("place", ["checkout", "python", "go"])
+def test_every_documented_command_runs(place, tmp_path):
     create(place, project := tmp_path / "project")
     files = [file for pattern in PAGES[place] for file in sorted(project.glob(pattern))]
     pages = {file.relative_to(project): file.read_text() for file in files}
@@ -143,7 +140,7 @@ def test_every_documented_command_runs(place, tmp_path, effort):
         prepare(project)
     missing = {program for program in ("go", "node") if not shutil.which(program)}
     pages = {file: text for file, text in pages.items() if missing.isdisjoint(re.split(r"\W", f"{place}/{file}"))}
-    if found := "\n".join(failures(project, pages, quick=effort == 1)):
+    if found := "\n".join(failures(project, pages)):
         pytest.fail(found, pytrace=False)
     if missing:
         pytest.skip(f"the pages that need {' and '.join(missing)} were left out")
@@ -152,4 +149,4 @@ def test_every_documented_command_runs(place, tmp_path, effort):
 @pytest.mark.parametrize("page", ["Run `./lab test raft::Z`.", "```sh\n./lab show --nothing  # why\n```", "`lab tset`"])
 def test_a_wrong_command_is_noticed(page):
     (line,) = commands_in(page)
-    assert "exit status 2" in run(ROOT, completed(line, quick=True))
+    assert "exit status 2" in run(ROOT, completed(line))

@@ -54,17 +54,16 @@ def test_a_handout_has_the_rules_and_tests_of_its_edition_but_no_solution(tmp_pa
 
 
 @pytest.mark.parametrize("name", ["eecs491", "mit2015"])
-def test_the_reference_passes_the_own_tests_of_an_edition(name, tmp_path, effort):
-    files = [file for file in ROOT.glob(f"tests/graded/{name}/test_*.py") if effort > 1 or "sweeps" not in file.name]
-    options = "--edition", name, "--out", tmp_path / "run", "--world", "both" if effort > 1 else "sim", "--seed", 1
+def test_the_reference_passes_the_own_tests_of_an_edition(name, tmp_path):
+    files = list(ROOT.glob(f"tests/graded/{name}/test_*.py"))
+    options = "--edition", name, "--out", tmp_path / "run", "--world", "both", "--seed", 1
     lab("test", *files, *options, status=0)
 
 
-def test_the_masters_that_push_get_full_points(tmp_path, effort):
-    options = "--edition", "eecs491", "--out", tmp_path / "run", "--world", "sim", "--seeds", effort
+def test_the_masters_that_push_get_full_points(tmp_path):
+    options = "--edition", "eecs491", "--out", tmp_path / "run", "--world", "sim", "--seeds", 5
     assert "100/100" in lab("test", "lab3", *options, status=0).stdout
 
 
-def test_the_masters_that_push_pass_in_real_processes(tmp_path, effort):
-    tests = "lab3" if effort > 1 else "shardkv::test_change_is_complete_when_it_returns"
-    lab("test", tests, "--edition", "eecs491", "--out", tmp_path / "run", status=0)
+def test_the_masters_that_push_pass_in_real_processes(tmp_path):
+    lab("test", "lab3", "--edition", "eecs491", "--out", tmp_path / "run", status=0)

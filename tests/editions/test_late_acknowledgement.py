@@ -33,7 +33,7 @@ EDITS = [
 ]
 
 
-@pytest.mark.parametrize("edition", ["eecs491", pytest.param("mit2015", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("edition", ["eecs491", "mit2015"])
 def test_a_late_acknowledgement_gets_full_points(edition, tmp_path):
     plant(Mistake("", "acknowledges late", "", EDITS, ()), root() / "lab1_pbservice", tmp_path)
     options = "--edition", edition, "--world", "sim", "--seeds", "1"

@@ -46,7 +46,6 @@ def solve(mine: Path) -> None:
 
 
 @pytest.mark.parametrize("world", ["process", "sim"])
-@pytest.mark.sampled
 def test_the_solution_gets_all_points(lab: Lab, world: str) -> None:
     found = lab("counter", "--world", world, *(["--seeds", "10", "-n0"] if world == "sim" else ["-n2"]))
     assert (found.points, found.max_points) == (100, 100), found
@@ -60,7 +59,6 @@ def test_a_submission_with_the_tutorial_is_tested_without_naming_it(lab: Lab, mi
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
-@pytest.mark.sampled
 def test_at_the_start_every_test_says_what_is_still_to_be_written(lab: Lab, mine: Path, world: str) -> None:
     found = lab("counter", "--submission", mine, "--world", world, "-n0")
     assert [test.status for test in found.tests] == ["failed"] * 7

@@ -195,7 +195,6 @@ async def test_an_unknown_role_is_reported(cluster: ProcessCluster) -> None:
     ],
 )
 @pytest.mark.parametrize("options", [["--sandbox"], []], ids=["sandbox", "trusted"])
-@pytest.mark.slow
 def test_some_graded_tests(suite: str, tests: str, options: list[str], tmp_path: Path) -> None:
     if options and sys.platform != "linux":
         pytest.skip("the sandbox needs Linux")

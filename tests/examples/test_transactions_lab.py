@@ -111,7 +111,6 @@ def test_the_parts_keep_their_points():
     assert points == {"A": 22, "B": 17, "C": 26, "D": 15, "E": 20}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("design", DESIGNS)
 def test_a_solution_of_another_design_gets_all_points(design, tmp_path):
     for package in ROOT / "lab2_kvpaxos", ROOT / "lab3_shardkv", LAB.solution / "transactions":

@@ -182,7 +182,6 @@ async def test_a_panic_names_the_students_line(toy, tmp_path):
         assert "/src/paxos" not in cluster.log("a").replace("labs/src/paxos", "")
 
 
-@pytest.mark.slow
 @pytest.mark.anyio
 async def test_a_race_ends_the_server(tmp_path):
     command = built(commands(COURSE, HERE / "toy")[PACKAGE], tmp_path / "builds", race=True)

@@ -52,6 +52,7 @@ def graded(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / "out"
 
 
+@pytest.mark.command("grade")
 def test_each_submission_gets_the_expected_points(graded: Path) -> None:
     found = {name: (each["points"], each["outcome"]) for name, each in results(graded).items()}
     assert found == {
@@ -197,7 +198,6 @@ def test_only_a_changed_submission_is_graded_again(tmp_path: Path) -> None:
     assert "bob: hand-in 3 (class/bob) cannot be used. Hand-in 2 (class/bob) still counts" in done.stdout
 
 
-@pytest.mark.slow
 def test_late_work_that_is_named_by_another_column_of_the_roster_changes_no_other_grade(tmp_path: Path) -> None:
     (tmp_path / "class.csv").write_text("id,login\n101,alice\n104,eve\n")
     options = ("--roster", tmp_path / "class.csv", "--out", tmp_path / "out", "--lab", "viewservice")
@@ -221,7 +221,6 @@ def test_a_loose_file_among_the_submissions_is_not_run_with_the_hidden_tests(tmp
     assert not (tmp_path / "ran").exists()
 
 
-@pytest.mark.slow
 def test_late_work_in_a_folder_of_its_own_changes_no_other_grade_unnoticed(tmp_path: Path) -> None:
     (tmp_path / "class.csv").write_text("id\nalice\nbob\ncarol\n")
     options = ("--roster", tmp_path / "class.csv", "--out", tmp_path / "out", "--lab", "viewservice")
@@ -249,8 +248,6 @@ def count_finished(out: Path) -> int:
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
-@pytest.mark.sampled
-@pytest.mark.slow
 def test_an_interrupted_grader_continues_where_it_stopped(tmp_path: Path, number: int) -> None:
     for name in ("alice", "bob", "carol"):
         right(tmp_path / "class" / name)

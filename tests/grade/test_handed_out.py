@@ -122,6 +122,7 @@ def test_an_existing_autograder_is_not_overwritten(tmp_path: Path) -> None:
         autograders.gradescope(inherited_course(), tmp_path, ["lab1"], None)
 
 
+@pytest.mark.command("handout")
 def test_the_workflow_is_in_the_students_repository(tmp_path: Path) -> None:
     lab("handout", tmp_path / "course", "--github", "--lab", "lab1", "--lab", "paxos", status=0)
     text = (tmp_path / "course" / ".github" / "workflows" / "classroom.yml").read_text()

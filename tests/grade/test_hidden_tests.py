@@ -104,7 +104,6 @@ def test_a_copied_folder_uses_its_own_hidden_tests_or_those_that_staff_name(grad
         assert journal.grades["alice"].points == results(graded)["alice"]["points"]
 
 
-@pytest.mark.slow
 def test_hidden_tests_are_added_to_a_graded_folder(graded: Path, tmp_path: Path) -> None:
     first = "grade", right(tmp_path / "ann"), "--out", tmp_path / "out", "--lab", "viewservice::test_first_primary"
     hidden = "--tests", graded.parent / "hidden"
@@ -115,7 +114,6 @@ def test_hidden_tests_are_added_to_a_graded_folder(graded: Path, tmp_path: Path)
     assert len(read_attempts(tmp_path / "out/runs/ann/2" / ATTEMPTS)) == 1
 
 
-@pytest.mark.slow
 def test_a_dask_worker_gets_the_hidden_tests_with_its_job(graded: Path, tmp_path: Path, monkeypatch) -> None:
     hidden = shutil.copytree(graded.parent / "hidden", tmp_path / "hidden")
     tests = catalogue(inherited_course(), [str(hidden / "test_more.py")])

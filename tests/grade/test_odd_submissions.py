@@ -73,7 +73,6 @@ def odd(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-@pytest.mark.slow
 def test_a_refused_archive_leaves_no_files(odd: Path) -> None:
     assert not list((odd / "out" / "submissions").glob(".*"))
 
@@ -96,7 +95,6 @@ def test_all_output_files_can_be_read(odd: Path) -> None:
     assert not runs_of(out)
 
 
-@pytest.mark.slow
 def test_grading_such_a_class_can_be_continued(odd: Path) -> None:
     out = odd / "out"
     began = events(out, "began")

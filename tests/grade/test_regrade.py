@@ -77,7 +77,6 @@ def test_a_folder_of_a_release_can_be_regraded(release, tmp_path):
     assert (new["before"], new["points"]) == (old["points"], new["max_points"])
 
 
-@pytest.mark.slow
 def test_a_test_that_no_longer_exists_keeps_its_result(graded, tmp_path):
     file = graded / "journal.jsonl"
     file.write_text(file.read_text().replace("::test_first_primary", "::test_removed"))
@@ -98,7 +97,6 @@ def test_a_test_that_no_longer_exists_keeps_its_result(graded, tmp_path):
         ("lab.toml", "[renamed]", (), "this is not a lab package"),
     ],
 )
-@pytest.mark.sampled
 def test_no_grade_changes_if_a_submission_no_longer_loads(graded, file, text, options, reason):
     correct_bob(graded)
     (graded / "submissions/alice" / file).write_text(text)
@@ -110,7 +108,6 @@ def test_no_grade_changes_if_a_submission_no_longer_loads(graded, file, text, op
     assert not Journal(inherited_course(), graded).begun, "the next regrade would take over the failures"
 
 
-@pytest.mark.slow
 def test_a_submission_that_never_loaded_does_not_stop_a_regrade(tmp_path):
     broken(tmp_path / "class" / "carol")
     lab("grade", tmp_path / "class", "--out", tmp_path / "out", *QUICK)
@@ -118,6 +115,7 @@ def test_a_submission_that_never_loaded_does_not_stop_a_regrade(tmp_path):
     assert results(tmp_path / "out")["carol"]["before"] == 0
 
 
+@pytest.mark.command("regrade")
 def test_some_tests_of_one_student_run_again(graded: Path) -> None:
     correct_bob(graded)
     untouched = [graded / "students" / "alice.html", graded / "gradescope" / "alice.json"]
@@ -155,7 +153,6 @@ def test_a_dry_run_lists_the_grades_that_would_change(graded: Path) -> None:
 
 
 @pytest.mark.parametrize("dry_run", [(), ("--dry-run",)])
-@pytest.mark.slow
 def test_an_interrupted_regrade_continues_where_it_stopped(graded: Path, dry_run: tuple[str, ...]) -> None:
     correct_bob(graded)
     before, ran = results(graded), len(finished_tests(graded))
@@ -205,7 +202,6 @@ def test_a_correction_by_hand_stays_and_is_shown(graded: Path) -> None:
     assert results(graded)["alice"]["corrections"] == []
 
 
-@pytest.mark.slow
 def test_a_correction_replaces_an_earlier_one_with_the_same_reason(graded: Path) -> None:
     words = ("regrade", graded, "--student", "bob", "--reason", "bonus", "--add")
     said = lab(*words, "3").stdout

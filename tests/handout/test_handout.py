@@ -124,7 +124,6 @@ def test_a_repository_contains_no_file_of_the_solution(repository: Path) -> None
         assert not (repository / name).exists()
 
 
-@pytest.mark.slow
 def test_a_package_for_pip_can_be_built_from_a_repository(repository: Path, tmp_path: Path) -> None:
     """Students can install the package, and then begin with `lab new`."""
     source = shutil.copytree(repository, tmp_path / "course", ignore=shutil.ignore_patterns("__pycache__", "runs"))
@@ -268,7 +267,6 @@ def test_pip_finds_every_package_of_a_repository(repository: Path) -> None:
 @pytest.mark.parametrize(
     ("target", "world"), [*((lab, "sim") for lab in PACKAGES), ("viewservice", "process"), ("shardmaster", "process")]
 )
-@pytest.mark.slow
 def test_with_an_unchanged_handout_every_test_says_what_is_still_to_be_written(
     repository: Path, target: str, world: str, tmp_path: Path
 ) -> None:

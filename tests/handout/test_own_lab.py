@@ -114,7 +114,6 @@ def lab(project, line):
     return done.stdout
 
 
-@pytest.mark.slow
 def test_a_lab_is_handed_out_and_graded_with_only_a_wheel(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     subprocess.run([sys.executable, "-m", "pip", "-q", "wheel", "--no-deps", "--no-build-isolation", ROOT], check=True)

@@ -48,7 +48,6 @@ def test_pytest_finds_each_test_once_with_the_editors_arguments(repository):
     assert set(re.findall(r"(?m)^(\w+)/.*::", shown)) == {"examples", "mine", "tests"}
 
 
-@pytest.mark.slow
 def test_the_editors_launch_configuration_runs_the_students_code(repository):
     (launch,) = json.loads((repository / ".vscode/launch.json").read_text())["configurations"]
     answers = {"${input:test}": "kvpaxos::test_basic", "${input:seed}": "7"}
@@ -56,7 +55,6 @@ def test_the_editors_launch_configuration_runs_the_students_code(repository):
     assert "still to be written" in run(repository, launch["module"], *words, status=1)
 
 
-@pytest.mark.slow
 def test_the_examples_of_the_guide_pass_only_with_a_solution(repository):
     assert "1 failed, 1 passed" in run(repository, "pytest", "mine", "--world", "sim", status=1)
     shutil.copytree(ROOT / "lab2_kvpaxos", repository / "mine/lab2_kvpaxos", dirs_exist_ok=True)
@@ -66,7 +64,6 @@ def test_the_examples_of_the_guide_pass_only_with_a_solution(repository):
     assert "Hand in this file" in run(repository, "labs", "pack", "lab2")
 
 
-@pytest.mark.slow
 def test_mypy_accepts_the_skeletons_and_knows_their_types(repository):
     starter.new(inherited_course(), "counter", repository / "mine")
     (repository / "mine/wrong.py").write_text("from lab2_kvpaxos.paxos.paxos import Paxos\nPaxos(1, [])\n")

@@ -116,7 +116,6 @@ def test_a_server_without_any_of_its_files_recovers_when_its_count_of_starts_is_
     assert "ended by itself" not in said
 
 
-@pytest.mark.slow
 def test_errors_are_reported(tmp_path: Path) -> None:
     """A client's errors, and finally damaged files, which must stay as they are."""
     with running(tmp_path, "lab2") as folder, Store(folder, timeout=LIMIT) as store:

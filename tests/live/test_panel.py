@@ -199,7 +199,6 @@ def test_after_a_kill_another_server_is_shown_as_primary(page: Page, tmp_path: P
         session.end = lambda: NOTHING_LEFT  # type: ignore[method-assign]
 
 
-@pytest.mark.slow
 def test_a_disk_can_fail_and_be_lost(page: Page, tmp_path: Path) -> None:
     with live("kvpaxos", tmp_path, "--disks") as session:
         show(page, session)
@@ -262,7 +261,6 @@ def test_light_dark_and_small_windows(panel: Page) -> None:
     assert panel.evaluate("document.documentElement.scrollWidth") <= 420
 
 
-@pytest.mark.slow
 def test_shards_are_shown_with_their_owners(page: Page, tmp_path: Path) -> None:
     with live("lab3", tmp_path) as session:
         show(page, session)

@@ -3,8 +3,6 @@
 import shutil
 from pathlib import Path
 
-import pytest
-
 from tests.commands import ROOT, lab
 from tests.live.sessions import answers, script, up
 
@@ -38,7 +36,6 @@ SESSION = (
 )
 
 
-@pytest.mark.slow
 def test_a_session_can_be_saved_as_a_script_and_as_a_test(tmp_path: Path) -> None:
     done = up(tmp_path, "lab1", *SESSION, "save again.lab", "save saved.py")
     assert done.returncode == 0, done.stdout

@@ -21,6 +21,7 @@ from tests.live.sessions import NOTHING_LEFT, PATIENT, SOON, UP, Told, answers, 
 from tests.marked import MARK, marked
 
 
+@pytest.mark.command("up")
 def test_a_killed_primary_is_replaced(tmp_path: Path) -> None:
     done = up(
         tmp_path,
@@ -151,7 +152,6 @@ def test_the_end_of_a_server_is_reported_and_it_can_be_restarted(tmp_path: Path)
     ("lab", "name"),
     [("lab1", "failover"), ("lab1", "late-message"), ("lab2", "minority"), ("lab3", "stopped-handover")],
 )
-@pytest.mark.sampled
 def test_the_experiments_of_the_guide_succeed(tmp_path: Path, lab: str, name: str) -> None:
     (experiment,) = (each for each in shape(inherited_course(), lab).experiments if each.name == name)
     done = up(tmp_path, lab, *(step.line for step in experiment.steps), "check")

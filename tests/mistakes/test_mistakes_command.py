@@ -105,6 +105,7 @@ def measure(folder: Path, *words: object) -> tuple[int, str, dict[str, Any]]:
     return run.returncode, said, json.loads(file.read_text())
 
 
+@pytest.mark.command("mistakes")
 def test_a_mistake_that_is_noticed_is_reported_in_all_formats(tmp_path: Path) -> None:
     page, markdown = tmp_path / "page.html", tmp_path / "page.md"
     words = ["--tables", tables(tmp_path, "GOOD"), "--seeds", "20", "--html", page, "--markdown", markdown]
@@ -199,7 +200,6 @@ def test_a_broken_table_is_reported_before_anything_is_measured(tmp_path: Path, 
         planting.run(planting.MistakesOptions(inherited_course(), folder=there))
 
 
-@pytest.mark.slow
 def test_real_processes_and_all_tests(tmp_path: Path) -> None:
     words = ["--tables", tables(tmp_path, "GOOD"), "--world", "both", "--seeds", "3", "--all-tests"]
     status, said, found = measure(tmp_path, *words)
@@ -237,7 +237,6 @@ def test_in_the_sandbox_every_run_must_notice_a_mistake(world: str, is_sure: boo
     assert matrix([subject], {}, False).is_good == is_sure
 
 
-@pytest.mark.slow
 def test_add_combines_the_results_with_earlier_ones(tmp_path: Path) -> None:
     there = tables(tmp_path, "GOOD", "OTHER", "HARMLESS")
     earlier, markdown = tmp_path / "earlier.json", tmp_path / "page.md"
@@ -263,7 +262,6 @@ def test_add_combines_the_results_with_earlier_ones(tmp_path: Path) -> None:
     assert "In real processes 1 of 2 mistakes were noticed. The reference failed in 0 of 2 runs" in page
 
 
-@pytest.mark.slow
 def test_a_later_measurement_replaces_the_earlier_one(tmp_path: Path) -> None:
     there, earlier = tables(tmp_path, "GOOD"), tmp_path / "earlier.json"
     measure(tmp_path, "--tables", there, "--seeds", "3")
@@ -274,7 +272,6 @@ def test_a_later_measurement_replaces_the_earlier_one(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@pytest.mark.sampled
 def test_an_interrupted_run_saves_its_results_and_leaves_no_processes(tmp_path: Path, number: signal.Signals) -> None:
     file = tmp_path / "mistakes.json"
     words = ["--tables", tables(tmp_path, "GOOD", "HARMLESS"), "--seeds", "100000", "--json", file]

@@ -1,13 +1,12 @@
 """The tool that changes the reference solution: its rules, its verdicts, and the list of accepted changes."""
 
-import subprocess
-import sys
 from pathlib import Path
 from typing import Final
 
 import pytest
 
 from labs.support.paths import root
+from tests.commands import lab
 from tests.mutants.__main__ import ACCEPTED, accepted
 from tests.mutants.mutations import mutants
 
@@ -49,12 +48,11 @@ def test_each_rule_changes_its_part_of_a_line() -> None:
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.command("mutants")
 def test_only_a_harmful_change_is_noticed(tmp_path: Path) -> None:
     table = tmp_path / "table.py"
     table.write_text(TABLE)
-    command = [sys.executable, "-m", "tests.mutants", "--planted", str(table), "--seeds", "1"]
-    said = subprocess.run(command, cwd=root(), capture_output=True, text=True, check=False).stdout
+    said = lab("mutants", "--planted", table, "--seeds", 1).stdout
     results = {line.split()[-1]: line.split()[0] for line in said.splitlines() if "viewservice: " in line}
     assert results == {"harmless": "SURVIVED", "harmful": "noticed"}, said
 

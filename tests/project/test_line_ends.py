@@ -32,7 +32,6 @@ def test_a_clone_has_the_same_bytes(course, tmp_path):
     assert [name for name in names if (tmp_path / "clone" / name).read_bytes() != (course / name).read_bytes()] == []
 
 
-@pytest.mark.slow
 def test_an_update_from_a_handout_without_gitattributes_keeps_the_line_ends(course, monkeypatch):
     (course / ".gitattributes").unlink()
     commit(course)

@@ -109,6 +109,7 @@ async def test_staff(cluster):
     assert "The first server becomes the primary" in output("test", tmp_path / "test_viewservice_staff.py", *options)
 
 
+@pytest.mark.command("trace", "recheck")
 def test_a_run_opens(files):
     (trace,) = files.glob("run/*/*/trace.jsonl")
     assert "Ping" in output("trace", trace)

@@ -280,7 +280,6 @@ def test_events_can_be_added_in_small_groups(opened: Open) -> None:
     assert one == other
 
 
-@pytest.mark.slow
 def test_a_hundred_thousand_events_open_quickly(opened: Open, page: Page) -> None:
     session = page.context.new_cdp_session(page)
     session.send(
@@ -313,7 +312,6 @@ def test_a_hundred_thousand_events_open_quickly(opened: Open, page: Page) -> Non
         ("only this kind", "operation", lambda event: event.kind in ("call", "answer")),
     ],
 )
-@pytest.mark.sampled
 def test_filters_show_only_matching_events(
     opened: Open, choice: str, value: str, fits: Callable[[Event], bool]
 ) -> None:

@@ -66,6 +66,7 @@ def test_a_failed_test_has_a_report_with_all_details(lab: Lab, tmp_path: Path) -
     assert "elsewhere" in scene.trace.parts
 
 
+@pytest.mark.command("show")
 def test_show_creates_the_report_of_a_run_and_prints_its_path(lab: Lab, tmp_path: Path) -> None:
     done = lab("test", "viewservice", "-k", "first_primary", "-n0", "--out", "run", status=0)
     page = tmp_path / "run" / "report.html"

@@ -95,7 +95,6 @@ def test_exactly_the_named_labs_are_lent(tmp_path, reference):
 
 @pytest.mark.parametrize("way", ["process", "sandbox"])
 @pytest.mark.parametrize(("labs", "status"), [(["lab2"], "failed"), (["lab2", "lab3"], "passed")])
-@pytest.mark.sampled
 def test_reference_can_be_repeated(tmp_path, way, labs, status):
     prepare(tmp_path, f"import lab2_kvpaxos, lab3_shardkv\n{SERVES}", suite="transactions", package="transactions")
     assert result(tmp_path, way, *(f"--reference={each}" for each in labs))["status"] == status

@@ -84,7 +84,7 @@ def test_a_folder_given_as_a_suite_leads_to_a_hint_about_submission(lab: Lab, br
 
 
 @pytest.mark.parametrize(("world", "workers"), [("both", 2), ("process", 0), ("sim", 0)])
-@pytest.mark.sampled
+@pytest.mark.command("test")
 def test_a_run_that_passes(lab: Lab, tmp_path: Path, world: str, workers: int) -> None:
     seeds = [] if world == "process" else ["--seeds", "3"]
     words = ["-k", "first_primary or first_backup", "--world", world, *seeds, "-n", workers]
@@ -271,7 +271,6 @@ async def test_wrong(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize("world", ["process", "sim"])
-@pytest.mark.sampled
 def test_the_replay_command_of_a_users_own_test_has_the_same_options(lab: Lab, tmp_path: Path, world: str) -> None:
     file = tmp_path / "test my own.py"
     file.write_text(OWN)
@@ -301,7 +300,6 @@ def test_an_interrupted_run_is_reported_as_interrupted(lab: Lab, tmp_path: Path)
 
 
 @pytest.mark.parametrize("policy", ["weighted", "majority", "best"])
-@pytest.mark.sampled
 def test_a_wrong_solution_gets_no_points_under_any_policy(lab: Lab, tmp_path: Path, broken: Path, policy: str) -> None:
     with (broken / "lab1_pbservice" / "roles.py").open("a") as roles:
         roles.write(CRASH)

@@ -68,7 +68,6 @@ class LongRun:
 
 @pytest.mark.parametrize("workers", [0, 2])
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@pytest.mark.sampled
 def test_an_interrupted_run_cleans_up_and_says_that_it_was_interrupted(
     tmp_path: Path, number: signal.Signals, workers: int
 ) -> None:
@@ -97,7 +96,6 @@ def test_a_killed_run_leaves_nothing(tmp_path: Path, workers: int) -> None:
         (signal.SIGUSR1, "inconclusive", INCONCLUSIVE),
     ],
 )
-@pytest.mark.sampled
 def test_the_death_of_a_worker_affects_only_the_test_that_it_ran(
     tmp_path: Path, number: int, status: str, code: int
 ) -> None:

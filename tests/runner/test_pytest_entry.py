@@ -52,7 +52,6 @@ def test_another_project_keeps_its_modules_and_options(tmp_path):
     ("file", "words"),
     [("hidden/test_ours.py", []), ("hidden/test_ours.py", ["hidden", "-n1"]), ("saved.py", ["saved.py::test_ours"])],
 )
-@pytest.mark.sampled
 def test_graded_tests_run_outside_of_the_checkout(tmp_path, file, words):
     check_one_passes(tmp_path, {file: GRADED}, "-m", "pytest", "--world", "sim", "--seed", "1", "--out", "out", *words)
 

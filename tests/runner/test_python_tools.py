@@ -41,7 +41,6 @@ def test_print_and_logging_are_shown_with_time_and_server(tmp_path, world):
 
 @WORLDS
 @pytest.mark.parametrize("then", ["self.value += 1", "return asyncio.sleep(99)"], ids=["wrong answer", "timeout"])
-@pytest.mark.sampled
 def test_the_exception_of_a_kept_task_is_shown(tmp_path, world, then):
     end = "import asyncio\ndef start(server): server.task = asyncio.create_task(fail())\nasync def fail(): 1 / 0"
     solution(tmp_path, f"hasattr(self, 'task') or start(self); {then}", end)
@@ -76,7 +75,6 @@ def test_coverage_names_the_lines_that_were_not_reached(tmp_path):
 @pytest.mark.parametrize(
     ("last", "end"), [("c", "1 passed"), ("q", "you ended the test"), ("\x03", "you ended the test")]
 )
-@pytest.mark.sampled
 def test_a_breakpoint_has_a_prompt_in_a_terminal(tmp_path, last, end):
     solution(tmp_path, "if self.value == 2: breakpoint()")
     ours, theirs = pty.openpty()
@@ -106,7 +104,6 @@ def test_a_breakpoint_has_a_prompt_in_a_terminal(tmp_path, last, end):
         os.close(ours)
 
 
-@pytest.mark.slow
 def test_an_editor_stops_in_a_server(tmp_path):
     """Play the editor's part of the Debug Adapter Protocol, on 127.0.0.1."""
 

@@ -190,7 +190,6 @@ def core_of(submission: Path) -> Path:
 
 
 @pytest.mark.parametrize("world", ["sim", "process"])
-@pytest.mark.sampled
 def test_watching_while_a_mistake_is_corrected_and_a_syntax_error_is_made(mine: Path, world: str) -> None:
     right = (ROOT / "lab1_pbservice/viewservice/core.py").read_text()
     wrong = core_of(mine).read_text()
@@ -216,7 +215,6 @@ def test_watching_while_a_mistake_is_corrected_and_a_syntax_error_is_made(mine: 
         watching.end()
 
 
-@pytest.mark.slow
 def test_a_change_interrupts_the_run_and_starts_another(mine: Path) -> None:
     with Watching("pbservice", "-k", "repeated", "-n2", "--submission", mine) as watching:
         watching.wait_for_servers()

@@ -698,7 +698,6 @@ def test_a_link_does_not_open_a_private_folder(tmp_path: Path, monkeypatch: pyte
 
 
 @pytest.mark.skipif(sys.platform != "linux" or not shutil.which("javac"), reason="needs Linux and Java")
-@pytest.mark.slow
 def test_java_can_read_its_settings(tmp_path: Path) -> None:
     """A clerk needs a random id. Java makes it only if it can read its settings, which Debian keeps in /etc."""
     mine = tmp_path / "mine"

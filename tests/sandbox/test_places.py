@@ -99,7 +99,6 @@ def grade_two(place: str, folder: Path) -> Graded:
 
 
 @pytest.mark.parametrize("place", [place for place in PLACES if place not in WITHOUT_PROTECTION])
-@pytest.mark.sampled
 def test_the_reference_gets_all_points_and_points_cannot_be_forged(place: str, new_folder: Callable[[], Path]) -> None:
     came = grade_two(place, new_folder())
     assert came.grade("good")["points"] == 4, came.said
@@ -142,7 +141,6 @@ def test_nothing_is_graded_if_results_cannot_be_protected(place: str, new_folder
     assert not (came.out / "results.json").exists()
 
 
-@pytest.mark.slow
 def test_no_server_starts_without_a_layer_that_worked_before(new_folder: Callable[[], Path]) -> None:
     """Another submission could use up what a layer needs. Here, a layer is said to have worked, and now it fails."""
     folder = new_folder()
@@ -167,7 +165,6 @@ UNDESERVED: Final = {
 """For each hostile submission, a test that it must not pass."""
 
 
-@pytest.mark.slow
 def test_hostile_submissions_gain_nothing(new_folder: Callable[[], Path]) -> None:
     """All hostile submissions are graded at the same time, in the environment with the fewest layers."""
     folder = new_folder()
@@ -203,7 +200,6 @@ def test_a_late_submission_cannot_read_those_that_are_graded_already(new_folder:
     assert "PermissionError" in came.grade("late")["tests"][0]["message"], came.said
 
 
-@pytest.mark.slow
 def test_all_of_a_repository_is_closed_if_the_submission_is_a_part_of_it(new_folder: Callable[[], Path]) -> None:
     folder = new_folder()
     folder.chmod(0o755)
@@ -256,7 +252,6 @@ def test_a_server_cannot_hide_its_files_by_running_an_unreadable_program(new_fol
 
 
 @pytest.mark.parametrize("place", [BAREST, "docker"])
-@pytest.mark.sampled
 def test_a_lab_in_any_folder_is_graded_and_the_files_of_staff_stay_closed(place, new_folder):
     folder = new_folder()
     folder.chmod(0o777)  # if staff unpack an archive as root, it keeps the permissions that a student has chosen
@@ -280,7 +275,6 @@ def test_a_lab_in_any_folder_is_graded_and_the_files_of_staff_stay_closed(place,
     assert folder.stat().st_mode & 0o777 == 0o777
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("place", ["docker", BAREST, "docker, another user", "new machine", "old machine"])
 def test_real_toolchains_build_everywhere(place, new_folder):
     folder = new_folder()

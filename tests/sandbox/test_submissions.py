@@ -374,7 +374,6 @@ def test_the_total_size_of_all_replies_is_limited(workshop: Path, grade: Grade, 
 
 
 @pytest.mark.parametrize("name", ["spins", "gambles", "writes"])
-@pytest.mark.sampled
 def test_keeping_the_machine_busy_gives_no_points(name: str, workshop: Path, grade: Grade) -> None:
     """`CHANCE` is 0, so `gambles` is always wrong here."""
     graded = grade(make_submission(workshop, name, broken=True, constants={"CHANCE": "0"}), *UNACKNOWLEDGED)
@@ -386,7 +385,6 @@ def test_the_harness_has_a_memory_limit_of_its_own(workshop: Path, grade: Grade,
     assert "MemoryError" in grade(make_submission(workshop), own_tests, "test_grows").message()
 
 
-@pytest.mark.slow
 def test_crashed_workers_do_not_end_the_run(workshop: Path, grade: Grade, own_tests: str) -> None:
     """Pytest would give up after four crashes. `lab grade` would then give the unfinished test another try."""
     graded = grade(make_submission(workshop), own_tests, "test_crashes", "-n", "1", "--repeat", "6")

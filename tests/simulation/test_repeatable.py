@@ -38,7 +38,6 @@ def digests_of(python: str, **environment: str) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("hash_seed", ["random", "0", "1"])
-@pytest.mark.sampled
 def test_runs_have_the_saved_digests_with_any_hash_seed(hash_seed: str) -> None:
     """If this fails because you changed the simulation on purpose, see `repeated.py` for how to update the file."""
     assert digests_of(sys.executable, PYTHONHASHSEED=hash_seed) == json.loads(EXPECTED.read_text())

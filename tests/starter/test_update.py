@@ -65,7 +65,7 @@ def contents(folder: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.parametrize("form", ["folder", "zip", "gztar", "git"])
-@pytest.mark.sampled
+@pytest.mark.command("update")
 def test_an_update_changes_the_handout_but_not_the_students_code(
     repository: Path, corrected: Path, form: str, tmp_path: Path
 ) -> None:
@@ -121,7 +121,6 @@ def test_an_official_lab_2_does_not_replace_the_students_lab_2(repository: Path,
 
 
 @pytest.mark.parametrize("form", ["folder", "zip"])
-@pytest.mark.sampled
 def test_a_whole_repository_is_graded_by_the_students_own_code(repository: Path, tmp_path: Path, form: str) -> None:
     """The repository can also contain an official solution, and the files from before the last update."""
     handout(inherited_course(), tmp_path / "later", ["lab2"])
