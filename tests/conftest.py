@@ -3,6 +3,7 @@
 import inspect
 import os
 import signal
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -10,6 +11,8 @@ from typing import Any
 import pytest
 
 from common.main import new_event_loop
+from labs.cluster.grading import grade_of
+from labs.runner.order import long_first
 from labs.support.paths import editions
 from tests.editing import edit as edit
 from tests.quick import quick_tests
@@ -30,6 +33,21 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         kept = quick_tests(items)
         config.hook.pytest_deselected(items=list(set(items) - set(kept)))
         items[:] = kept
+
+
+@pytest.hookimpl(specname="pytest_collection_modifyitems", wrapper=True)
+def pytest_start_the_longest_tests_first(config: pytest.Config, items: list[pytest.Item]) -> Iterator[None]:
+    """Let each worker begin with long tests. If one of them started last, all other workers would wait for it."""
+    yield
+    if hasattr(config, "workerinput"):
+        items.sort(key=lambda item: not item.get_closest_marker("long"))
+        items[:] = long_first(items, _is_long, config.workerinput["workercount"])
+
+
+def _is_long(item: pytest.Function) -> bool:
+    if grade := grade_of(item.function):
+        return bool(grade.long or grade.episodes)
+    return bool(item.get_closest_marker("long"))
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -53,6 +71,7 @@ def pytest_configure(config: pytest.Config) -> None:
         settings.register_profile("any machine", patient, derandomize=True, max_examples=examples)
         settings.load_profile("any machine")
     config.addinivalue_line("markers", "command(*names): the quick check's test of these commands, from end to end")
+    config.addinivalue_line("markers", "long: takes a minute or more with `lab check --full`, so it starts first")
     config.addinivalue_line("markers", "sampled: only the first case runs without `lab check --full`")
     config.addinivalue_line("markers", "slow: only runs with `lab check --full`")
     config.addinivalue_line(

@@ -126,6 +126,7 @@ def failures(project, pages):
 
 
 @pytest.mark.parametrize("place", ["checkout", "python", "go"])
+@pytest.mark.long
 def test_every_documented_command_runs(place, tmp_path):
     create(place, project := tmp_path / "project")
     files = [file for pattern in PAGES[place] for file in sorted(project.glob(pattern))]

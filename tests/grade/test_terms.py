@@ -258,6 +258,7 @@ class Term(Office, RuleBasedStateMachine):
         self.regrade(keyword=keyword, only=only, best=best)
 
 
+@pytest.mark.long
 def test_grades_depend_only_on_the_facts(effort):
     """A term has ten steps, so a failure is short enough without shrinking, which would take minutes."""
     options = settings(max_examples=20 * effort, stateful_step_count=10, deadline=None, phases=[Phase.generate])
