@@ -5,7 +5,7 @@ import pytest
 from labs import starter
 from labs.course import editions, read_course
 from labs.handout import handout
-from labs.runner.selection import catalogue
+from labs.runner.selection import catalogue, select
 from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab, lab_of
 
@@ -56,9 +56,12 @@ def test_a_handout_has_the_rules_and_tests_of_its_edition_but_no_solution(tmp_pa
 @pytest.mark.parametrize("name", ["eecs491", "mit2015"])
 @pytest.mark.long
 def test_the_reference_passes_the_own_tests_of_an_edition(name, tmp_path):
-    files = list(ROOT.glob(f"tests/graded/{name}/test_*.py"))
+    """The next two tests run all of lab 3 of EECS 491, so this one leaves it out."""
+    files = set(ROOT.glob(f"tests/graded/{name}/test_*.py"))
+    if name == "eecs491":
+        files -= {item.file for item in select(edition(name), ["lab3"])}
     options = "--edition", name, "--out", tmp_path / "run", "--world", "both", "--seed", 1
-    lab("test", *files, *options, status=0)
+    lab("test", *sorted(files), *options, status=0)
 
 
 @pytest.mark.long

@@ -4,6 +4,7 @@ import ast
 import re
 import sys
 from collections.abc import Iterator
+from functools import cache
 from graphlib import TopologicalSorter
 from pathlib import Path
 from typing import Final
@@ -33,13 +34,20 @@ DATA_TOOLS: Final = (
 """The modules that a core may use besides its own messages. None of them waits, or uses randomness or the time."""
 
 
+@cache
+def import_statements(file: Path) -> list[ast.Import | ast.ImportFrom]:
+    """Return the import statements of a file. Several tests look at each file."""
+    nodes = ast.walk(ast.parse(file.read_text(), str(file)))
+    return [node for node in nodes if isinstance(node, ast.Import | ast.ImportFrom)]
+
+
 def imported(file: Path) -> Iterator[tuple[int, str]]:
     """Yield each import of a file: its line, and the full name of the imported object."""
     package = file.relative_to(ROOT).parent.parts
-    for node in ast.walk(ast.parse(file.read_text(), str(file))):
+    for node in import_statements(file):
         if isinstance(node, ast.Import):
             yield from ((node.lineno, alias.name) for alias in node.names)
-        elif isinstance(node, ast.ImportFrom):
+        else:
             above = package[: len(package) - node.level + 1] if node.level else ()
             module = ".".join((*above, *(node.module or "").split(".")))
             yield from ((node.lineno, f"{module}.{alias.name}") for alias in node.names)
