@@ -1,4 +1,4 @@
-"""`lab check`: everything that must pass before a change is finished. CI runs it, too. And `lab mutants`."""
+"""`lab check`: lint, types and the quick tests. With `--full`, which CI runs, all tests. And `lab mutants`."""
 
 import os
 import subprocess

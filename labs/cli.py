@@ -504,10 +504,14 @@ def debug(course: Course, **options: Any) -> int:
 @lab.command()
 @click.option("-n", "workers", type=click.IntRange(min=0), default=5, show_default=True, help="Tests to run at once.")
 @click.option("--seeds", type=click.IntRange(min=1), default=1, show_default=True, help="Seeds for each graded test.")
-@click.option("--full", is_flag=True, help="Also run the long studies, such as all mistakes and all solutions.")
+@click.option("--full", is_flag=True, help="Run all tests, as CI does.")
 @click.option("--quick", is_flag=True, hidden=True)  # the default
 def check(workers: int, seeds: int, full: bool, quick: bool) -> int:
-    """Check this project: lint, types and tests."""
+    """Check this project: lint, types and tests.
+
+    Without --full, it leaves out the long studies. Of the tests that start commands, real servers or a browser, it runs
+    one for each command.
+    """
     from labs import checking
 
     return checking.run(workers, seeds, quick or not full)
