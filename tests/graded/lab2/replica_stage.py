@@ -22,7 +22,7 @@ class Replicas(Stage, ABC):
     def __init__(self, cluster: Cluster, names: Sequence[str]) -> None:
         super().__init__(cluster)
         self.names = names
-        self.clerk = CLERK
+        self.swept_clerk = CLERK
         self.at = {name: f"ck-at-{name}" for name in names}
         self._restarted = ""
 
@@ -40,16 +40,16 @@ class Replicas(Stage, ABC):
 
     async def start_clerks(self, last: int) -> None:
         """Start the clerks. The replica with the number `last` makes the last change, so it may be the leader."""
-        known = {self.clerk: self.names} | {clerk: [name] for name, clerk in self.at.items()}
+        known = {self.swept_clerk: self.names} | {clerk: [name] for name, clerk in self.at.items()}
         await self.cluster.gather(*(self.start_clerk(*each) for each in known.items()))
-        self.confine(self.clerk, self.names[0])
-        for clerk in [self.at[self.names[last]], self.clerk, *[self.at[self.names[last]]] * (last > 0)]:
+        self.confine(self.swept_clerk, self.names[0])
+        for clerk in [self.at[self.names[last]], self.swept_clerk, *[self.at[self.names[last]]] * (last > 0)]:
             await self.write(clerk)
             await self.finish_all()
         await self.cluster.sleep(MOMENT)  # the others hear of the decision
 
     def role(self, name: str) -> str:
-        return name if name in (self.clerk, self.names[0]) else "a peer" if name in self.names else ""
+        return name if name in (self.swept_clerk, self.names[0]) else "a peer" if name in self.names else ""
 
     def callee_role(self, caller: str, callee: str) -> str:
         """A leader may ask only the replica that has answered soonest."""
@@ -59,7 +59,7 @@ class Replicas(Stage, ABC):
         return self.names if name in self.names else ()
 
     def weight(self, episode: Episode, is_routine: bool) -> float:
-        is_clerks = episode.step.caller == self.clerk
+        is_clerks = episode.step.caller == self.swept_clerk
         if episode.meanwhile == self.a_rival_answers_with_the_slow_servers_vote.__name__:
             is_useful = episode.trap == "held" and not is_clerks and not is_routine  # a server that stalls cannot vote
             return 4.0 if is_useful else 0.0
@@ -137,22 +137,22 @@ class Replicas(Stage, ABC):
 
     async def the_clerk_reads_elsewhere(self) -> None:
         await self._go_elsewhere()
-        await self.read(self.clerk, SOON)
+        await self.read(self.swept_clerk, SOON)
         await self.others_write_and_read()
 
     async def the_clerk_writes_elsewhere_and_returns(self) -> None:
         slow, rival, _ = self._cast
         await self._go_elsewhere()
         await self.write(self.at[rival], SOON)
-        await self.write(self.clerk, SOON)
-        self.confine(self.clerk, slow)
-        await self.read(self.clerk, 3 * MOMENT)
+        await self.write(self.swept_clerk, SOON)
+        self.confine(self.swept_clerk, slow)
+        await self.read(self.swept_clerk, 3 * MOMENT)
 
     async def the_clerk_restarts(self) -> None:
-        self.abandon(self.clerk)
-        await self._restart(self.clerk)
+        self.abandon(self.swept_clerk)
+        await self._restart(self.swept_clerk)
         await self._go_elsewhere()
-        await self.write(self.clerk, SOON)
+        await self.write(self.swept_clerk, SOON)
         await self.others_write_and_read()
 
     async def the_slow_server_restarts(self) -> None:
@@ -164,7 +164,7 @@ class Replicas(Stage, ABC):
     async def many_requests_pile_up(self) -> None:
         slow, rival, witness = self._cast
         await self.write(self.at[slow], MOMENT)
-        self.hang_up(self.clerk)
+        self.hang_up(self.swept_clerk)
         await self.cluster.sleep(3 * MOMENT)
         for name in 3 * (rival, witness):
             await self.write(self.at[name], SOON)
@@ -205,7 +205,7 @@ class Replicas(Stage, ABC):
         await self._change_unannounced()
         await self.crash_twice(witness)
         await self.release()
-        await self.is_answered(self.clerk, SOON)
+        await self.is_answered(self.swept_clerk, SOON)
         await self.read(self.at[slow], SOON)
 
     async def go_on(self) -> None:
@@ -223,13 +223,13 @@ class Replicas(Stage, ABC):
         self.cluster.partition([slow], others)
         await self.crash(*names)
         await self.release()
-        await self.is_answered(self.clerk, MOMENT)
+        await self.is_answered(self.swept_clerk, MOMENT)
         await self.others_write_and_read()
 
     async def _go_on_without_the_rival(self) -> None:
         slow, _, witness = self._cast
         await self.release()
-        await self.is_answered(self.clerk, SOON)
+        await self.is_answered(self.swept_clerk, SOON)
         for name in slow, witness:
             await self.read(self.at[name], SOON)
 
@@ -239,8 +239,8 @@ class Replicas(Stage, ABC):
 
     async def _go_elsewhere(self) -> None:
         """Let the clerk give up on its server, and repeat its request at the others."""
-        self.confine(self.clerk, *self._cast[1:])
-        await self.is_answered(self.clerk, SOON)
+        self.confine(self.swept_clerk, *self._cast[1:])
+        await self.is_answered(self.swept_clerk, SOON)
 
     async def _change_unannounced(self, by_slow_server: bool = False) -> None:
         """Let the rival make a change with a bare majority, and cut it off before it can announce the decision.
@@ -267,7 +267,7 @@ class Replicas(Stage, ABC):
         if self._restarted:
             await self.is_answered(self.at[self._restarted], 3 * MOMENT)
             self.abandon(self.at[self._restarted])
-            self.confine(self.clerk, *self.voters)
+            self.confine(self.swept_clerk, *self.voters)
         await self.finish_all()
         self.repeat()
         for name in self.voters:

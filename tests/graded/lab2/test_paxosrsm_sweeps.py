@@ -22,9 +22,9 @@ class Lists(Replicas):
     def __init__(self, replicas: paxosrsm_helpers.Replicas) -> None:
         super().__init__(replicas.cluster, replicas.names)
         self.replicas = replicas
-        self.clerk = "the first caller at rsm-0"
+        self.swept_clerk = "the first caller at rsm-0"
         self.at = {name: f"a caller at {name}" for name in self.names}
-        self._numbers = {self.clerk: 0} | {caller: number for number, caller in enumerate(self.at.values())}
+        self._numbers = {self.swept_clerk: 0} | {caller: number for number, caller in enumerate(self.at.values())}
 
     @classmethod
     @fixture
@@ -67,7 +67,7 @@ async def test_sweep_of_a_submit(cluster: Cluster) -> None:
     rival.
     """
     stage = await Lists.start(cluster)
-    await stage.sweep(stage.write(stage.clerk), *stage.meanwhiles)
+    await stage.sweep(stage.write(stage.swept_clerk), *stage.meanwhiles)
     await stage.check()
 
 
@@ -79,5 +79,5 @@ async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
     next instance although the first one is still open.
     """
     stage = await Lists.start(cluster)
-    await stage.sweep(stage.write(stage.clerk), *stage.long_meanwhiles)
+    await stage.sweep(stage.write(stage.swept_clerk), *stage.long_meanwhiles)
     await stage.check()
