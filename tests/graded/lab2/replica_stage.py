@@ -63,8 +63,6 @@ class Replicas(Stage, ABC):
         if episode.meanwhile == self.a_rival_answers_with_the_slow_servers_vote.__name__:
             is_useful = episode.trap == "held" and not is_clerks and not is_routine  # a server that stalls cannot vote
             return 4.0 if is_useful else 0.0
-        if episode.trap == "callee_stalls" and episode.step.callee == "the_others":
-            return 0.0  # a race would decide which of them stalls
         if is_routine:
             return 0.1
         if episode.is_outage and episode.step.is_reply:

@@ -42,6 +42,9 @@ class Agreement(Stage):
     def role(self, name: str) -> str:
         return name if name == "px-0" else "a peer"
 
+    def callee_role(self, caller: str, callee: str) -> str:
+        return self.role(callee) if caller == "px-0" else "the others"
+
     def group(self, name: str) -> Sequence[str]:
         return self.names
 
