@@ -20,6 +20,8 @@ TRAPS: Final = {
 }
 """Each trap, with the sentence that describes its episodes."""
 STALLED: Final = ". All messages between this server and its group are held back until then"
+OUTAGE: Final = "the_caller_is_cut_off_for_ten_seconds"
+"""The meanwhile that drops the held step. Other traps would add nothing to it."""
 LONGEST_WORD: Final = 60
 _NAME: Final = re.compile(r"([^:]+):([^:]+):([^:]+):(request|reply):([1-9]\d{0,5}):(\w+):(\w+)")
 
@@ -71,8 +73,8 @@ class Episode(NamedTuple):
 
     @property
     def is_outage(self) -> bool:
-        """Whether the step is lost and its caller cut off for ten seconds, so that the caller tries most often."""
-        return self.trap == "held" and self.meanwhile == "the_caller_is_cut_off_for_ten_seconds"
+        """Whether the caller is cut off for ten seconds. It then retries more often than in any other episode."""
+        return self.meanwhile == OUTAGE
 
     def in_words(self) -> str:
         """Describe the episode in a sentence."""
@@ -82,6 +84,8 @@ class Episode(NamedTuple):
         message = f"{which} {step.method} from {caller} to {callee}"
         if step.is_reply:
             message = f"the reply to {message}"
+        if self.is_outage:
+            return f"{message} is lost, and then {caller} cannot reach {callee} for ten seconds"
         said = TRAPS[self.trap].format(message=message, caller=caller, callee=callee, meanwhile=meanwhile)
         return said + STALLED * self.trap.endswith("stalls")
 
@@ -89,8 +93,8 @@ class Episode(NamedTuple):
 def routine_steps(of_action: Collection[Step], idle: Collection[Step], is_needed: Callable[[Step], bool]) -> set[Step]:
     """Return the steps that are only idle traffic, given those seen during the action and in the idle service.
 
-    Whether an idle message falls into the action is a race, and so is which of several replicas sends it. The result
-    depends on neither: a request is routine for all roles if the idle service sends it at all.
+    Whether an idle message falls into the action is a race, and so is which of several replicas sends it. So a request
+    is routine for all roles if any server has sent it while the service was idle.
 
     But some idle replicas agree on empty operations, with the same requests as for real ones. `is_needed` says that the
     action cannot end unless a step's caller calls its callee. If all steps between these two look like idle traffic,

@@ -9,10 +9,10 @@ from typing import Final, NamedTuple
 import msgspec
 
 MOST_REPLACEMENTS: Final = 8
-"""A sweep replaces at most this many episodes that did not arise. At the next such episode, it ends."""
+"""A sweep replaces at most this many episodes that did not arise. After that, it plays fewer."""
 PLAYED_FEW: Final = (
-    "a sweep played few episodes or none, because the solution did not send the messages that it waited for. This"
-    " costs no points"
+    "a sweep played few episodes or none, because it could not stop enough of the solution's messages. This costs no"
+    " points"
 )
 
 
@@ -50,8 +50,9 @@ def play(order: Sequence[str], size: int, run: Callable[[str], EpisodeRun], trie
     An episode that does not arise in any of its `tries` is replaced by the next one in the order.
     """
     seeds_for_all = max(1, -(-len(order) // size))
+    first = (seed - 1) % seeds_for_all * size
     tally = Tally(len(order))
-    for name in order[(seed - 1) % seeds_for_all * size :]:
+    for name in order[first : first + size + MOST_REPLACEMENTS]:
         for _ in range(tries):
             passed, arose = run(name)
             if arose or not passed:
@@ -60,6 +61,6 @@ def play(order: Sequence[str], size: int, run: Callable[[str], EpisodeRun], trie
             tally.played.add(name)
         else:
             tally.missed.add(name)
-        if not passed or len(tally.played) == size or len(tally.missed) > MOST_REPLACEMENTS:
+        if not passed or len(tally.played) == size:
             break
     return tally

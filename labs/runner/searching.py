@@ -132,9 +132,9 @@ class _Search:
             known=sum(each.known for each in tallies),
         )
         end = ", and one failed" if self.failed else ""
-        runs = (
-            f"{len(self._passed):,} runs of {counted(len(reached), 'test')} passed{end}, with seeds {self._first} to"
-            f" {self._newest}. To go on with new seeds, add --seed {self._newest + 1}."
-        )
+        seeds = f"seeds {self._first} to {self._newest}" if self._newest > self._first else f"seed {self._first}"
+        runs = f"{len(self._passed):,} runs of {counted(len(reached), 'test')} passed{end}, with {seeds}."
         left = "" if self.failed else not_reached(list(self._items.values()), reached)
+        if not left:  # otherwise, new seeds would skip the first episodes of the sweeps
+            runs += f" To go on with new seeds, add --seed {self._newest + 1}."
         return "\n".join(filter(None, [runs, sweeps, left]))

@@ -43,7 +43,7 @@ def test_only_episodes_that_arose_count_and_the_runs_have_a_limit(needed_tries, 
     assert tally.played == {name for name in tried if arises_at[name] <= 2}
     assert tally.missed == set(tried) - tally.played
     assert len(tried) <= size + MOST_REPLACEMENTS
-    assert len(tally.played) == size or tried == order or len(tally.missed) == MOST_REPLACEMENTS + 1
+    assert len(tally.played) == size or tried == order[: size + MOST_REPLACEMENTS]
 
 
 def test_an_episode_that_arises_with_another_seed_is_no_longer_missed():

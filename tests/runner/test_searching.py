@@ -73,6 +73,7 @@ def test_the_tests_without_a_turn_are_named_and_whole_suites_only_once() -> None
 def test_a_short_search_says_which_tests_it_did_not_reach(rare: Path, tmp_path: Path) -> None:
     done = commands.lab("test", rare, "--world", "sim", "--for", "0.001s", "-n", 1, folder=tmp_path, status=0)
     assert re.search(r"^1 of the 2 tests had no turn.*test_rare.py::test_right$", done.stdout, re.MULTILINE)
+    assert "--seed" not in done.stdout
 
 
 def test_the_search_ends_with_the_first_failure_and_explains_it(rare: Path, tmp_path: Path) -> None:

@@ -98,6 +98,12 @@ def test_a_failure_before_its_episode_does_not_blame_the_episode(counter_sweep, 
     assert "The episode:" not in said
 
 
+def test_the_long_meanwhiles_leave_no_link_cut(counter_sweep):
+    changed(counter_sweep, "stage.another_clerk_adds_one, stage.the_clerk_goes_on", "*stage.long_meanwhiles")
+    said = lab("test", counter_sweep, "--world", "sim", "--seeds", 2, status=0).stdout
+    assert "The sweeps played all their 7 episodes." in said
+
+
 def test_an_episode_does_not_hide_an_error_in_the_code(counter_sweep, tmp_path):
     wrong = mistaken(tmp_path / "wrong", COUNTER, "server.py", "class Server:", "class Server")
     episode = "--episode", "ck-1:counter:Add:reply:1:held:the_clerk_goes_on"

@@ -27,6 +27,45 @@ def chooses(value):
 
 
 IDLES_OFTEN = Edit("paxosrsm/rsm.py", "IDLE: Final = 0.5", "IDLE: Final = 0.3")
+PROBES_RARELY = (
+    Edit("paxosrsm/rsm.py", "host.spawn(self._catch_up())", "host.spawn(probe(host, peers))"),
+    Edit(
+        "paxosrsm/rsm.py",
+        "self.handlers: Handlers = {**self.paxos.handlers}",
+        "self.handlers: Handlers = {**self.paxos.handlers, Probe: lambda _: Done()}",
+    ),
+    Edit(
+        "paxosrsm/rsm.py",
+        "",
+        """
+        from common.protocol import Done
+        from common.wire import Request
+
+        class Probe(Request[Done]):
+            pass
+
+        async def probe(host, peers):
+            while True:
+                await host.sleep(host.random.uniform(0.6, 7))
+                for peer in peers:
+                    if peer != host.name:
+                        await host.call(peer, Probe())
+        """,
+    ),
+)
+POLLS_ITS_LOG = Edit(
+    "paxosrsm/rsm.py",
+    "return self._enqueue(encode(op))",
+    """
+    async def poll(result, pause=0.01):
+        while not result.done():
+            await self.host.sleep(pause)
+            pause = min(2 * pause, 12)
+        return result.result()
+
+    return self.host.spawn(poll(self._enqueue(encode(op))))
+    """,
+)
 PINGS_BEFORE_IT_SERVES = Edit(
     "pbservice/server.py",
     '"""Run this server forever."""',
@@ -55,6 +94,7 @@ OWN_VOTE_ALWAYS_COUNTS = Edit(
 PAXOS_SWEEPS = "test_sweep_of_three_peers test_sweep_of_five_peers"
 
 SWEPT = [
+    Variant("pauses grow to seconds", "paxosrsm", [POLLS_ITS_LOG], {LONG: "passed"}, seeds=(1, 2, 3), source=TEXTBOOK),
     wrong("first reported value", TEXTBOOK, "paxos", PAXOS_SWEEPS, chooses("reports[0]")),
     wrong("last reported value", TEXTBOOK, "paxos", "test_sweep_of_three_peers", chooses("reports[-1]")),
     wrong(

@@ -13,6 +13,7 @@ from tests.solutions.sweep_variants import (
     IDLES_OFTEN,
     PAUSES_LONG,
     PINGS_BEFORE_IT_SERVES,
+    PROBES_RARELY,
     STATES,
     TEXTBOOK,
 )
@@ -41,11 +42,18 @@ def submission(folder, source, *edits):
     return "--submission", folder / "mine"
 
 
-@pytest.mark.parametrize("runs", [("--world", "sim", "--seeds", 8), ("--world", "process", "--repeat", 8)])
-def test_idle_agreements_change_no_graded_episode_and_push_out_no_step_of_the_action(tmp_path, runs):
+@pytest.mark.parametrize(
+    ("habit", "runs"),
+    [
+        pytest.param([IDLES_OFTEN], ("--world", "sim", "--seeds", 8), id="agreements-sim"),
+        pytest.param([IDLES_OFTEN], ("--world", "process", "--repeat", 8), id="agreements-process"),
+        pytest.param(PROBES_RARELY, ("--world", "sim", "--seeds", 8), id="rare probes-sim"),
+    ],
+)
+def test_idle_traffic_changes_no_graded_episode_and_pushes_out_no_step_of_the_action(tmp_path, habit, runs):
     orders, file = tmp_path / "orders", tmp_path / "test_learn.py"
     file.write_text(LEARNS.format(orders=str(orders)))
-    lab("test", f"{file}::test_learn", *runs, *submission(tmp_path, TEXTBOOK, IDLES_OFTEN), status=0)
+    lab("test", f"{file}::test_learn", *runs, *submission(tmp_path, TEXTBOOK, *habit), status=0)
     first, *others = map(json.loads, orders.read_text().splitlines())
     assert others == [first] * 7
     assert {name.split(":")[0] for name in first} == {"ck-1", "kv-0"}

@@ -266,6 +266,5 @@ async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
     """
     stage = await Agreement.start(cluster, 3, first=2)
     await stage.sweep(stage.agree(), *stage.long_meanwhiles, until=stage.until_decided)
-    await stage.heal()
     await stage.peers.until_decided(SEQ)
     await stage.check()

@@ -63,7 +63,7 @@ async def test_sweep_of_receiving_a_shard(cluster: Cluster) -> None:
     await stage.check()
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B5 B6 B12", episodes=2, long=True, unhurried=True)
+@graded(part="B+", points=0.5, within=120.0, rules="B4 B5 B8", episodes=2, long=True, unhurried=True)
 async def test_sweep_with_a_long_wait(cluster: Cluster) -> None:
     """Each step of a move may be stopped for ten seconds.
 
