@@ -4,7 +4,7 @@ import os
 import sys
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Final, NamedTuple
 
 import msgspec
@@ -25,7 +25,7 @@ from labs.runner.options import TestOptions
 from labs.runner.selection import select
 from labs.runner.variants import blank_attempts
 from labs.scoring import points
-from labs.scoring.results import RESULT, VERSION, RunResult, TestResult
+from labs.scoring.results import RESULT, VERSION, RunResult, TestResult, folder_name
 from labs.simulation.guard import in_editor
 from labs.support.paths import command, packages_folder, root, runs_folder
 from labs.support.text import printable
@@ -39,6 +39,7 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     """Run the tests and show the results. Return the exit status. Raises `BadUsage`."""
     items = selected(options)
     _check_outputs(options)
+    _check_folders(options, items)
     suites = list(dict.fromkeys(item.suite for item in items))
     expected = blank_attempts(options, items)
     _check_race(options, suites)
@@ -89,6 +90,17 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     if not options.sandbox and any(result.cause == "not built" for result in results):
         return BAD_USAGE  # the user has to install something
     return FAILED if reporter.problems else _status(results, code)
+
+
+def _check_folders(options: TestOptions, items: list[GradedItem]) -> None:
+    """Raise `BadUsage` if two tests would start real servers in the same folder, and so disturb each other."""
+    if options.world == "sim" or options.workers in (0, 1):
+        return
+    users: dict[PurePosixPath, GradedItem] = {}
+    for item in items:
+        first = users.setdefault(folder_name(item.id), item)
+        if first is not item:
+            raise BadUsage(f"two tests in {first.file} and {item.file} are called {item.name}: rename one of them")
 
 
 def _check_race(options: TestOptions, suites: list[Suite]) -> None:

@@ -136,3 +136,8 @@ def test_the_debugger_and_the_shrinker_play_the_episode_that_fails(tmp_path):
         said = lab("debug", *words, *whose, typed="failure\n", status=0).stdout
         assert "seed 1 has failed" in said
         assert "The episode: the reply to the Forward from pb-1 to pb-2 is held back while" in said
+
+
+def test_two_tests_with_the_same_name_cannot_share_their_folder(counter_sweep):
+    other = shutil.copy(counter_sweep, counter_sweep.with_name("test_other.py"))
+    assert "are called test_sweep_of_an_increment: rename one of them" in refused("test", counter_sweep, other)
