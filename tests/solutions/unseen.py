@@ -1,0 +1,55 @@
+"""`python -m tests.solutions.unseen`: count how many mistakes of `unseen_mistakes` lose points in one sandboxed run.
+
+Each mistake runs against its own suite, and then against the later suites of its lab, until a test fails.
+"""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from labs.course import inherited_course
+from labs.course.mistakes import plant
+from labs.support.paths import root
+from tests.solutions.sources import assemble
+from tests.solutions.unseen_mistakes import MISTAKES
+
+
+def write_submission(solution, mistake, folder):
+    """Write the solution with this mistake into `folder`, and return the submission's folder."""
+    (source,) = [*root().glob(f"tests/solutions/{solution}"), *root().glob(f"examples/{solution}")]
+    (package,) = assemble(source, folder / "original").glob("lab?_*")
+    plant(mistake, package, folder / "submission")
+    return folder / "submission"
+
+
+def first_failure(mistake, submission, folder):
+    """Return the title of a test that takes points, or None if all pass."""
+    course = inherited_course()
+    (own,) = course.find_suites(mistake.suite)
+    suites = [suite.name for suite in course.known[own.lab].suites]
+    for suite in suites[suites.index(own.name) :]:
+        words = ["test", suite, "--sandbox", "-x", "--submission", submission, "--out", folder / suite]
+        done = subprocess.run([sys.executable, "-m", "labs", *words], capture_output=True, text=True)
+        if done.returncode not in (0, 1):
+            sys.exit(f"{mistake.name} got no verdict:\n{done.stdout}{done.stderr}")
+        for test in json.loads((folder / suite / "result.json").read_text())["tests"]:
+            if test["status"] == "failed" and test["cause"] != "not loaded":
+                return f"{suite}: {test['title']}"
+    return None
+
+
+def main():
+    noticed = []
+    for solution, mistakes in MISTAKES.items():
+        for mistake in mistakes:
+            with TemporaryDirectory() as name:
+                failure = first_failure(mistake, write_submission(solution, mistake, Path(name)), Path(name))
+            noticed.append(failure is not None)
+            print(f"{mistake.name} ({mistake.student_bug}): {failure or 'KEEPS ITS POINTS'}", flush=True)
+    print(f"{sum(noticed)} of {len(noticed)} mistakes lose points")
+
+
+if __name__ == "__main__":
+    main()
