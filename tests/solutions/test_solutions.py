@@ -11,6 +11,8 @@ from labs.runner.options import TestOptions as Options
 from labs.runner.selection import select, select_one
 from tests.solutions.sources import assemble
 from tests.solutions.table import HERE, NOT_REPLICATED, QUICK, VARIANTS
+from tests.solutions.unseen import write_submission
+from tests.solutions.unseen_mistakes import MISTAKES
 
 COURSE = inherited_course()
 
@@ -49,6 +51,15 @@ def test_all_changes_fit_the_reference_and_name_existing_tests(tmp_path):
         for file, text in changed_files(*changes(variant, tmp_path / str(number))).items():
             compile(text, f"{file} ({variant.name})", "exec")
         assert all(item_of(variant.suite, test) for test in variant.expected or ())
+
+
+def test_the_mistakes_for_the_measurement_still_fit_their_solutions(tmp_path):
+    mistakes = [(solution, each) for solution, mistakes in MISTAKES.items() for each in mistakes]
+    assert len(mistakes) == 24
+    for number, (solution, mistake) in enumerate(mistakes):
+        (package,) = write_submission(solution, mistake, tmp_path / str(number)).iterdir()
+        for edit in mistake.edits:
+            compile((package / edit.file).read_text(), mistake.name, "exec")
 
 
 def test_a_service_without_replication_must_fail_an_essential_test():
