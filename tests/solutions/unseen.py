@@ -31,12 +31,15 @@ def first_failure(mistake, submission, folder):
     suites = [suite.name for suite in course.known[own.lab].suites]
     for suite in suites[suites.index(own.name) :]:
         words = ["test", suite, "--sandbox", "-x", "--submission", submission, "--out", folder / suite]
+        if own.lab == "lab3":
+            words += ["--reference", "lab2"]
         done = subprocess.run([sys.executable, "-m", "labs", *words], capture_output=True, text=True)
-        if done.returncode not in (0, 1):
+        results = json.loads((folder / suite / "result.json").read_text())["tests"] if done.returncode == 1 else []
+        failed = [test for test in results if test["status"] == "failed" and test["cause"] != "not loaded"]
+        if failed:
+            return f"{suite}: {failed[0]['title']}"
+        if done.returncode != 0:
             sys.exit(f"{mistake.name} got no verdict:\n{done.stdout}{done.stderr}")
-        for test in json.loads((folder / suite / "result.json").read_text())["tests"]:
-            if test["status"] == "failed" and test["cause"] != "not loaded":
-                return f"{suite}: {test['title']}"
     return None
 
 
