@@ -54,7 +54,6 @@ def test_a_handout_has_the_rules_and_tests_of_its_edition_but_no_solution(tmp_pa
 
 
 @pytest.mark.parametrize("name", ["eecs491", "mit2015"])
-@pytest.mark.long
 def test_the_reference_passes_the_own_tests_of_an_edition(name, tmp_path):
     """The next two tests run all of lab 3 of EECS 491, so this one leaves it out."""
     files = set(ROOT.glob(f"tests/graded/{name}/test_*.py"))
@@ -64,12 +63,10 @@ def test_the_reference_passes_the_own_tests_of_an_edition(name, tmp_path):
     lab("test", *sorted(files), *options, status=0)
 
 
-@pytest.mark.long
 def test_the_masters_that_push_get_full_points(tmp_path):
     options = "--edition", "eecs491", "--out", tmp_path / "run", "--world", "sim", "--seeds", 5
     assert "100/100" in lab("test", "lab3", *options, status=0).stdout
 
 
-@pytest.mark.long
 def test_the_masters_that_push_pass_in_real_processes(tmp_path):
     lab("test", "lab3", "--edition", "eecs491", "--out", tmp_path / "run", status=0)
