@@ -164,11 +164,16 @@ async def test_a_method_may_be_named_in_binary(cluster: ProcessCluster) -> None:
 
 async def test_a_server_ends_with_a_stack_trace_if_another_refuses_its_request(cluster: ProcessCluster) -> None:
     await cluster.start("pbserver", "not-a-viewserver", viewserver="vs")
-    await cluster.start("pbserver", "pb-1", viewserver="not-a-viewserver")
+
+    async def start_and_wait() -> None:
+        """The server may end before the harness has seen it listen."""
+        await cluster.start("pbserver", "pb-1", viewserver="not-a-viewserver")
+        await cluster.until(lambda: False, SOON, "the end of pb-1")
+
     with pytest.raises(
         ServerStopped, match=r"(?s)pb-1 \(pbserver\) ended.*CallRefused.*Ping was refused: .*host\.mjs:"
     ):
-        await cluster.until(lambda: False, SOON, "the end of pb-1")
+        await start_and_wait()
 
 
 async def test_an_unknown_role_is_reported(cluster: ProcessCluster) -> None:

@@ -633,7 +633,7 @@ async def restart_primary(service: Service, view: View, after: float, backup_see
     cluster.heal()
 
 
-@graded(part="B+", points=1, within=60.0, rules="B5 B11")
+@graded(part="B+", points=0.5, within=60.0, rules="B5 B11")
 async def test_next_backup(cluster: Cluster) -> None:
     """A new backup that dies during its transfer does not block the service.
 

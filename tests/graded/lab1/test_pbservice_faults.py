@@ -251,7 +251,7 @@ async def test_primary_that_slept(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=4.5, within=60.0, rules="B1 B3")
+@graded(part="B+", points=5, within=60.0, rules="B1 B3")
 async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     """The reply to a Ping confirms no Get, whether it is fresh or late.
 

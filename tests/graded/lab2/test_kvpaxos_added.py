@@ -91,7 +91,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(put, get)
 
 
-@graded(part="B+", points=1, within=60.0, rules="A8 B9")
+@graded(part="B+", points=1.5, within=60.0, rules="A8 B9")
 async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     """Half of the servers are no majority.
 
@@ -247,7 +247,7 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     await service.check(at[0], "a", "3")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B6 B8")
+@graded(part="B+", points=0.5, within=90.0, rules="B6 B8")
 async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> None:
     """If a restarted server answers, the answer is right.
 

@@ -337,7 +337,7 @@ async def pass_round(cluster: Cluster, src: str, targets: Sequence[str]) -> None
     await sent(cluster, src, targets[-1])
 
 
-@graded(part="A+", points=1, within=90.0, rules="A3 A8")
+@graded(part="A+", points=0.5, within=90.0, rules="A3 A8")
 async def test_proposers_die(cluster: Cluster) -> None:
     """When proposers die, others finish their instances.
 
@@ -417,7 +417,7 @@ async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     await peers.until_decided(0, among=["px-0", "px-1"])
 
 
-@graded(part="A+", points=1.5, within=90.0, rules="A8")
+@graded(part="A+", points=2, within=90.0, rules="A8")
 async def test_dead_minority(cluster: Cluster) -> None:
     """Four or five peers can decide while three are alive, but not with two.
 

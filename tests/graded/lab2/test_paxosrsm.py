@@ -54,7 +54,7 @@ async def test_places(cluster: Cluster) -> None:
     expect_equal("the list", await replicas.flush(), [f"operation {place}" for place in range(15)])
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="B1 B2")
+@graded(part="B+", points=1, within=60.0, rules="B1 B2")
 async def test_many_at_all_replicas(cluster: Cluster) -> None:
     """Many operations at the same time, at one replica and then at all.
 
@@ -140,7 +140,7 @@ async def test_minority_waits(cluster: Cluster) -> None:
     expect_equal("the number of operations applied", len(await replicas.flush()), 6)
 
 
-@graded(part="B+", points=1, within=60.0, rules="A8 B9")
+@graded(part="B+", points=1.5, within=60.0, rules="A8 B9")
 async def test_two_halves_wait(cluster: Cluster) -> None:
     """Half of the replicas are no majority.
 
