@@ -121,7 +121,9 @@ def _introduce(console: Console, subject: DebuggedRun, session: DebugSession) ->
     message, _ = parse_traceback(outcome.message)
     for line in message.splitlines():
         console.print(Text(visible(line), "red"))
-    if subject.item.episode:
-        console.print(Text(subject.item.with_episode("" if outcome.arose else NOT_ARISEN).strip()))
+    if subject.item.episode and outcome.status == "passed" and not outcome.arose:
+        console.print(Text(subject.item.with_episode(NOT_ARISEN)))
+    elif subject.item.episode:
+        console.print(Text(subject.item.with_episode("", outcome.arose).strip()))
     first = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""
     console.print(Text(f"{first}`help` lists the commands", "dim"))

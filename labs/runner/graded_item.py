@@ -22,7 +22,7 @@ from labs.support.usage import BadUsage
 
 World = Literal["process", "sim"]
 
-BEFORE_EPISODE: Final = "The episode of this run had not arisen, so it is not the cause."
+BEFORE_EPISODE: Final = "The episode of this run had not arisen when the test failed."
 
 
 @dataclass(frozen=True, slots=True)

@@ -96,6 +96,12 @@ def test_a_failure_before_its_episode_does_not_blame_the_episode(counter_sweep, 
     said = lab("test", counter_sweep, "--world", world, status=1).stdout
     assert "The episode of this run had not arisen" in said
     assert "The episode:" not in said
+    if world == "sim":
+        said = lab(
+            "debug", f"{counter_sweep}::test_sweep_of_an_increment", "--seed", 1, typed="quit\n", status=0
+        ).stdout
+        assert "The episode of this run had not arisen" in said
+        assert "did not send its message" not in said
 
 
 def test_the_long_meanwhiles_leave_no_link_cut(counter_sweep):
