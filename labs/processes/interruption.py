@@ -1,10 +1,11 @@
-"""Run a coroutine so that Ctrl-C or SIGTERM cancels it and lets it clean up first."""
+"""End tidily after Ctrl-C or SIGTERM. For example, a coroutine is cancelled, and can clean up first."""
 
 import asyncio
 import signal
+import sys
 from collections.abc import Coroutine, Iterator
 from contextlib import ExitStack, contextmanager
-from types import FrameType
+from types import FrameType, GeneratorType
 from typing import Any, TypeVar
 
 from common.main import new_event_loop
@@ -24,6 +25,21 @@ def held_back() -> Iterator[None]:
         yield
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
+
+
+def hide_errors_of_abandoned_generators() -> None:
+    """From now on, print no traceback if the cleanup of an abandoned generator fails. Call this when a process ends.
+
+    Ctrl-C can come anywhere, even between a `with` block and its cleanup. If a generator has this cleanup, Python runs
+    it only when it collects the generator. Pytest has many such generators, and they fail once pytest has ended.
+    """
+    show = sys.unraisablehook
+
+    def show_others(thrown: "sys.UnraisableHookArgs") -> None:
+        if not (isinstance(thrown.object, GeneratorType) and isinstance(thrown.exc_value, Exception)):
+            show(thrown)
+
+    sys.unraisablehook = show_others
 
 
 def run(main: Coroutine[Any, Any, T]) -> T:

@@ -36,6 +36,7 @@ from labs.course import inherited_course
 from labs.course.loading import load_tests
 from labs.course.submission import packages, submission_around
 from labs.processes import leftovers, quota, system
+from labs.processes.interruption import hide_errors_of_abandoned_generators
 from labs.runner import early_notice, output
 from labs.runner.course_tests import course_tests, load_course
 from labs.runner.discovery import tests_of
@@ -423,9 +424,12 @@ class _CrashWithoutMemory:
 @pytest.hookimpl(tryfirst=True)
 def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
     """Stop the keepers and the simulation, however the tests ended."""
-    if hasattr(session.config, "workerinput"):  # it ends anyway, and from here on pytest would print a traceback
+    is_worker = hasattr(session.config, "workerinput")
+    if is_worker:  # it ends anyway, and from here on pytest would print a traceback
         for number in (signal.SIGINT, signal.SIGTERM):
             signal.signal(number, signal.SIG_IGN)
+    if is_worker or exitstatus == pytest.ExitCode.INTERRUPTED:  # a worker's second signal can hide this status
+        hide_errors_of_abandoned_generators()
     if exitstatus == pytest.ExitCode.INTERRUPTED and session.config.pluginmanager.has_plugin("dsession"):
         for worker in psutil.Process().children():  # otherwise the workers would finish their tests first
             worker.terminate()
