@@ -1,5 +1,6 @@
 """Find out by trying what `lab pack` cannot know about a program in another language."""
 
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -13,6 +14,7 @@ from labs.course.manifest import Suite
 from labs.course.submission import SubmissionCommand
 from labs.scoring.results import ATTEMPTS, Attempt, read_attempts
 from labs.support.paths import command as lab_command
+from labs.support.paths import python_path
 
 
 def without_products(command: SubmissionCommand, code: Path) -> sources.Copy:
@@ -84,5 +86,6 @@ def _attempt(test: str, submission: Path, *options: str) -> Attempt | None:
     with TemporaryDirectory() as scratch:
         out = Path(scratch, "run")
         words = ["test", test, "--submission", str(submission), "--no-trace", "--out", str(out), *options]
-        subprocess.run([sys.executable, "-P", "-m", "labs", *words], capture_output=True, check=False)
+        environment = dict(os.environ, PYTHONPATH=python_path())
+        subprocess.run([sys.executable, "-P", "-m", "labs", *words], env=environment, capture_output=True, check=False)
         return next(iter(read_attempts(out / ATTEMPTS)), None) if (out / ATTEMPTS).is_file() else None

@@ -30,7 +30,7 @@ from labs.runner.course_tests import course_tests
 from labs.runner.options import TestOptions
 from labs.scoring import points
 from labs.scoring.results import RESULT, Attempt, RunResult, assume
-from labs.support.paths import packages_folder, runs_folder, short
+from labs.support.paths import packages_folder, python_path, runs_folder, short
 from labs.support.usage import INTERRUPTED, BadUsage, handled
 
 LOOK_EVERY: Final = 100
@@ -240,6 +240,7 @@ class _Watcher:
             self._run = subprocess.Popen(
                 [sys.executable, "-P", "-m", "labs", "test", *options.words()],
                 stdin=subprocess.DEVNULL,
+                env=dict(os.environ, PYTHONPATH=python_path()),
                 process_group=0,  # Ctrl-C does not reach the new process; `stop` sends it the signal once
                 preexec_fn=partial(system.die_with_parent, os.getpid()),
             )

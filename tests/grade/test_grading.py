@@ -14,7 +14,7 @@ import pytest
 
 from labs.grade.grading_run import _make_folder
 from labs.grade.ledger.journal import locked
-from tests.commands import LIMIT, lab
+from tests.commands import LIMIT, ROOT, lab, python
 from tests.grade.classes import (
     QUICK,
     broken,
@@ -313,3 +313,12 @@ def test_a_submission_cannot_pose_as_an_option(tmp_path: Path) -> None:
     (tmp_path / "--no-sandbox").touch()
     done = lab("grade", "--no-sandbox", "alice", "--out", "out", "-k", "test_first_primary", folder=tmp_path)
     assert (done.returncode, "is both an option and a file" in done.stderr) == (2, True), done.stdout + done.stderr
+
+
+def test_a_copy_that_is_not_installed_grades_with_its_own_harness(tmp_path: Path) -> None:
+    """The installed harness would give the tests other ids, and so none of their results would count."""
+    copy = shutil.copytree(ROOT, tmp_path / "copy", ignore=shutil.ignore_patterns(".*", "runs", "mine", "docs"))
+    right(tmp_path / "alice")
+    done = python("-m", "labs", "grade", tmp_path / "alice", "--out", tmp_path / "out", *QUICK, folder=copy)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert results(tmp_path / "out")["alice"]["points"] == 6
