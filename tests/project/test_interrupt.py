@@ -26,7 +26,7 @@ if "-c" in sys.orig_argv:
 """
 IN_PYTEST = """
 import contextlib, os, signal
-leave, signals = contextlib._GeneratorContextManager.__exit__, [signal.{name}]
+leave, signals = contextlib._GeneratorContextManager.__exit__, [signal.SIGTERM]
 def interrupt_and_leave(self, *error):
     is_in_phase = os.environ.get("PYTEST_CURRENT_TEST", "").endswith("({phase})")
     if signals and is_in_phase and "_pytest" in self.gen.gi_code.co_filename:
@@ -63,10 +63,9 @@ def test_ctrl_c_during_the_start_prints_no_traceback(tmp_path, code):
 
 
 @pytest.mark.parametrize("phase", ["setup", "call"], ids=["before a test", "after a test"])
-@pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
-def test_a_signal_inside_pytest_ends_the_run_without_a_traceback(tmp_path, name, phase):
-    """The signal comes at the end of a `with` block of pytest, in a worker."""
-    done = interrupted(tmp_path, IN_PYTEST.format(name=name, phase=phase), "viewservice", "-n1")
+def test_a_signal_inside_pytest_ends_the_run_without_a_traceback(tmp_path, phase):
+    """After Ctrl-C, each worker gets SIGTERM. Here it comes at the end of a `with` block of pytest."""
+    done = interrupted(tmp_path, IN_PYTEST.format(phase=phase), "viewservice", "-n1")
     assert done.returncode == 130
     assert "not run" in done.stdout
 
