@@ -317,7 +317,7 @@ def test_a_submission_cannot_pose_as_an_option(tmp_path: Path) -> None:
 
 def test_a_copy_that_is_not_installed_grades_with_its_own_harness(tmp_path: Path) -> None:
     """The installed harness would give the tests other ids, and so none of their results would count."""
-    copy = shutil.copytree(ROOT, tmp_path / "copy", ignore=shutil.ignore_patterns(".*", "runs", "mine", "docs"))
+    copy = shutil.copytree(ROOT, tmp_path / "copy", ignore=shutil.ignore_patterns(".*", "__pycache__", "runs", "mine"))
     right(tmp_path / "alice")
     done = python("-m", "labs", "grade", tmp_path / "alice", "--out", tmp_path / "out", *QUICK, folder=copy)
     assert done.returncode == 0, done.stdout + done.stderr
