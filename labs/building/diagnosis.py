@@ -89,6 +89,16 @@ def lack_of_machine(status: int, output: str) -> str:
     return (lines[-1] or "a program was not found") if status == NOT_FOUND and lines else ""
 
 
+def misfit_of_roles(output: str) -> str:
+    """If Go has found errors only in the kit's files, which the student does not have, explain them. Else return ""."""
+    errors = re.findall(r"^(\S+\.go):\d+(?::\d+)?: (.*(?:\n\t.*)*)", output, re.MULTILINE)
+    if not errors or not all(file.startswith("kit/main/") for file, _ in errors):
+        return ""
+    reasons = dict.fromkeys(f"  {reason}" for _, reason in errors if reason != "too many errors")
+    first = "your code lacks a name or a type that the tests use (docs/students/go.md lists them). The compiler says:"
+    return shortened("\n".join([first, *reasons]))
+
+
 def windows_script(copy: Copy, words: Sequence[str], output: str) -> str:
     """Name a script of this failed build that has Windows line ends, or return ""."""
     mentioned = " ".join([*words, output])

@@ -42,7 +42,7 @@ HANDLES: Final = "_wait"
 LOCKS: Final = os.path.join("asyncio", "locks.py")
 MUTEX: Final = "waits for a mutex"
 IDLE: Final = ("sleeps", "listens")
-"""Activities of goroutines, as the Go kit words them."""
+"""Activities of goroutines, as `labs.course.go.stacks` words them."""
 MOST_SUSPECTS: Final = 2
 MOST_CLERKS: Final = 2
 MOST_CLERK_PLACES: Final = 3
@@ -140,7 +140,7 @@ def report(
         lines += [f"  {said}" for said in told.get(name, ())]
         lines += [f"  {sent}"] if (sent := _last_message(cluster, name)) else []
         lines += [f"  last line of its log: {line}" for line in _log_lines(cluster, name)[-1:]]
-        lines += _tasks(snapshot)
+        lines += _tasks(cluster, snapshot)
         paragraphs.append("\n".join([f"{name}: {snapshot.state}", *lines]))
     return shortened("\n\n".join(map(shortened, paragraphs)), LONGEST_REPORT) + "\n"
 
@@ -241,7 +241,7 @@ def _suspects(found: Mapping[str, Snapshot]) -> Iterator[str]:
     for name, snapshot in found.items():
         if _awaits_mutex(snapshot):
             tasks = (task for task in _deepest_first(snapshot) if not task.is_handler and _own(task.places))
-            yield from dict.fromkeys(f"  {name}: a task {_doing(task)}" for task in tasks)
+            yield from dict.fromkeys(f"  {name}: a goroutine {_doing(task)}" for task in tasks)
 
 
 def _awaits_mutex(snapshot: Snapshot) -> bool:
@@ -350,13 +350,18 @@ def _own_tasks(cluster: Cluster, snapshot: Snapshot) -> str:
     of_lab = [lab for own in tasks if (lab := [each for each in own if cluster.package in each.file.split("/")])]
     places = Counter(own[-1] for own in of_lab or tasks)
     if not places:
-        return "no task is running" if cluster.world == "sim" and not snapshot.tasks else ""
+        return f"no {_noun(cluster)} is running" if cluster.world == "sim" and not snapshot.tasks else ""
     ((place, _),) = places.most_common(1)
     file = os.path.basename(place.file) if os.path.isabs(place.file) else place.file  # Go's paths are short already
-    return f"a task waits at {file}:{place.line} in {place.function}"
+    activity = next((task.activity for task in snapshot.tasks[:MOST_READ] if task.places[-1:] == [place]), "")
+    return f"a {_noun(cluster)} {activity or 'waits'} at {file}:{place.line} in {place.function}"
 
 
-def _tasks(snapshot: Snapshot) -> list[str]:
+def _noun(cluster: Cluster) -> str:
+    return "goroutine" if cluster.language == "go" else "task"
+
+
+def _tasks(cluster: Cluster, snapshot: Snapshot) -> list[str]:
     """Describe where the tasks wait. Tasks that wait in the server's own code come first.
 
     Tasks that wait at the same line are counted together.
@@ -369,7 +374,7 @@ def _tasks(snapshot: Snapshot) -> list[str]:
     lines = []
     ordered = sorted(alike.items(), key=lambda item: (not _own(item[0][1]), -len(item[0][1])))
     for (name, places), count in ordered[:MOST_TASKS]:
-        lines.append(f"  task {name}" + (f" ({count} of them)" if count > 1 else ""))
+        lines.append(f"  {_noun(cluster)} {name}" + (f" ({count} of them)" if count > 1 else ""))
         lines += [f"    {each}" for each in places]
     return lines + ([f"  … and {len(alike) - MOST_TASKS} more"] if len(alike) > MOST_TASKS else [])
 

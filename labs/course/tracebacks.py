@@ -79,7 +79,7 @@ def own_lines(text: str) -> str:
     """
     text = encodable(text)
     if any(not _GO_FOREIGN.match(frame[1]) for frame in _GO_FRAME.finditer(text)):
-        return _GO_FRAME.sub(lambda frame: "" if _GO_FOREIGN.match(frame[1]) else frame[0], text)
+        text = _GO_FRAME.sub(lambda frame: "" if _GO_FOREIGN.match(frame[1]) else frame[0], text)
     if not any(is_own_code(frame[2]) for frame in _FRAME.finditer(text)):
         return text
     return _FRAME.sub(lambda frame: frame[0] if is_own_code(frame[2]) else "", text)

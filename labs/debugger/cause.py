@@ -21,7 +21,7 @@ from labs.runner.failures import failure_of, keep
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
 from labs.scoring.results import Failure
-from labs.simulation.choices import Choice
+from labs.simulation.choices import LOCK, Choice
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
 from labs.support.usage import BadUsage
@@ -132,6 +132,8 @@ def _parting(turning: TurningPoint, recorded: Sequence[Event]) -> str:
     )
     also = "" if turning.alone else ", and if no random delay or fault comes after it"
     here, there = outcome_of(choice), outcome_of(simple(choice))
+    if choice.of.startswith(LOCK):
+        return f"At {choice.time:.4f} s, {subject} {here}. If it comes on time{also}, the test passes."
     if there == NOTHING:
         return f"At {choice.time:.4f} s, there is this fault: {here}. If there is none{also}, the test passes."
     return f"At {choice.time:.4f} s, {message} {here}. If it {there}{also}, the test passes."

@@ -14,7 +14,7 @@ from labs.debugger.messages import Failed, Recording, RunOrder
 from labs.simulation.choices import DELAY, Choice
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import SimHandle, SimLoop
-from labs.simulation.one_run import Outcome, Stage, run
+from labs.simulation.one_run import Outcome, Stage, run, what_may_differ
 from labs.simulation.sim_cluster import SimCluster
 from labs.simulation.worker import NotImported, load, say, serve
 from labs.traces.events import Event, Header
@@ -24,7 +24,7 @@ Ts = TypeVarTuple("Ts")
 
 ANOTHER_RUN: Final = (
     "when the run was repeated, it did not reach this moment. Something in the servers does not depend on the seed"
-    " alone. Look for the order of a set, an id(), or state that is left over from an earlier run."
+    " alone."
 )
 
 
@@ -138,7 +138,7 @@ class DebugWorker:
         stage = DebugStage(order, reached)
         outcome = self._run(order, stage)
         if self._waiting is None and not outcome.message.startswith(RunAbandoned.__name__):
-            say(self._answers, Failed(f"{ANOTHER_RUN}\n{outcome.message}".rstrip()))
+            say(self._answers, Failed(f"{ANOTHER_RUN} {what_may_differ(order.job)}\n{outcome.message}".rstrip()))
 
     def _run(self, order: RunOrder, stage: DebugStage) -> Outcome:
         test, rules = load(order.job)

@@ -15,7 +15,7 @@ from labs.course import Course
 from labs.debugger.player import WorkerPlayer
 from labs.debugger.schedules import Schedule, job_of, run
 from labs.debugger.session import CommandRefused, DebugSession
-from labs.debugger.shell import Shell
+from labs.debugger.shell import NO_VARIABLES, Shell
 from labs.prompt.loop import converse
 from labs.runner.failures import parse_traceback
 from labs.runner.graded_item import NOT_ARISEN, GradedItem
@@ -125,5 +125,9 @@ def _introduce(console: Console, subject: DebuggedRun, session: DebugSession) ->
         console.print(Text(subject.item.with_episode(NOT_ARISEN)))
     elif subject.item.episode:
         console.print(Text(subject.item.with_episode("", outcome.arose).strip()))
+    if subject.schedule and (other_go := subject.schedule.about_go(outcome)):
+        console.print(Text(other_go, "yellow"))
+    if outcome.go:
+        console.print(Text(NO_VARIABLES))
     first = "`failure` goes to the moment that shows why, " if outcome.status != "passed" else ""
     console.print(Text(f"{first}`help` lists the commands", "dim"))

@@ -13,6 +13,8 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from labs.debugger.messages import Recording
 from labs.debugger.timeline import FAULTS, OPERATIONS, Timeline
 from labs.simulation.choices import Choice
@@ -100,7 +102,7 @@ def nearest(choices: Sequence[Choice], play: Play, told: Callable[[str], object]
 
 def simple(choice: Choice) -> Choice:
     """Return this choice with its simplest outcome."""
-    return Choice(choice.of, choice.number, choice.time, choice.simplest, choice.simplest)
+    return replace(choice, value=choice.simplest)
 
 
 def partings(

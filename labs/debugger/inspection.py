@@ -15,6 +15,7 @@ from labs.debugger.messages import MessageInFlight, ServerLook, StoppedRun, Task
 from labs.linearizability.phrases import describe
 from labs.simulation.choices import Choice
 from labs.simulation.event_loop import OWNER, SimHandle, all_tasks
+from labs.simulation.go_process import GoProcess
 from labs.simulation.network import Network, SimCall, SimHost, SimMessage, SimProcess
 from labs.simulation.sim_cluster import SimCluster
 from labs.support.text import visible
@@ -54,6 +55,8 @@ def _server(cluster: SimCluster, name: str) -> ServerLook:
         if process.handlers is not None:
             look.fields = fields_of(process.handlers, (SimHost, SimProcess, Network, MemoryDisk))
         look.tasks = [each for each in map(_task, _tasks(cluster, process)) if each.places]
+        if cluster.language == "go":
+            look.tasks = [TaskLook(f"{each.name} {each.activity}", each.places, "goroutine") for each in snapshot.tasks]
         look.calls = [f"{call.to}: {call.request}, for {1000 * call.seconds:.1f} ms" for call in snapshot.calls]
     if name in cluster.disks:
         files = cluster.disks[name].files
@@ -141,6 +144,9 @@ def _timers(cluster: SimCluster, handles: Iterable[tuple[float, SimHandle, bool]
         call = _call_of(handle, SimCall.time_out)
         if call is not None:
             yield Timer(when, who, f"gives up waiting for {call.dst_name} ({call.request.__name__} #{call.id})")
+            continue
+        if isinstance(owner, GoProcess):
+            yield Timer(when, who, "its next timer, such as a Sleep or the time limit of a call")
             continue
         task = next((sleepers[id(part)] for part in handle.args if id(part) in sleepers), None)
         look = _task(task) if task is not None else None

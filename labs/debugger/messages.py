@@ -55,6 +55,7 @@ class TaskLook(NamedTuple):
 
     name: str
     places: list[Place]
+    kind: str = "task"
 
 
 class ServerLook(msgspec.Struct):

@@ -30,8 +30,12 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
     console.print(listing(outcome.choices))
     if outcome.digest == schedule.digest:
         console.print("\nThis is exactly the run that was saved.")
+    elif schedule.about_go(outcome):
+        console.print("\nThis is not the run that was saved.")
     else:
         console.print("\nThis is not the run that was saved: the servers, the test or the harness have changed.")
+    if other_go := schedule.about_go(outcome):
+        console.print(other_go)
     failure = failure_of(item, outcome, replay="", folder="")
     if out is not None:
         keep(outcome, out / str(schedule.seed), failure)

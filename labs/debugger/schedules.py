@@ -17,11 +17,13 @@ from msgspec.structs import replace
 
 from labs.course import Course
 from labs.course.submission import check_offered
-from labs.runner.failures import header_of
+from labs.runner.discovery import remark
+from labs.runner.failures import header_of_simulation
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
+from labs.runner.programs import simulated_program
 from labs.runner.selection import select_one
-from labs.simulation.choices import DELAY, DISK, FATE, NEVER, Choice
+from labs.simulation.choices import DELAY, DISK, FATE, LOCK, NEVER, Choice
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
@@ -52,12 +54,14 @@ class Schedule(msgspec.Struct):
     """The name of the episode, if the test is a sweep."""
     file: str = ""
     """The file of the test, if it is one of the user's own."""
+    go: str = ""
+    """The version of Go, if the servers are written in it."""
 
     @classmethod
     def of(cls, item: GradedItem, patience: float, failure: str, outcome: Outcome) -> "Schedule":
         """Return the schedule of a run whose choices were recorded."""
         about = item.suite.name, item.name, outcome.seed, patience, failure, outcome.digest, outcome.choices
-        return cls(VERSION, *about, item.episode, str(item.file) if item.is_own() else "")
+        return cls(VERSION, *about, item.episode, str(item.file) if item.is_own() else "", outcome.go)
 
     def write(self, file: Path) -> None:
         """Save the schedule. Raises `BadUsage`."""
@@ -80,6 +84,12 @@ class Schedule(msgspec.Struct):
         except msgspec.MsgspecError as error:
             raise BadUsage(f"{file} is not a schedule from `lab shrink` or `lab debug`: {error}") from None
 
+    def about_go(self, outcome: Outcome) -> str:
+        """Say so if this schedule was played with another version of Go than it was saved with. Otherwise return ""."""
+        if not self.go or not outcome.go or self.go == outcome.go:
+            return ""
+        return f"This run was saved with {self.go}, but you have {outcome.go}. Only the same Go repeats it exactly."
+
     def item(self, course: Course) -> GradedItem:
         """Return the graded test. Raises `BadUsage` if it no longer exists."""
         return select_one(course, f"{self.file or self.suite}::{self.test}").playing(self.episode)
@@ -100,7 +110,8 @@ def job_of(course: Course, item: GradedItem, seed: int, submission: Path | None,
     if submission is not None:
         check_offered(course, submission, item.suite.package, "sim")
     options = TestOptions(course=course, submission=submission, patience=patience)
-    return item.job(options, [seed], note_choices=True, header=header_of(item, "sim", seed))
+    go = simulated_program(options, item.suite.package, remark)
+    return item.job(options, [seed], go=go, note_choices=True, header=header_of_simulation(item, seed, "", go))
 
 
 def run(worker: SimWorker, job: SimJob, choices: Sequence[Choice] | None, folder: Path | None = None) -> Outcome:
@@ -117,7 +128,7 @@ def run(worker: SimWorker, job: SimJob, choices: Sequence[Choice] | None, folder
 
 
 STEPS: Final = "test steps"
-KINDS: Final = ("message delays", "message faults", "disk events", "server and link faults", STEPS)
+KINDS: Final = ("message delays", "message faults", "late locks", "disk events", "server and link faults", STEPS)
 """The kinds of choices. Disk events are the times of syncs and the data that disks lost. Test steps are operations that
 the test chooses at random."""
 
@@ -128,6 +139,8 @@ def kind_of(choice: Choice) -> str:
         return "message delays"
     if choice.of.startswith(FATE):
         return "message faults"
+    if choice.of.startswith(LOCK):
+        return "late locks"
     if choice.of.startswith(DISK):
         return "disk events"
     return "server and link faults" if choice.of in ("storm", "attack") else STEPS
@@ -163,6 +176,8 @@ def describe(choice: Choice) -> str:
 
 def subject_of(choice: Choice) -> str:
     """Return what a choice is about, such as a link or `storm`."""
+    if choice.of.startswith(LOCK):
+        return choice.of.removeprefix(LOCK).partition(" ")[0]
     return re.sub(f"^({DELAY}|{FATE})", "", choice.of)
 
 
@@ -172,6 +187,9 @@ def outcome_of(choice: Choice) -> str:
         return NOTHING
     if choice.of.startswith(FATE):
         return _fate(choice)
+    if choice.of.startswith(LOCK):
+        how = f"{1000 * choice.value:.1f} ms late" if choice.value else "on time"
+        return f"comes {how} to the Lock at {choice.place}"
     if choice.of.startswith((DELAY, DISK)) and isinstance(choice.value, float):
         return "never arrives" if choice.value >= NEVER else f"takes {1000 * choice.value:.1f} ms"
     return " ".join(map(_words, choice.value)) if isinstance(choice.value, list) else str(choice.value)

@@ -28,6 +28,10 @@ PARTINGS: Final = 6
 DIFFERENCES: Final = 8
 """The maximum number of changes of state that are shown after a step."""
 
+NO_VARIABLES: Final = (
+    "The debugger cannot show the variables of a server in Go. Print them with log.Printf, and read them with `log`."
+)
+
 STYLES: Final = {
     **dict.fromkeys(("lose request", "lose reply", "fail", "kill", "cut", "hold", "pause"), "red"),
     **dict.fromkeys(("join", "release", "resume"), "green"),
@@ -206,10 +210,15 @@ class Shell:
         servers = [server_in(look, name) for name in named] or [s for s in look.servers if s.state != "killed"]
         if not servers:
             raise CommandRefused("no server is running yet. Use `step` to go on")
+        is_go = bool(self.session.timeline.outcome.go)
+        if parts and is_go:
+            raise CommandRefused(f"there is no server {shown(parts[0])}. {NO_VARIABLES}")
         if parts and not any(part in path for server in servers for path, _ in server.fields for part in parts):
             raise CommandRefused(f"no server ({', '.join(known)}) and no part of their state has this name")
         for server in servers:
             self._server(server, parts)
+        if is_go:
+            self.console.print(Text(NO_VARIABLES, "dim"))
 
     def _server(self, server: ServerLook, parts: list[str]) -> None:
         """Show the state of a server. If `parts` is not empty, show only fields whose names contain one of them."""
@@ -237,9 +246,9 @@ class Shell:
             self._task(task, last=True)
 
     def where(self, given: Arguments) -> None:
-        """Show where the test is waiting, or where the tasks of the given servers are waiting.
+        """Show where the test is waiting, or where the tasks or goroutines of the given servers are waiting.
 
-        Each task is shown with its call stack. The last line is the one that waits.
+        Each is shown with its call stack. The last line is the one that waits.
         """
         look = self.session.look
         if given:
@@ -255,7 +264,7 @@ class Shell:
             self.console.print(Text(f"  not answered yet: {operation}", "cyan"))
 
     def _task(self, task: TaskLook, last: bool) -> None:
-        self.console.print(Text(f"  task {task.name}", "dim"))
+        self.console.print(Text(f"  {task.kind} {task.name}", "dim"))
         for file, line, function, text in task.places[-1:] if last else task.places:
             self.console.print(Text(f"    {_short(file)}:{line} in {function}: {text}", "dim" if last else ""))
 

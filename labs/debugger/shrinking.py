@@ -18,9 +18,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
+from msgspec.structs import replace
 from rich.console import Console
 
 from labs.course import Course
+from labs.course.go import stacks
 from labs.debugger.schedules import Schedule, count, job_of, kind_of, listing, run
 from labs.runner.failures import parse_traceback
 from labs.runner.selection import select_one
@@ -30,7 +32,7 @@ from labs.simulation.workers import SimWorker
 from labs.support.paths import command, short
 from labs.support.usage import FAILED, INTERRUPTED, PASSED, BadUsage
 
-ORDER: Final = ("message delays", "disk events", "server and link faults", "test steps", "message faults")
+ORDER: Final = ("late locks", "message delays", "disk events", "server and link faults", "test steps", "message faults")
 """The order in which kinds of choices are left out. Kinds whose choices influence many other choices come first."""
 
 
@@ -62,7 +64,7 @@ def shrink(
         if first.status != "failed":
             raise BadUsage(_NOT_FAILED.format(item.name, seed, first.status, f"\n{first.message}".rstrip()))
         item = item.playing(first.episode)
-        trial = partial(run, worker, job_of(course, item, seed, submission, patience))
+        trial = partial(run, worker, replace(job, episode=item.episode))
         if trial(first.choices).digest != first.digest:
             console.print(
                 "Repeating the run gave a different run, so it cannot be shrunk. Something in it does not depend on the"
@@ -194,5 +196,5 @@ def way_of(message: str) -> tuple[str, str]:
     A run that fails in another way may have another cause, so it does not count as a smaller run of the same failure.
     """
     kinds = _CLASS.findall(message.rpartition("Traceback (most recent call last):")[2])
-    places = _PLACE.findall(message)
+    places = stacks.INNERMOST.findall(message) or _PLACE.findall(message)
     return kinds[0] if kinds else "", ":".join(places[-1]) if places else ""

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import linecache
 import signal
 import time
 from collections.abc import Callable
@@ -14,6 +13,7 @@ import msgspec
 from common import snapshot
 from common.snapshot import Snapshot
 from labs.cluster import POLL
+from labs.course.go import stacks
 from labs.processes import files, logs
 from labs.processes.cluster_logs import MAX_TAIL
 
@@ -25,6 +25,13 @@ SNAPSHOT_WITHIN: Final = 1.0
 """Seconds within which a server writes its snapshot. If it does not, its event loop is blocked."""
 TRACE_WITHIN: Final = 0.5
 """Seconds within which a blocked server writes a traceback."""
+
+
+class _Written(Snapshot):
+    """A snapshot as a server writes it."""
+
+    stacks: str = ""
+    """The Go kit writes the stacks of its goroutines, in place of `tasks`."""
 
 
 async def take(
@@ -57,24 +64,23 @@ async def take_if_offered(
     """
     if files.is_missing(folder / OFFER):
         return Snapshot("running")
-    written = await _written(send, folder, patience) or Snapshot("busy")
+    written = await _written(send, folder, patience)
+    if written is None:
+        return Snapshot("busy")
+    written.tasks += stacks.goroutines(written.stacks)
     if source is not None:
-        for task in written.tasks:
-            task.places = [
-                each._replace(text=linecache.getline(str(source / each.file), each.line).strip())
-                for each in task.places
-            ]
+        written.tasks = stacks.with_lines(written.tasks, source)
     return written
 
 
-async def _written(send: Callable[[signal.Signals], None], folder: Path, patience: float) -> Snapshot | None:
+async def _written(send: Callable[[signal.Signals], None], folder: Path, patience: float) -> _Written | None:
     """Ask a server to write its snapshot. Return None if it does not."""
     file = folder / snapshot.FILE
     files.remove(file)
     send(signal.SIGUSR1)
     if await _soon(file.exists, SNAPSHOT_WITHIN * patience):
         with contextlib.suppress(ValueError, RecursionError):  # a submission can write anything into this file
-            return msgspec.json.decode(files.read(file, MAX_SNAPSHOT), type=Snapshot)
+            return msgspec.json.decode(files.read(file, MAX_SNAPSHOT), type=_Written)
     return None
 
 

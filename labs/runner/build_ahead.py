@@ -23,9 +23,11 @@ class BuildAhead:
     @pytest.hookimpl(trylast=True)
     def pytest_configure(self, config: pytest.Config) -> None:
         """Build each lab. This runs after the sandbox is prepared, and before pytest-xdist reads its options."""
-        programs = config.stash[RUNNER].processes.programs
+        programs, options = config.stash[RUNNER].programs, config.stash[RUNNER].options
         for package, lab in {suite.package: suite.lab for suite in self._suites}.items():
-            program = programs.get(package, self._say)
+            for world in options.worlds:
+                if (program := programs.get(package, world, self._say)).error:
+                    break
             if program.hint:
                 self._say(program.hint, "yellow")
             if program.warning:
@@ -41,7 +43,7 @@ class BuildAhead:
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node: Any) -> None:
         """Give the programs to a worker."""
-        node.workerinput["lab_programs"] = pickle.dumps(node.config.stash[RUNNER].processes.programs.known)
+        node.workerinput["lab_programs"] = pickle.dumps(node.config.stash[RUNNER].programs.known)
 
     def _say(self, text: str, style: str = "") -> None:
         if text:

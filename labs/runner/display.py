@@ -31,6 +31,7 @@ from labs.runner.summary import COLOURS
 from labs.scoring.results import (
     ATTEMPTS,
     REMARK,
+    SEARCH,
     Attempt,
     Failure,
     TestResult,
@@ -356,6 +357,8 @@ class Reporter:
         self.console.print(Text(f"files   {short(Path(failure.folder))}"), soft_wrap=True)
         if failure.replay:
             self.console.print(Text(f"replay  {failure.replay}", "bold"), soft_wrap=True)
+        if failure.search:
+            self.console.print(Text(f"{SEARCH}\nsearch  {failure.search}"), soft_wrap=True)
 
 
 def _failed(attempts: list[Attempt]) -> Attempt | None:

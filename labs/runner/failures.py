@@ -12,6 +12,9 @@ from labs.cluster import stuck
 from labs.cluster.grading import NoStart, NoStartInTime, no_start
 from labs.cluster.verdicts import HARNESS_FAILED
 from labs.course import given
+from labs.course.go import stacks
+from labs.course.go.simulated import GoProgram
+from labs.course.go.words import in_words_of
 from labs.runner.graded_item import GradedItem, World
 from labs.scoring.results import Cause, Failure, Status
 from labs.simulation.one_run import NOT_IMPORTED, Outcome
@@ -30,7 +33,8 @@ def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> 
     if cause in ("not loaded", "crash"):  # the message already names the line
         message, frames = outcome.message.strip(), []
     message = given.original_paths(message)
-    stopped = "\nTraceback (most recent call last):" in message  # then the server's own traceback is enough
+    # If the message has the lines of a server that has stopped, no log is needed.
+    stopped = "\nTraceback (most recent call last):" in message or stacks.INNERMOST.search(message)
     return Failure(
         message=item.with_episode(no_start(message) if cause == "no start" else message, outcome.arose),
         seed=outcome.seed,
@@ -62,7 +66,9 @@ def cause_of(outcome: Outcome) -> Cause:
     return "no start" if raised in (f"{kind.__module__}.{kind.__name__}" for kind in (NoStart, NoStartInTime)) else ""
 
 
-def header_of(item: GradedItem, world: World, seed: int, replay: str = "", complete: bool = True) -> Header:
+def header_of(
+    item: GradedItem, world: World, seed: int, replay: str = "", complete: bool = True, language: str = "python"
+) -> Header:
     """Make the header of a trace."""
     return Header(
         world=world,
@@ -72,9 +78,16 @@ def header_of(item: GradedItem, world: World, seed: int, replay: str = "", compl
         suite=item.suite.name,
         seed=seed,
         replay=replay,
-        catches=item.grade.hint,
+        catches=in_words_of(language, item.grade.hint),
         complete=complete,
     )
+
+
+def header_of_simulation(item: GradedItem, seed: int, replay: str, go: GoProgram | None) -> Header:
+    """Make the header of a simulated run's trace. `go` has the servers, if they are in Go."""
+    header = header_of(item, "sim", seed, replay, language="go" if go else "python")
+    header.go = go.version if go else ""
+    return header
 
 
 def verdict_of(

@@ -59,7 +59,7 @@ class GradedItem:
 
     def job(self, options: TestOptions, seeds: Iterable[int], **fields: Any) -> SimJob:
         """Return the job that simulates this test with these seeds. `fields` are other fields of the job."""
-        path = module_path(options.course, options.submission, self.suite.package)
+        path = [] if fields.get("go") else module_path(options.course, options.submission, self.suite.package)
         job = SimJob(self.suite.package, str(self.file), self.name, list(seeds), list(map(str, path)), options.patience)
         return replace_fields(job, **{"limit": self.grade.within * options.patience, "episode": self.episode} | fields)
 
@@ -77,15 +77,23 @@ class GradedItem:
 
     def replay(self, options: TestOptions, world: World, seed: int) -> str:
         """Return the command that repeats a run."""
+        of_processes = ("sandbox", "limits", "reference", "race") if world == "process" else ()
+        return f"{self._test(world)} {self._again(options, seed, *of_processes)}"
+
+    def search(self, options: TestOptions) -> str:
+        """Return the command that looks for a seed with which the test fails in the simulation."""
+        how_long = "--seeds 500" if self.episode else "--for 2m"  # `--for` cannot play a single episode
+        return f"{self._test('sim')} {how_long} {self._again(options, None)}".rstrip()
+
+    def _test(self, world: World) -> str:
         where = shlex.quote(self.key) if self.is_own() else f"{self.suite.name} -k {self.name}"
-        again = self._again(options, seed, "sandbox", "limits", "reference", "race")
-        return f"{command()} test {where} --world {world} {again}"
+        return f"{command()} test {where} --world {world}"
 
     def debug(self, options: TestOptions, seed: int) -> str:
         """Return the command that steps through a run."""
         return f"{command()} debug {shlex.quote(self.key)} {self._again(options, seed)}"
 
-    def _again(self, options: TestOptions, seed: int, *more: str) -> str:
+    def _again(self, options: TestOptions, seed: int | None, *more: str) -> str:
         """Return the options with which a command repeats the run of this seed."""
         submission = options.submission and Path(short(options.submission))
         options = replace(options, seed=seed, submission=submission, episode=self.episode or None)

@@ -49,14 +49,14 @@ RECORDED_AGAIN: Final = 5
 class ProcessRunner:
     """Runs tests in real processes. They share their keepers (`Keepers`)."""
 
-    def __init__(self, launcher: Launcher, options: TestOptions, turns: RunLock | None) -> None:
+    def __init__(self, launcher: Launcher, programs: Programs, options: TestOptions, turns: RunLock | None) -> None:
         self.options = options
         self._recorded_again = 0
         self._room = launcher.most_kept
         """How many more bytes of files this runner may keep."""
         self._turns = turns
         self._launcher = launcher
-        self.programs = Programs(launcher, options)
+        self._programs = programs
         self._learned: list[str] = []
         """The episodes that the latest run has learned."""
         self._arose = False
@@ -75,14 +75,7 @@ class ProcessRunner:
 
     def run(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
         """Run the test once. With `--until-confident`, repeat it until it is clear whether it passes reliably."""
-        program = self.programs.get(item.suite.package)
-        if program.error:
-            failure = Failure(program.error, seed, item.replay(self.options, "process", seed), str(folder))
-            if not program.has_verdict:
-                failure.cause = "not built"
-                return WorldReport("inconclusive", 1, [], failure, undecided=1)
-            failure.cause = "not loaded"
-            return WorldReport("failed", 1, [seed], failure)
+        program = self._programs.get(item.suite.package, "process")
         once = self._sweep if item.grade.episodes else self._conclusively
         report = once(item, seed, folder)
         if report.failure and program.warning and self.options.sandbox:
@@ -160,6 +153,7 @@ class ProcessRunner:
             return WorldReport(status, 1, [], failure, undecided=1, starved=starved - 1)
         if status == "passed":
             return WorldReport(status, 1, starved=starved)
+        failure.search = self._search(item, failure) if status == "failed" else ""
         lacks_messages = explains and self.options.record is None and not self._records_all(item)
         if status == "failed" and lacks_messages and self.has_hung:
             failure.again = "To see all messages between the servers, add --trace to the replay command."
@@ -168,6 +162,12 @@ class ProcessRunner:
             failure = self._recorded(item, seed, folder, failure)
         return WorldReport(status, 1, [seed], failure, starved=starved)
 
+    def _search(self, item: GradedItem, failure: Failure) -> str:
+        """Return the command that looks for a seed with which the test fails, or "" if no simulation can find one."""
+        if not self._programs.get(item.suite.package, "process").language or failure.cause == "not loaded":
+            return ""
+        return "" if "WARNING: DATA RACE" in failure.message else item.search(self.options)
+
     def _records_all(self, item: GradedItem) -> bool:
         """Whether every link has a tap. A sweep needs them anyway."""
         return self.options.record is True or item.grade.episodes > 0
@@ -175,7 +175,8 @@ class ProcessRunner:
     def _recorded(self, item: GradedItem, seed: int, folder: Path, failure: Failure) -> Failure:
         """Run a failed test once more to record all its messages.
 
-        If the new run fails in the same way, return its failure. Otherwise return the first failure, with a note.
+        If the new run fails in the same way, return its failure, which needs no search for a seed. Otherwise return
+        the first failure, with a note.
         """
         again = Failure("", seed, failure.replay, str(folder / events.AGAIN))
         with self._turn():
@@ -198,15 +199,16 @@ class ProcessRunner:
     async def _live(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
         """Run the test in a new cluster, and record it. If it does not pass, write the reason into `failure`."""
         package = item.suite.package
-        program = self.programs.get(package).command
+        program = self._programs.get(package, "process")
         keeper = self._launcher.keepers.get(
-            package, module_path(self.options.course, self.options.submission, package), program
+            package, module_path(self.options.course, self.options.submission, package), program.command
         )
-        header = header_of(item, "process", seed, failure.replay, complete=tap_all)
+        header = header_of(item, "process", seed, failure.replay, tap_all, program.language)
         recorder = Recorder(header, folder / events.FILE)
         recorder.flush()  # this creates the file: during the test, another submission could keep its folder locked
         cluster = self._launcher.cluster(package, keeper, seed, folder, self.options.patience, recorder, tap_all)
-        cluster.rules = self.options.course.rules(package, self.programs.get(package).parameters)
+        cluster.rules = self.options.course.rules(package, program.parameters)
+        cluster.language = program.language
         limit = item.grade.within * self.options.patience
         try:
             played = ProcessRun(item, cluster, self._launcher, folder, failure)

@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from common.mistakes import NO_PROMPT
+from labs.course.go.words import in_words_of
 from labs.course.submission import check_offered
 from labs.processes.launcher import Launcher
 from labs.runner.course_tests import course_tests
@@ -13,6 +14,7 @@ from labs.runner.graded_item import GradedItem, World, WorldReport
 from labs.runner.in_processes import ProcessRunner
 from labs.runner.in_simulation import SimRunner
 from labs.runner.options import TestOptions
+from labs.runner.programs import Programs
 from labs.scoring.results import Failure
 from labs.support.runfolders import RunLock
 from labs.support.usage import BadUsage
@@ -31,8 +33,10 @@ class Runner:
     ) -> None:
         self.options = options
         self._turns = turns
-        self.processes = ProcessRunner(launcher or Launcher(options.course, run, options.lends), options, turns)
-        self.simulation = SimRunner(options, sim_workers)
+        launcher = launcher or Launcher(options.course, run, options.lends)
+        self.programs = Programs(launcher, options)
+        self.processes = ProcessRunner(launcher, self.programs, options, turns)
+        self.simulation = SimRunner(self.programs, options, sim_workers)
         self.explain_early: Callable[[GradedItem, Failure], None] | None = None
         """Called before an essential test that has hung is repeated."""
 
@@ -49,6 +53,9 @@ class Runner:
                 check_offered(self.options.course, self.options.submission, package, world)
             except BadUsage as error:
                 return WorldReport("error", 0, [], Failure(str(error), seeds[0], "", str(folder), cause="not loaded"))
+        program = self.programs.get(package, world)
+        if program.error:
+            return program.not_built(item, self.options, world, seeds[0], folder)
         if world == "process":
             report = self.processes.run(item, seeds[0], folder)
         else:
@@ -58,7 +65,7 @@ class Runner:
         if has_failed and course_tests(self.options.course).grade(item).essential:
             self._repeat(item, world, report, folder)
         if report.failure and report.status == "failed" and report.failure.cause not in ("no start", "not loaded"):
-            report.failure.catches = item.grade.hint
+            report.failure.catches = in_words_of(program.language, item.grade.hint)
         if (failure := report.failure) and (NO_PROMPT in failure.message or "bdb.BdbQuit" in failure.message):
             failure.replay = item.replay(
                 replace(self.options, sandbox=False, limits=None, reference=None), "sim", failure.seed

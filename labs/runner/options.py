@@ -256,6 +256,8 @@ class TestOptions:
             raise BadUsage("choose either --repeat N or --until-confident")
         if self.world != "sim":
             return
+        if self.race:
+            raise BadUsage("the race detector needs real processes: use --race with --world process")
         if self.repeat is not None:
             raise BadUsage("--repeat is for real processes: the simulation gives the same each time, so use --seeds N")
         if self.until_confident:

@@ -134,7 +134,7 @@ def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("noconftest"):  # plain pytest shows warnings only at the end
         config.stash[RUNNER].explain_early = partial(early_notice.send, config)
     if handed and "lab_programs" in handed:  # see `build_ahead`
-        config.stash[RUNNER].processes.programs.known = pickle.loads(handed["lab_programs"])
+        config.stash[RUNNER].programs.known = pickle.loads(handed["lab_programs"])
     if confined and not config.getoption("collectonly"):
         config.pluginmanager.register(_CrashWithoutMemory())
     if terminal := config.getoption("prompt_on"):

@@ -15,10 +15,12 @@ from rich.console import Console
 
 from labs.cluster.playlist import Tally
 from labs.runner import suites_run, summary
+from labs.runner.discovery import remark
 from labs.runner.display import Simplify
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.order import quick_first
+from labs.runner.programs import simulated_program
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import NOT_REPEATABLE, Outcome
 from labs.simulation.workers import MANY_SEEDS, SimWorker
@@ -95,6 +97,8 @@ class _Search:
     def __init__(self, options: TestOptions) -> None:
         self._options = options
         self._items = {f"{item.file}::{item.name}": item for item in suites_run.selected(options)}
+        packages = dict.fromkeys(item.suite.package for item in self._items.values())
+        self._go = {package: simulated_program(options, package, remark) for package in packages}
         self._first = self._newest = options.seeds_from()[0]
         """The first seed, and the newest one."""
         self._tallies: defaultdict[str, Tally] = defaultdict(Tally)
@@ -120,7 +124,8 @@ class _Search:
         sweeps = [test for test, item in self._items.items() if item.grade.episodes]
         for test, seed in turns(quick_first(self._options.course, self._items), self._first, sweeps):
             self._newest = max(self._newest, seed)
-            yield self._items[test].job(self._options, [seed])
+            item = self._items[test]
+            yield item.job(self._options, [seed], go=self._go[item.suite.package])
 
     def summary(self) -> str:
         """Say how many runs passed, with which seeds, and which tests had no turn."""

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 import msgspec
 import pytest
 
+from labs.building.for_simulation import toolchain
 from labs.course import Course
 from labs.course.manifest import Suite
 from labs.course.submission import FILE as LAB_TOML
@@ -42,7 +43,6 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     _check_folders(options, items)
     suites = list(dict.fromkeys(item.suite for item in items))
     expected = blank_attempts(options, items)
-    _check_race(options, suites)
     workers = _workers(options, len(expected))
     prompt = _prompt(options, len(expected))
     if in_editor():  # it would stop at its breakpoints in each run of the search
@@ -103,12 +103,16 @@ def _check_folders(options: TestOptions, items: list[GradedItem]) -> None:
             raise BadUsage(f"two tests in {first.file} and {item.file} are called {item.name}: rename one of them")
 
 
-def _check_race(options: TestOptions, suites: list[Suite]) -> None:
-    """Raise `BadUsage` if `--race` would have no effect."""
+def _check_language(options: TestOptions, items: list[GradedItem]) -> None:
+    """Raise `BadUsage` if an option does not work with the language of the submission, or with the installed Go."""
     offered = commands(options.course, options.submission) if options.submission else {}
-    needed = [offered[package] for package in dict.fromkeys(suite.package for suite in suites) if package in offered]
-    if options.race and not any(each.kit for each in needed):
+    is_go = any(item.suite.package in offered and offered[item.suite.package].kit for item in items)
+    if options.race and not is_go:
         raise BadUsage(f"--race is for solutions with the Go kit. Otherwise, add it to `build` in {LAB_TOML}")
+    if options.coverage and is_go:
+        raise BadUsage("--coverage works only for Python: leave it out for a solution in Go")
+    if "sim" in options.worlds and is_go:
+        toolchain(options.builds, remark)
 
 
 def _are_whole_files(options: TestOptions, items: list[GradedItem]) -> bool:
@@ -235,6 +239,7 @@ def selected(options: TestOptions) -> list[GradedItem]:
         if unused := unused_changes(course, submission, suite.package):
             remark(unused)
     options.check()
+    _check_language(options, items)
     load_course(course)
     return items
 

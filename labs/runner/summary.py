@@ -34,6 +34,7 @@ OTHERS: Final = 5
 """At most this many causes of other failures are listed."""
 _VALUES: Final = re.compile(r"""(?:(?:"[^"]*"|\B'[^']*'|(?:\w+-)?\d[\d.]*)(?:, | and )?)+""")
 """Texts, numbers, names of servers, and lists of these. They differ between failures that have the same cause."""
+_PANIC: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
 
 
 def points_of_parts(lab: str, parts: dict[str, str], selected: list[TestResult], label: str) -> Group:
@@ -132,8 +133,10 @@ def panel(attempt: Attempt) -> Panel:
 
 
 def headline(attempt: Attempt) -> str:
-    """Return the line that says most about a failure: the exception of a traceback, or else the first line."""
+    """Return the line that says most about a failure: an exception or a panic, or else the first line."""
     assert attempt.failure
+    if panic := _PANIC.search(attempt.failure.message):
+        return panic[0]
     lines = attempt.failure.kind().strip("\n").splitlines()
     return next((line for line in lines if line[:1].strip() and not line.endswith(":")), lines[0] if lines else "")
 

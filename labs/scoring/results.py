@@ -39,6 +39,7 @@ WORST_FIRST: Final[tuple[Status, ...]] = ("error", "failed", "inconclusive", "sk
 _TRACEBACK: Final = "Traceback (most recent call last):"
 
 
+SEARCH: Final = "Real processes do not repeat exactly. To look for a seed that fails every time:"
 CATCHES: Final = "This test catches:"
 STORY: Final = "What happened:"
 ALL_LOGS: Final = 30_000
@@ -79,6 +80,9 @@ class Failure(msgspec.Struct):
     cause: Cause = ""
     episode: str = ""
     """The name of the episode, if the test is a sweep."""
+    search: str = ""
+    """The command that looks for a failing seed in the simulation. Only for real processes, and empty if a second run
+    has failed in the same way."""
 
     def tidy(self) -> None:
         """Shorten long texts, and make control characters visible, because servers may have written them."""
@@ -94,6 +98,7 @@ class Failure(msgspec.Struct):
         logs = [f"--- {name}\n{tail}" for name, tail in self.logs.items()]
         parts = [self.message, self.where, self.catches and f"{CATCHES} {self.catches}", self.stuck, *logs]
         parts += [self.again, f"files:  {self.folder}", f"replay: {self.replay}"]
+        parts += [self.search and f"{SEARCH} {self.search}"]
         return "\n".join(part for part in parts if part)
 
     def kind(self) -> str:

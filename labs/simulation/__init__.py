@@ -3,6 +3,7 @@
 * `event_loop`: An asyncio event loop whose clock jumps to the next timer.
 * `network`: The simulated processes, and the messages between them.
 * `sim_cluster`: The cluster of a graded test, in the simulation.
+* `go_cluster`, `go_process`, `go_child`: The same for servers in Go. Each is a real process in lock step with the loop.
 * `job`: A test with its seeds and settings. `one_run` runs it with one seed.
 * `choices`: The random choices of a run, as a list that can be saved and replayed.
 * `workers`, `worker`: Run many seeds in child processes. `workers` is the harness's part, and `worker` the child's.
@@ -18,7 +19,7 @@
 How it works, and why:
 
 * The same seed gives the same run on every machine and every supported Python version. So a failure can be repeated,
-  made smaller (`lab shrink`) and stepped through (`lab debug`).
+  made smaller (`lab shrink`) and stepped through (`lab debug`). Servers in Go need the same version of Go for that.
 * Messages are encoded and decoded as on a real connection. So servers cannot share objects by accident, and a message
   with a wrong type is refused here, too.
 * A killed server stops as after SIGKILL: none of its code runs again, not even a `finally` block.

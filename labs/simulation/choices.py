@@ -24,12 +24,14 @@ FATE: Final = "fate of "
 """The beginning of `Choice.of`: `DELAY` for the delay of a message, `FATE` for the fate of a request."""
 DISK: Final = "disk of "
 """The beginning of `Choice.of` for a disk: how long a sync takes, which data is lost, or which bit flips."""
+LOCK: Final = "lock of "
+"""The beginning of `Choice.of` for a call of `Lock` in a Go server: how late the goroutine comes to it."""
 
 NEVER: Final = 1e6
 """The delay of a message that never arrives, in seconds."""
 
 
-class Choice(msgspec.Struct):
+class Choice(msgspec.Struct, omit_defaults=True):
     """One choice whose outcome was not the simplest."""
 
     of: str
@@ -42,6 +44,8 @@ class Choice(msgspec.Struct):
     """The outcome, as a JSON value."""
     simplest: Any
     """The simplest possible outcome."""
+    place: str = ""
+    """The file and the line in the solution, if the choice is about one. It is only shown to the user."""
 
 
 class Choices:
@@ -62,7 +66,7 @@ class Choices:
         self._now = now
         self._counts: defaultdict[str, int] = defaultdict(int)
 
-    def choose(self, of: str, draw: Callable[[], T], simplest: T) -> T:
+    def choose(self, of: str, draw: Callable[[], T], simplest: T, place: str = "") -> T:
         """Make the next choice of this kind."""
         number = self._counts[of]
         self._counts[of] += 1
@@ -71,7 +75,7 @@ class Choices:
             value = self._schedule.get((of, number), simplest)
         if self._instead:
             value = self._instead.get((of, number), value)
-        self.latest = Choice(of, number, self._now(), value, simplest)
+        self.latest = Choice(of, number, self._now(), value, simplest, place)
         if value != simplest:
             self.made.append(self.latest)
         return value

@@ -312,8 +312,8 @@ def _alarm(loop: SimLoop) -> Iterator[None]:
 
     def blocked(frame: types.FrameType) -> None:
         own = own_frame(frame)
-        if own is None:
-            return  # the harness itself waits, for example for the user of a debugger
+        if own is None or _active is None:
+            return  # the harness itself waits, for example for the user of a debugger or for a Go server
         if loop.is_halted:  # the code has caught the error below, and still does not wait
             signal.raise_signal(signal.SIGVTALRM)
         where = place(own.f_code.co_filename, own.f_lineno, own.f_code.co_name)

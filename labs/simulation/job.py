@@ -4,6 +4,7 @@ from typing import Final
 
 import msgspec
 
+from labs.course.go.simulated import GoProgram
 from labs.simulation.choices import Choice
 from labs.traces.events import Header
 
@@ -60,3 +61,5 @@ class SimJob(msgspec.Struct):
     """To measure coverage: the run's folder, and then the folders with the code."""
     episode: str = ""
     """If the test is a sweep, the only episode to play. By default, each seed plays its part of the order."""
+    go: GoProgram | None = None
+    """The servers, if they are written in Go."""

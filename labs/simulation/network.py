@@ -115,10 +115,14 @@ class SimProcess:
             return
         text = own_traceback(error)
         self.write(text)
+        self.end_by_itself(encodable("".join(traceback.format_exception_only(error)).strip()), text)
+
+    def end_by_itself(self, reason: str, details: str) -> None:
+        """End the process although the test has not killed it. The trace gets `reason`, and the failure `details`."""
         self.world.note("crash", self.name)
-        self.world.tell("crash", self.name, encodable("".join(traceback.format_exception_only(error)).strip()))
+        self.world.tell("crash", self.name, reason)
         self.end()
-        self.world.on_crash(self, text)
+        self.world.on_crash(self, details)
 
     def end(self) -> None:
         """End the process: none of its code runs again. Calls to it fail, as if their connections had closed."""
@@ -145,6 +149,82 @@ class SimProcess:
             self.log[-1] += piece
         else:
             self.log.append(f"{self.world.loop.now:10.6f} {piece}")
+
+    # --- messages that have arrived ----------------------------------------------------------------------------------
+
+    def take_reply(self, call: "SimCall[Any]", result: bytes, error: str | None) -> None:
+        """End a call of this process with its reply."""
+        method = call.request.__name__
+        if error is not None:
+            call.refuse(f"{method} was refused: {error}")
+            return
+        try:
+            call.future.set_result(decode_result(call.request, result))
+        except ValueError as mismatch:
+            call.refuse(f"cannot read the reply to {method}: {mismatch}")
+
+    def take_request(self, call: "SimCall[Any]") -> None:
+        """Run the handler of a request."""
+        assert self.methods is not None
+        assert self.handlers is not None
+        loop = self.world.loop
+        try:
+            request = self.methods.decode(call.request.__name__, call.params)
+        except ValueError as error:
+            self.world.reply(call, NOTHING, error_text(error))
+            return
+        try:
+            outcome = self.handlers[type(request)](request)
+            if isinstance(outcome, CoroutineType):
+                loop.create_task(self._wait(call, outcome), name=call.request.__name__, context=self.context.copy())
+            elif isinstance(outcome, asyncio.Future):
+                loop.skip_number()
+                if loop.is_idle():
+                    self._reply_when_done(call, outcome)
+                else:
+                    loop.call_soon(self._reply_when_done, call, outcome, context=self.context)
+            else:
+                self.world.reply(call, self._encoded(call, outcome))
+        except Exception as error:
+            self._fail_to_reply(call, error)
+
+    async def _wait(self, call: "SimCall[Any]", outcome: Awaitable[Any]) -> None:
+        try:
+            result = self._encoded(call, await outcome)
+        except Exception as error:
+            self._fail_to_reply(call, error)
+        else:
+            self.world.reply(call, result)
+
+    def _reply_when_done(self, call: "SimCall[Any]", outcome: "asyncio.Future[Any]") -> None:
+        if outcome.done():
+            self._finish(call, outcome)
+        else:
+            outcome.add_done_callback(partial(self._finish, call), context=self.context)
+
+    def _finish(self, call: "SimCall[Any]", outcome: "asyncio.Future[Any]") -> None:
+        if outcome.cancelled():
+            return
+        try:
+            result = self._encoded(call, outcome.result())
+        except Exception as error:
+            self._fail_to_reply(call, error)
+        else:
+            self.world.reply(call, result)
+
+    def _fail_to_reply(self, call: "SimCall[Any]", error: Exception) -> None:
+        """Handle an exception of a handler. If it is `BadRequest`, refuse the request. Otherwise, end the process."""
+        if isinstance(error, BadRequest):
+            self.world.reply(call, NOTHING, error_text(error))
+        else:
+            self.crash(error)
+
+    def _encoded(self, call: "SimCall[Any]", outcome: Any) -> bytes:
+        assert self.methods is not None
+        result = self.methods.encode_reply(call.request, outcome)
+        if len(result) > LARGE:
+            _check_length(response_frame(call.number, None, result))
+        return result
 
 
 _STAMP: Final = len(f"{0.0:10.6f} ")
@@ -290,13 +370,18 @@ class Network:
         self, src: SimProcess, dst: str, request: Request[R], timeout: float | None, control: bool = False
     ) -> SimCall[R]:
         """Send a request. If `control` is true, the request comes from the harness, and faults do not affect it."""
-        loop = self.loop
-        self._calls = number = self._calls + 1
-        method = type(request)
         try:
             params = encode(request)
         except TypeError:
             raise wrong_request(request) from None
+        return self.call_encoded(src, dst, type(request), params, timeout, control)
+
+    def call_encoded(
+        self, src: SimProcess, dst: str, method: type[Request[R]], params: bytes, timeout: float | None, control: bool
+    ) -> SimCall[R]:
+        """Like `call`, for a request that is already encoded."""
+        loop = self.loop
+        self._calls = number = self._calls + 1
         if len(params) > LARGE:
             _check_length(request_frame(number, method.__name__, params))
         call: SimCall[R] = SimCall(number, src, dst, method, params, asyncio.Future(loop=loop), control)
@@ -393,77 +478,15 @@ class Network:
         """Handle a request that has arrived. Runs in the context of the called process."""
         process = call.dst
         assert process is not None
-        assert process.methods is not None
-        assert process.handlers is not None
         if self.recorder is not None:
             self.tell_of(call, "arrive")
         if call.arrived:
             self.seen.duplicates += 1
         call.arrived = True
-        try:
-            request = process.methods.decode(call.request.__name__, call.params)
-        except ValueError as error:
-            self._reply(call, NOTHING, error_text(error))
-            return
-        try:
-            outcome = process.handlers[type(request)](request)
-            if isinstance(outcome, CoroutineType):
-                context = process.context.copy()
-                self.loop.create_task(self._wait(call, outcome), name=call.request.__name__, context=context)
-            elif isinstance(outcome, asyncio.Future):
-                self.loop.skip_number()
-                if self.loop.is_idle():
-                    self._reply_when_done(call, outcome)
-                else:
-                    self.loop.call_soon(self._reply_when_done, call, outcome, context=process.context)
-            else:
-                self._reply(call, self._encoded(call, outcome))
-        except Exception as error:
-            self._fail_to_reply(call, error)
+        process.take_request(call)
 
-    async def _wait(self, call: SimCall[Any], outcome: Awaitable[Any]) -> None:
-        try:
-            result = self._encoded(call, await outcome)
-        except Exception as error:
-            self._fail_to_reply(call, error)
-        else:
-            self._reply(call, result)
-
-    def _reply_when_done(self, call: SimCall[Any], outcome: "asyncio.Future[Any]") -> None:
-        assert call.dst is not None
-        if outcome.done():
-            self._finish(call, outcome)
-        else:
-            outcome.add_done_callback(partial(self._finish, call), context=call.dst.context)
-
-    def _finish(self, call: SimCall[Any], outcome: "asyncio.Future[Any]") -> None:
-        if outcome.cancelled():
-            return
-        try:
-            result = self._encoded(call, outcome.result())
-        except Exception as error:
-            self._fail_to_reply(call, error)
-        else:
-            self._reply(call, result)
-
-    def _fail_to_reply(self, call: SimCall[Any], error: Exception) -> None:
-        """Handle an exception of a handler. If it is `BadRequest`, refuse the request. Otherwise, end the process."""
-        if isinstance(error, BadRequest):
-            self._reply(call, NOTHING, error_text(error))
-        else:
-            assert call.dst is not None
-            call.dst.crash(error)
-
-    @staticmethod
-    def _encoded(call: SimCall[Any], outcome: Any) -> bytes:
-        assert call.dst is not None
-        assert call.dst.methods is not None
-        result = call.dst.methods.encode_reply(call.request, outcome)
-        if len(result) > LARGE:
-            _check_length(response_frame(call.number, None, result))
-        return result
-
-    def _reply(self, call: SimCall[Any], result: bytes, error: str | None = None) -> None:
+    def reply(self, call: SimCall[Any], result: bytes, error: str | None = None) -> None:
+        """Send the encoded result of a call back to its caller, or the reason why it was refused."""
         process = call.dst
         assert process is not None
         if process.incoming.pop(call.number, None) is None or call.hung_up:
@@ -506,16 +529,9 @@ class Network:
         """Handle a reply that has arrived. Runs in the context of the caller."""
         if call.future.done():
             return
-        method = call.request.__name__
         if self.recorder is not None:
             self.tell_of(call, "return")
-        if error is not None:
-            call.refuse(f"{method} was refused: {error}")
-            return
-        try:
-            call.future.set_result(decode_result(call.request, result))
-        except ValueError as mismatch:
-            call.refuse(f"cannot read the reply to {method}: {mismatch}")
+        call.src.take_reply(call, result, error)
 
     def _look_for_repetition(self, call: SimCall[Any]) -> None:
         """Count this request if it repeats one whose reply was lost.

@@ -15,7 +15,7 @@ from typing import Any, Final, Literal, TypeVar
 import msgspec
 
 from common.links import check_name
-from common.snapshot import Snapshot, Waiting, places_of
+from common.snapshot import Snapshot, Task, Waiting, places_of
 from common.wire import Request
 from labs.cluster import Cluster, ServerStopped
 from labs.cluster.disks import MemoryDisk
@@ -61,10 +61,7 @@ class SimCluster(Cluster):
         self.network.seen = self.seen
         self.network.catchers = self._catchers
         self.network.recorder = recorder
-        roles = importlib.import_module(f"{package}.roles")
-        self._roles = roles.ROLES
-        if recorder is not None:
-            self.shapes = shapes_of_solution(roles)
+        self._load_roles()
         self._started: dict[str, tuple[str, bytes, int]] = {}
         """For each name: role, encoded arguments (so that no objects are shared), and number of starts."""
         self._logs: defaultdict[str, list[str]] = defaultdict(list)
@@ -76,6 +73,15 @@ class SimCluster(Cluster):
         """The futures that the test waits for, in the order in which it began to wait."""
         self._mistake: str | None = None
         """A message about the first server that ended by itself, or None."""
+
+    def _load_roles(self) -> None:
+        roles = importlib.import_module(f"{self.package}.roles")
+        self._roles = roles.ROLES
+        if self.recorder is not None:
+            self.shapes = shapes_of_solution(roles)
+
+    def close(self) -> None:
+        """Free what the run has used outside of this process. Servers in Python use nothing."""
 
     def stop_recording(self) -> None:
         super().stop_recording()
@@ -118,15 +124,18 @@ class SimCluster(Cluster):
     # --- servers -----------------------------------------------------------------------------------------------------
 
     async def _start(self, role: str, name: str, arguments: dict[str, Any]) -> None:
-        check_name(name)
+        self._check_role(role, check_name(name), arguments)
+        self._started[name] = (role, msgspec.msgpack.encode(arguments), 0)
+        await self._launch(name)
+
+    def _check_role(self, role: str, name: str, arguments: dict[str, Any]) -> None:
+        """Raise `ServerStopped` if the solution cannot start this server."""
         if role not in self._roles:
             raise ServerStopped(f"{name}: {self.package} has no role {role!r}. Choose one of {', '.join(self._roles)}.")
         try:
             inspect.signature(self._roles[role]).bind(None, **arguments)
         except TypeError as error:
             raise ServerStopped(f"{name}: role {role} of {self.package}: {error}") from None
-        self._started[name] = (role, msgspec.msgpack.encode(arguments), 0)
-        await self._launch(name)
 
     async def _restart(self, name: str) -> None:
         self.check()
@@ -137,7 +146,7 @@ class SimCluster(Cluster):
     async def _launch(self, name: str) -> None:
         role, arguments, incarnation = self._started[name]
         self._started[name] = (role, arguments, incarnation + 1)
-        process = SimProcess(name, incarnation, self.network, self._logs[name])
+        process = self._new_process(name, incarnation)
         self.network.processes[name] = process
         if name in self.disks:
             process.host.disk = self.disks[name].attach(process.host.sleep, DISK_ACCESS)
@@ -145,14 +154,21 @@ class SimCluster(Cluster):
         await asyncio.sleep(START_SECONDS)
         self.network.set_link(name, name, self.link(name, name))
         self._link_from(name)
-        main = process.run(process.context.run(self._roles[role], process.host, **msgspec.msgpack.decode(arguments)))
-        await asyncio.wait([main, process.serving], return_when=asyncio.FIRST_COMPLETED)
+        await self._run_role(process, role, msgspec.msgpack.decode(arguments))
         self.check()
         if process.handlers is None and process.alive:
             process.end()
             raise ServerStopped(f"{name} ({role}) ended without serving anything: its role has to call host.serve(...)")
         if process.handlers is None:
             raise ServerStopped(f"{name} was killed while it started")
+
+    def _new_process(self, name: str, incarnation: int) -> SimProcess:
+        return SimProcess(name, incarnation, self.network, self._logs[name])
+
+    async def _run_role(self, process: SimProcess, role: str, arguments: dict[str, Any]) -> None:
+        """Start the code of a server. Wait until it serves or has ended."""
+        main = process.run(process.context.run(self._roles[role], process.host, **arguments))
+        await asyncio.wait([main, process.serving], return_when=asyncio.FIRST_COMPLETED)
 
     async def kill(self, name: str) -> None:
         process = self.network.processes[name]
@@ -234,8 +250,11 @@ class SimCluster(Cluster):
                 Waiting(call.dst_name, call.request.__name__, self.now() - since)
                 for call, since in process.waiting.items()
             ],
-            places_of(self._tasks_of(process)),
+            self._places_of(process),
         )
+
+    def _places_of(self, process: SimProcess) -> list[Task]:
+        return places_of(self._tasks_of(process))
 
     def _tasks_of(self, process: SimProcess) -> "list[asyncio.Task[Any]]":
         return [task for task in all_tasks(self._loop) if getattr(task, "owner", None) is process]

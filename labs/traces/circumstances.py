@@ -18,14 +18,22 @@ SHORT: Final = 0.1
 """Servers that are paused for fewer seconds than this are left out, and such brief changes of links weigh less."""
 SILENCE: Final = 5.0
 """If the servers send nothing new for this many seconds before the end, the story says so."""
+FEW_LATE_LOCKS: Final = 3
+"""A run of servers in Go has hundreds of late Locks. They are only told if shrinking has left at most this many."""
 _FAULTS: Final = {"kill": "is killed", "start": "starts again"}
 
 
 def circumstances(events: Sequence[Event], subject: Subject, end: float) -> list[list[Line]]:
     """Return the lines that may be told, in a list for each topic."""
     absent = _silence(events, end) if subject.answer is None else _missing(events, subject)
-    notes = [Line(each.t, 10, each.text) for each in events if each.kind == "note" and LEFT_OUT not in each.text]
-    return [[*absent], notes, [*_faults(events)], [*_links(events, subject)], [*_logs(events)]]
+    return [[*absent], _notes(events), [*_faults(events)], [*_links(events, subject)], [*_logs(events)]]
+
+
+def _notes(events: Sequence[Event]) -> list[Line]:
+    notes = [each for each in events if each.kind == "note" and LEFT_OUT not in each.text]
+    if sum(bool(each.src) for each in notes) > FEW_LATE_LOCKS:
+        notes = [each for each in notes if not each.src]
+    return [Line(each.t, 10, each.text) for each in notes]
 
 
 def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:

@@ -54,7 +54,7 @@ Kind = Literal[
     "answer",  # `body` is the result.
     # Texts.
     "log",  # `src` wrote this line to its log.
-    "note",  # The harness wrote this remark.
+    "note",  # The harness wrote this remark. If there is a `src`, a goroutine of this server comes late to a Lock.
     "verdict",  # The run ended. `text` is the failure message, and `body` is a `RunVerdict`.
 ]
 
@@ -116,6 +116,8 @@ class Header(msgspec.Struct, omit_defaults=True, kw_only=True):
     """The mistakes that the test is there to catch."""
     complete: bool = True
     """Whether the trace has every message between servers. Real processes record them only on links with a tap."""
+    go: str = ""
+    """If servers in Go were simulated, the version of Go. The seed is the same run only with this version."""
 
 
 class Unreadable(ValueError):

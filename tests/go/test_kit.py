@@ -23,15 +23,11 @@ from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
 from labs.testing import ServerStopped
 
+pytestmark = pytest.mark.usefixtures("compiler")
+
 HERE = Path(__file__).parent
 COURSE = read_course("")
 PACKAGE = "lab2_kvpaxos"
-
-
-@pytest.fixture(scope="module", autouse=True)
-def compiler():
-    if not shutil.which("go"):
-        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)("Go is not installed")
 
 
 @pytest.fixture(scope="module")

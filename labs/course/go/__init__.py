@@ -10,6 +10,9 @@ A lab can be written in Go if there is a folder `go/` beside its manifest, with:
 * `roles/PACKAGE.go` for each package that the tests start. These files join `kit/main`. If a submission lacks the
   package, or the function that a line `//lab:needs FUNCTION` names, the file is left out, and only its roles fail.
 * `variants/`, if the skeletons of other courses need other roles (`variants.py`).
+
+A build for the simulation also gets the folder `simulation/`, and a few changes to Go's own library (`overlay.py`).
+`simulated.py` describes its result. `stacks.py` reads the stacks of goroutines, in both worlds.
 """
 
 import json
@@ -69,16 +72,20 @@ def build_words(race: bool) -> tuple[str, ...]:
 
 def missing_compiler(folder: Path, oldest: int = OLDEST) -> str:
     """Name the Go that a submission needs, if this machine lacks it. Otherwise return ""."""
-    program, wanted = shutil.which("go"), _wanted_version(_go_mod(folder))
-    installed = _installed_version(program) if program else -1
+    installed, wanted = installed_version(), _wanted_version(_go_mod(folder))
     if wanted and int(wanted[2]) > max(installed, oldest):  # patch releases do not change the language
         return f"Go {wanted[1]} or newer (see its go.mod)"
     return "" if installed >= oldest else f"Go 1.{OLDEST} or newer"
 
 
+def installed_version() -> int:
+    """Return the N of Go 1.N, or -1 if there is no Go that works."""
+    program = shutil.which("go")
+    return _version_of(program) if program else -1
+
+
 @cache
-def _installed_version(program: str) -> int:
-    """Return the N of Go 1.N, or -1 if the program does not work."""
+def _version_of(program: str) -> int:
     environment = os.environ | BUILD_ENVIRONMENT
     said = subprocess.run([program, "version"], cwd="/", env=environment, capture_output=True, check=False).stdout
     found = re.search(rb"go1\.(\d+)", said)
@@ -114,7 +121,7 @@ def _go_mod_of_copy(own: str) -> bytes:
     if wanted := _wanted_version(own):
         version = int(wanted[2])
     else:
-        version = min(21, _installed_version(program) if (program := shutil.which("go")) else 21)
+        version = min(21, installed_version()) if shutil.which("go") else 21
     blocks = re.findall(r"^[ \t]*godebug\b[ \t]*(\([^()]*\)|.*)", own, re.MULTILINE)
     settings = [f"godebug {each}\n" for each in " ".join(blocks).split() if re.fullmatch(r"\w+=[\w.]+", each)]
     return f"module {_MODULE}\n\ngo 1.{max(version, OLDEST)}\n{''.join(settings)}".encode()
@@ -166,6 +173,16 @@ def skeleton(labs: Sequence[Lab]) -> dict[Path, Path]:
     return dict(sorted(files.items()))
 
 
+def kit_for_simulation() -> dict[Path, bytes]:
+    """Return a module with the kit, and with the packages that the simulation adds to it."""
+    return {_GO_MOD: (_HERE / _GO_MOD).read_bytes()} | _kit(_HERE) | _kit(_HERE / "simulation")
+
+
+def _kit(top: Path) -> dict[Path, bytes]:
+    files = {file.relative_to(top): file for file in sorted((top / _KIT).rglob("*.go"))}
+    return {path: rewrite(path, file.read_bytes(), str) for path, file in files.items()}
+
+
 class _Copy:
     """The kit, the lab's roles, and the packages of a submission that these import, directly or not."""
 
@@ -174,14 +191,13 @@ class _Copy:
         if base is None:
             names = " or ".join(role.stem for role in _roles(labs[0])) or "for it"
             raise BadUsage(f"{folder} does not have {labs[0].name} in Go: there is no package {names}.")
-        self.files: dict[Path, bytes] = {}
+        self.files = _kit(_HERE)
         self.own: dict[Path, bytes] = {}
         """The files that were read from the submission, unchanged."""
         self._labs, self._folder, self._base = labs, folder, base
         self._room = LARGEST
         self._packages: list[Path] = []
         self._variants = {each.name: each for each in variants_of(labs[0], folder)}
-        self._add_kit()
         self._add_roles()
         for package in self._packages:  # the list grows meanwhile
             for file in _go_files(folder, package):
@@ -190,11 +206,6 @@ class _Copy:
         for file in _go_mods(folder):
             self._read(file)
         self.files[_GO_MOD] = _go_mod_of_copy(_go_mod(folder))
-
-    def _add_kit(self) -> None:
-        for file in sorted((_HERE / _KIT).rglob("*.go")):
-            path = file.relative_to(_HERE)
-            self.files[path] = rewrite(path, file.read_bytes(), str)
 
     def _add_roles(self) -> None:
         lacking = []

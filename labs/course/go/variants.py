@@ -8,6 +8,7 @@ file of `go/roles/` with the same name. It can have these lines:
     //lab:sets NAME JSON            A value of `cluster.parameters`, unless the course has set it.
     //lab:edit PACKAGE PATTERN => TEXT   Replace the first match in each file of the copy, as `re.sub` does.
     //lab:edition NAME              Suggest this edition to the user.
+    //lab:remark TEXT               Show this text to the user before the tests.
     //lab:absent                    The submission does not have this lab, although it has some of its packages.
 
 The patterns search untrusted files. Limit their repetitions, as in `[^)]{0,200}`, so that they take linear time.

@@ -445,13 +445,14 @@ class Masters(Waiting):
             expect_equal(f"the number of the answer to Query({num}) by {at[0].name}", configs[-1].num, num)
         check_history(configs)
         expect_equal(f"Query(-1) by {at[0].name}", newest, configs[-1], f"that is what Query({newest.num}) returned")
+        unordered = "a dict or set" if self.cluster.language == "python" else "a map"
         for ck in at[1:]:
             for config in configs:
                 expect_equal(
                     f"Query({config.num}) by {ck.name}",
                     await ck.query(config.num),
                     config,
-                    f"{at[0].name} got that from its master. Does your result depend on the order of a dict or set?",
+                    f"{at[0].name} got that from its master. Does your result depend on the order of {unordered}?",
                 )
             if not may_grow:
                 hint = f"{at[0].name} got that from its master"

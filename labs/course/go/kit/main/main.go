@@ -6,6 +6,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -31,11 +32,12 @@ func main() {
 	if roles[role] == nil {
 		log.Fatalf("cannot start: this Go submission has no role %q. %s", role, lacking)
 	}
-	if err := node.Open(name, network); err != nil {
+	node.Name = name
+	if err := node.Net.Open(network); err != nil {
 		log.Fatal(err)
 	}
 	roles[role]([]byte(arguments))
-	log.Fatal(node.Serve())
+	log.Fatal(node.Net.Serve())
 }
 
 // role defines a role. The fields of the struct A are its arguments.
@@ -132,8 +134,10 @@ func alone(operation func()) record {
 type keyValue interface {
 	Get(key string) string
 	Put(key, value string)
-	Append(key, value string)
 }
+
+// withoutAppend says why a clerk has no method Append. A variant can replace it.
+var withoutAppend = "the Clerk has no method Append(key, value string)"
 
 func serveClerk(ck keyValue) {
 	handle("Get", func(key string) record {
@@ -142,7 +146,13 @@ func serveClerk(ck keyValue) {
 		return record{"Value", value}
 	})
 	handle("Put", func(key, value string) record { return alone(func() { ck.Put(key, value) }) })
-	handle("Append", func(key, value string) record { return alone(func() { ck.Append(key, value) }) })
+	handle("Append", func(key, value string) any {
+		appender, canAppend := ck.(interface{ Append(key, value string) })
+		if !canAppend {
+			return errors.New(withoutAppend)
+		}
+		return alone(func() { appender.Append(key, value) })
+	})
 }
 
 // serveInstances answers Max and Min with the value that was registered under this name, if it has these methods.

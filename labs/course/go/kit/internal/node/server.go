@@ -123,7 +123,7 @@ func ServeConnection(socket io.ReadWriteCloser, d Dispatcher) {
 	in := bufio.NewReader(socket)
 	for {
 		switch frame, err := wire.ReadFrame(in); {
-		case err == nil && len(frame) == 4 && frame[0] == request:
+		case err == nil && IsRequest(frame):
 			go d.answer(socket, frame[1], frame[2], frame[3])
 		case err == nil && len(frame) == 3 && frame[0] == notification:
 			go d.run(frame[1], frame[2])
@@ -131,6 +131,16 @@ func ServeConnection(socket io.ReadWriteCloser, d Dispatcher) {
 			return
 		}
 	}
+}
+
+// IsRequest reports whether a frame asks for a response.
+func IsRequest(frame []any) bool {
+	return len(frame) == 4 && frame[0] == request
+}
+
+// Answer runs the handler of a request, and writes the response.
+func Answer(to io.Writer, frame []any) {
+	Dispatcher(dispatch).answer(to, frame[1], frame[2], frame[3])
 }
 
 func (d Dispatcher) answer(socket io.Writer, id, method, params any) {

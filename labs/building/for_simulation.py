@@ -1,0 +1,123 @@
+"""Build a Go submission for the simulation. There are two builds, and both change Go's library (`go.overlay`).
+
+The first has no code of the submission. It fills Go's cache, which all submissions share, and makes the helper
+`kit/prepare`. If it fails, or if the helper's check does, then this version of Go does not fit. The second build makes
+the servers. In it, the helper has added hooks to the submission's loops and locks.
+"""
+
+import json
+import os
+import re
+import subprocess
+from collections.abc import Iterable
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, NamedTuple
+
+from labs.building import LOCALE, Announce, Build, BuildFailed, NotBuilt, made, sources
+from labs.course import go
+from labs.course.go import overlay
+from labs.course.go.simulated import GoProgram, environment
+from labs.course.submission import SubmissionCommand
+from labs.support.environment import for_servers
+
+CHECK_WITHIN: Final = 60.0
+"""Seconds for the helper's check. It usually needs a hundredth."""
+
+_CHANGED: Final = Path("_changed")
+"""The folder with the files of the overlay. Go ignores a folder whose name begins with an underscore."""
+_HELPER: Final = "./prepare"
+_BUILD: Final = ("go", "build", f"{go.TAGS},faketime", f"-overlay={_CHANGED}/overlay.json")
+_ENVIRONMENT: Final = {"LC_ALL": LOCALE, **go.BUILD_ENVIRONMENT, "CGO_ENABLED": "0"}  # C would need a second thread
+_FIRST_TIME: Final = "Preparing {} for the simulation. The first time, this can take a minute."
+
+
+class Toolchain(NamedTuple):
+    """The installed Go, ready for the simulation."""
+
+    version: str
+    library: dict[Path, bytes]
+    """The changed files of the standard library, by their absolute paths."""
+    helper: Path
+
+
+def toolchain(builds: Path | None = None, announce: Announce = str) -> Toolchain:
+    """Prepare the installed Go, and check that a seed decides its runs. Raises `NotBuilt`."""
+    root, name, system, processor = _ask_go("GOROOT", "GOVERSION", "GOOS", "GOARCH")
+    name = re.sub(r" X:\S+", "", name)  # the experiments of some distributions
+    try:
+        changed = overlay.changed_files(Path(root, "src"), go.installed_version())
+        library = {Path(root, "src", file): text for file, text in changed.items()}
+        words = (*_BUILD, "-v", "-o", ".", "./kit/prepare", "./kit/lockstep", "./kit/standins/...", "encoding/json")
+        copy = _copy(go.kit_for_simulation(), library)
+        build = Build(SubmissionCommand((_HELPER,), Path()), words, _ENVIRONMENT, copy, _FIRST_TIME.format(name))
+        helper = made(build, builds, announce) / _HELPER
+        _check(helper)
+    except overlay.DoesNotFit as error:
+        raise NotBuilt(_does_not_fit(name, str(error))) from None
+    except BuildFailed as error:
+        errors = re.findall(r".*\.go:\d.*", str(error)) or str(error).splitlines()
+        raise NotBuilt(_does_not_fit(name, f"its library does not compile with our changes ({errors[-1]})")) from None
+    return Toolchain(f"{name} {system}/{processor}", library, helper)
+
+
+def built_for_simulation(command: SubmissionCommand, builds: Path | None = None, announce: Announce = str) -> GoProgram:
+    """Build a submission for the Go kit, once for each version. Raises `BuildFailed` and `NotBuilt`."""
+    files = {name: file.content for name, file in Build.of(command).copy.files.items()}
+    tools = toolchain(builds, announce)
+    own = {name: text for name, text in files.items() if name.suffix == ".go" and name.parts[0] != "kit"}
+    copy = _copy(go.kit_for_simulation() | files, tools.library | _with_hooks(tools.helper, own))
+    words = (*_BUILD, "-o", go.COMMAND[0], "./kit/main")
+    folder = made(Build(command, words, _ENVIRONMENT, copy, "Building for the simulation"), builds, announce)
+    return GoProgram(str(folder), tools.version, command.parameters())
+
+
+def _ask_go(*names: str) -> list[str]:
+    try:
+        said = subprocess.check_output(["go", "env", "-json", *names], cwd="/", env=for_servers() | _ENVIRONMENT)
+        return [json.loads(said)[name] for name in names]
+    except (OSError, subprocess.CalledProcessError, ValueError, KeyError) as error:
+        raise NotBuilt(f"`go env` does not work on this machine: {error}") from None
+
+
+def _does_not_fit(name: str, why: str) -> str:
+    return (
+        f"the simulation does not work with {name}: {why}. Use --world process, which works with every Go, or put an "
+        "older Go first in your PATH."
+    )
+
+
+def _copy(files: dict[Path, bytes], replaced: dict[Path, bytes]) -> sources.Copy:
+    """Return a copy with these files, in which the compiler reads other content for the `replaced` ones."""
+    places = {name: _CHANGED / f"{number}-{name.name}" for number, name in enumerate(replaced)}
+    listing = json.dumps({"Replace": {str(name): str(place) for name, place in places.items()}})
+    files = files | {places[name]: text for name, text in replaced.items()}
+    files[_CHANGED / "overlay.json"] = listing.encode()
+    return sources.Copy({name: sources.SourceFile(text) for name, text in files.items()})
+
+
+def _check(helper: Path) -> None:
+    """Raise `DoesNotFit` unless equal seeds give the same run, and different seeds give different runs."""
+    try:
+        first, again, other = (_run(helper, ["check"], seed) for seed in (1, 1, 2))
+    except (OSError, subprocess.SubprocessError):
+        raise overlay.DoesNotFit("a small test program does not run") from None
+    if first != again or first == other:
+        raise overlay.DoesNotFit("the seed does not decide how a small test program runs")
+
+
+def _with_hooks(helper: Path, files: dict[Path, bytes]) -> dict[Path, bytes]:
+    try:
+        with TemporaryDirectory() as scratch:
+            copies = {name: Path(scratch, f"{number}.go") for number, name in enumerate(files)}
+            for name, copy in copies.items():
+                copy.write_bytes(files[name])
+            _run(helper, map(os.fspath, copies.values()), seed=0)
+            return {name: copy.read_bytes() for name, copy in copies.items()}
+    except (OSError, subprocess.SubprocessError) as error:
+        raise NotBuilt(f"cannot prepare the source for the simulation: {error}") from None
+
+
+def _run(helper: Path, arguments: Iterable[str], seed: int) -> bytes:
+    words, settings = [str(helper), *arguments], environment(seed)
+    return subprocess.run(words, env=settings, capture_output=True, timeout=CHECK_WITHIN, check=True).stdout

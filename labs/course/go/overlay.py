@@ -1,0 +1,74 @@
+"""The changes to Go's standard library in a build for the simulation. The installed Go stays as it is.
+
+The build tag `faketime` of Go's playground stops the clock, and `go build -overlay` replaces a few files for one build.
+With one thread, a goroutine runs until it blocks. So a run depends only on its events and on its random numbers, which
+now come from a seed. The functions whose names begin with "lab" are in `simulation/runtime/lab.go`.
+"""
+
+import re
+from pathlib import Path
+from typing import Final, NamedTuple
+
+ADDED: Final = Path(__file__).parent / "simulation" / "runtime" / "lab.go"
+
+
+class DoesNotFit(Exception):
+    """This version of Go lacks a place that must be changed."""
+
+
+class Edit(NamedTuple):
+    """A change to one file. No line moves."""
+
+    file: str
+    pattern: str
+    """It must occur at least once."""
+    replacement: str
+    versions: range = range(1000)
+    """The N of each Go 1.N that needs it."""
+
+
+_RANDOM: Final = r"^func (?:fastrand|fastrand64|rand|cheaprand|bootstrapRand)\(\) (uint\d\d) \{"
+_SEEDED: Final = r"\g<0> return \1(labRand());"
+_BEFORE_22: Final = range(22)
+_SINCE_22: Final = range(22, 1000)
+
+EDITS: Final = (
+    # There is only one thread. Even an idle one would change the addresses in the heap from run to run.
+    Edit("runtime/proc.go", r"newm\(sysmon, nil, -1\)", ""),
+    Edit("runtime/proc.go", r"^func newm\(.*\{", r'\g<0> throw("the simulation allows no second thread");'),
+    Edit("runtime/proc.go", r"^func (Lock|Unlock|lock|unlock)OSThread\(\) \{", r"\g<0> return;"),
+    Edit("runtime/debug.go", r"^func GOMAXPROCS\((\w+) int\) int \{", r"\g<0> \1 = 0;"),
+    Edit("runtime/mgc.go", r"notetsleepg\(&(work.bgMarkReady), -1\)", r"for \1.key == 0 { Gosched() }", range(23)),
+    Edit("os/signal/signal.go", r"^func Notify\(.*\{", r"\g<0> return;"),
+    # A step ends when the scheduler has nothing to run. Go has this hook for WebAssembly.
+    Edit("runtime/proc.go", r"\bbeforeIdle\(now, pollUntil\)", "labIdle(now, pollUntil)"),
+    # The seed decides all that is random. It also shuffles the goroutines, as the race detector does.
+    Edit("runtime/proc.go", r"randomizeScheduler = raceenabled", "randomizeScheduler = true"),
+    Edit("runtime/stubs.go", _RANDOM, _SEEDED, _BEFORE_22),
+    Edit("runtime/alg.go", r"getRandomData\(", "labFill(", _BEFORE_22),
+    Edit("runtime/rand.go", _RANDOM, _SEEDED, _SINCE_22),
+    Edit("math/rand/rand.go", r"^(//go:linkname \w+) runtime\.rand$", r"\1 runtime.LabRand", _SINCE_22),
+    Edit("math/rand/v2/rand.go", r"^(//go:linkname \w+) runtime\.rand$", r"\1 runtime.LabRand", _SINCE_22),
+    Edit("runtime/time_fake.go", r"return faketime / 1e9, .*", "return labNow()"),
+    Edit("os/exec.go", r"syscall\.Getpid\(\)", "runtime.LabPid()"),
+    # The harness learns when the program reaches for the real world, or exits.
+    Edit("os/file.go", r"testlog\.Open\(name\)", r'\g<0>; runtime.LabBefore("file", name, 0)'),
+    Edit("os/exec.go", r"testlog\.Open\(name\)", r'\g<0>; runtime.LabBefore("program", name, 0)'),
+    Edit("syscall/syscall_unix.go", r"^func Socket\(.*\{", r'\g<0> runtime.LabBefore("socket", "", 0);'),
+    Edit("os/proc.go", r"^func Exit\((\w+) int\) \{", r'\g<0> runtime.LabBefore("exit", "", \1);'),
+)
+
+
+def changed_files(library: Path, version: int) -> dict[Path, bytes]:
+    """Return the new content of files in `library`, the folder `src` of Go 1.`version`. Raises `DoesNotFit`."""
+    files = {Path("runtime", ADDED.name): ADDED.read_bytes()}
+    for edit in (each for each in EDITS if version in each.versions):
+        file = Path(edit.file)
+        try:
+            text = files.get(file) or (library / file).read_bytes()
+        except OSError as error:
+            raise DoesNotFit(f"its {file} cannot be read ({error.strerror})") from None
+        files[file], count = re.subn(edit.pattern.encode(), edit.replacement.encode(), text, flags=re.MULTILINE)
+        if not count:
+            raise DoesNotFit(f"its {file} has changed")
+    return files

@@ -1,0 +1,31 @@
+"""A Go program that was built for the simulation, and how it is started."""
+
+from typing import Any, Final
+
+import msgspec
+
+EPOCH: Final = 1_800_000_000 * 10**9
+"""The clock of a program when a run begins, in nanoseconds since 1970."""
+
+
+class GoProgram(msgspec.Struct):
+    """The servers of one lab."""
+
+    folder: str
+    """The folder in which it was built. It has the source."""
+    version: str
+    """Such as "go1.22.9 linux/amd64". A seed is the same run only with the same version."""
+    parameters: dict[str, Any] = {}
+    """The test parameters that follow from its skeleton."""
+
+
+def environment(seed: int, now: int = EPOCH, lives: int = 0) -> dict[str, str]:
+    """Return the whole environment of a simulated process. A variable of the user would change its heap."""
+    return {
+        "LAB_SEED": str(seed),
+        "LAB_NOW": str(now),
+        "LAB_LIVES": str(lives),
+        "GOMAXPROCS": "1",
+        "GODEBUG": "asyncpreemptoff=1,cpu.all=off",  # with the processor's AES, a map has another order
+        "TZ": "UTC",
+    }

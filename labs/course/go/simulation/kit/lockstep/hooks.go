@@ -1,0 +1,121 @@
+package lockstep
+
+// Nothing interrupts a goroutine in the simulation, and computing takes no time. So races would never happen, and a
+// loop that polls would stop the clock. kit/prepare inserts the calls of this file into the solution to prevent both.
+
+import (
+	"fmt"
+	"hash/fnv"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"time"
+
+	"labs/kit/internal/wire"
+)
+
+// A goroutine pauses when these costs add up to `pause` in one step. Ordinary code never comes near that.
+const (
+	pause             = 2 * time.Millisecond
+	costOfCountedTurn = 5 * time.Nanosecond // such a loop usually computes, and ends by itself
+	costOfTurn        = 100 * time.Nanosecond
+	costOfLock        = time.Microsecond
+	costOfFailedDial  = 50 * time.Microsecond
+)
+
+var (
+	work    time.Duration // the costs since the step began, or since the last pause
+	pausing int           // how many goroutines are in nap
+	sites   = map[string]*site{}
+)
+
+// CountedTurn begins each turn of a loop with a range or with a post statement.
+func CountedTurn() { spend(costOfCountedTurn) }
+
+// Turn begins each turn of any other loop, and comes before each goto.
+func Turn() { spend(costOfTurn) }
+
+func spend(cost time.Duration) {
+	if work += cost; work >= pause {
+		nap()
+	}
+}
+
+func nap() {
+	work = 0
+	countPausing(1)
+	time.Sleep(pause)
+	countPausing(-1)
+}
+
+func countPausing(change int) {
+	mu.Lock()
+	defer mu.Unlock()
+	pausing += change
+}
+
+// A site is a place where the solution calls Lock. It has random numbers of its own, so that its late calls stay the
+// same ones when `lab shrink` changes the rest of the run.
+type site struct {
+	uses, random uint64
+}
+
+// mayBeLate counts a call. At first, one call in four may be late, and then fewer and fewer. So code that seldom runs
+// is tried well, and a site that is used a million times loses only about a quarter of a second.
+func (s *site) mayBeLate() bool {
+	s.uses++
+	s.random = s.random*6364136223846793005 + 1442695040888963407 // Knuth's generator from MMIX
+	return s.random>>32%(4+s.uses/8) == 0
+}
+
+// Lock comes before each Lock and RLock. The name of the site has no line number, so it survives most edits.
+func Lock(name string) {
+	spend(costOfLock)
+	if delay := lateness(name); delay > 0 {
+		beLate(delay)
+	}
+}
+
+// lateness lets the harness choose, because it records all choices of a run.
+func lateness(name string) time.Duration {
+	mu.Lock()
+	defer mu.Unlock()
+	if sites[name] == nil {
+		hash := fnv.New64a()
+		fmt.Fprint(hash, name, os.Getenv("LAB_SEED"))
+		sites[name] = &site{random: hash.Sum64()}
+	}
+	if !sites[name].mayBeLate() {
+		return 0
+	}
+	_, file, line, _ := runtime.Caller(2)
+	question, _ := wire.Encode(name, fmt.Sprintf("%s:%d", file, line))
+	add(locks, 0, question)
+	flush()
+	_, nanoseconds := readHeader()
+	return time.Duration(nanoseconds)
+}
+
+// beLate is a function of its own so that it appears in stacks.
+func beLate(delay time.Duration) { time.Sleep(delay) }
+
+func init() {
+	debug.SetMaxStack(128 << 20) // an endless recursion would need seconds to fill the usual gigabyte
+}
+
+// before is called by the standard library. See runtime.LabBefore.
+func before(what, name string, status int) {
+	if name == os.DevNull {
+		return
+	}
+	mu.Lock()
+	if what == "exit" {
+		add(exits, int64(status), debug.Stack())
+	} else {
+		add(refuses, 0, append([]byte(fmt.Sprintf("%s\x00%s\x00", what, name)), debug.Stack()...))
+	}
+	flush()
+	for {
+		readHeader() // the harness ends this process
+	}
+}

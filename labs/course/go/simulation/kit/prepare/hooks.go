@@ -1,0 +1,121 @@
+package main
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"sort"
+)
+
+const alias = "labLockstep_"
+
+type insertion struct {
+	at   token.Pos
+	text string
+}
+
+// withHooks returns a file with the calls of kit/lockstep. All its code keeps its line and its column. A file with a
+// syntax error stays as it is, for the compiler to report.
+func withHooks(source []byte) []byte {
+	files := token.NewFileSet()
+	file, err := parser.ParseFile(files, "", source, parser.SkipObjectResolution)
+	if err != nil {
+		return source
+	}
+	var insertions []insertion
+	for _, declaration := range file.Decls {
+		insertions = append(insertions, hooksOf(declaration, file.Name.Name+"."+nameOf(declaration))...)
+	}
+	sort.SliceStable(insertions, func(i, j int) bool { return insertions[i].at < insertions[j].at })
+	name := alias
+	if len(insertions) == 0 {
+		name = "_" // the import still makes the simulation begin before the variables of this file are set
+	}
+	imported := insertion{file.Name.End(), fmt.Sprintf("; import %s %q", name, "labs/kit/lockstep")}
+
+	var result []byte
+	copied := 0
+	for _, each := range append([]insertion{imported}, insertions...) {
+		place := files.PositionFor(each.at, false)
+		result = append(append(result, source[copied:place.Offset]...), each.text...)
+		if shown := files.Position(each.at); shown.Column > 0 { // a line directive of the solution may have no column
+			result = fmt.Appendf(result, "/*line :%d:%d*/", shown.Line, shown.Column)
+		}
+		copied = place.Offset
+	}
+	return append(result, source[copied:]...)
+}
+
+func hooksOf(declaration ast.Decl, name string) (found []insertion) {
+	insert := func(at token.Pos, call string) { found = append(found, insertion{at, alias + "." + call + ";"}) }
+	locks := 0
+	ast.Inspect(declaration, func(node ast.Node) bool {
+		switch loop := node.(type) {
+		case *ast.RangeStmt:
+			insert(loop.Body.Lbrace+1, "CountedTurn()")
+		case *ast.ForStmt:
+			if loop.Post != nil && loop.Cond != nil {
+				insert(loop.Body.Lbrace+1, "CountedTurn()")
+			} else {
+				insert(loop.Body.Lbrace+1, "Turn()")
+			}
+		}
+		for _, statement := range statementsOf(node) {
+			if jump, isJump := statement.(*ast.BranchStmt); isJump && jump.Tok == token.GOTO {
+				insert(statement.Pos(), "Turn()")
+			} else if isLock(statement) {
+				locks++
+				insert(statement.Pos(), fmt.Sprintf(`Lock("%s#%d")`, name, locks))
+			}
+		}
+		return true
+	})
+	return found
+}
+
+// statementsOf returns the statements directly in a node before which there is room for another one.
+func statementsOf(node ast.Node) []ast.Stmt {
+	switch node := node.(type) {
+	case *ast.BlockStmt:
+		return node.List
+	case *ast.CaseClause:
+		return node.Body
+	case *ast.CommClause:
+		return node.Body
+	case *ast.LabeledStmt:
+		return []ast.Stmt{node.Stmt}
+	}
+	return nil
+}
+
+func isLock(statement ast.Stmt) bool {
+	expression, isExpression := statement.(*ast.ExprStmt)
+	if !isExpression {
+		return false
+	}
+	call, isCall := expression.X.(*ast.CallExpr)
+	if !isCall || len(call.Args) > 0 {
+		return false
+	}
+	method, isMethod := call.Fun.(*ast.SelectorExpr)
+	return isMethod && (method.Sel.Name == "Lock" || method.Sel.Name == "RLock")
+}
+
+// nameOf returns "PBServer.Get" for that method.
+func nameOf(declaration ast.Decl) string {
+	function, isFunction := declaration.(*ast.FuncDecl)
+	if !isFunction {
+		return "var"
+	}
+	receiver := ""
+	if function.Recv != nil && len(function.Recv.List) > 0 {
+		ast.Inspect(function.Recv.List[0].Type, func(node ast.Node) bool {
+			if name, isName := node.(*ast.Ident); isName && receiver == "" {
+				receiver = name.Name + "."
+			}
+			return true
+		})
+	}
+	return receiver + function.Name.Name
+}

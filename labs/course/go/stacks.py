@@ -1,0 +1,93 @@
+"""Read the stacks of goroutines, as Go prints them. The text is untrusted.
+
+A stack has two lines for each function, the innermost first:
+
+    goroutine 7 [chan receive]:
+    labs/paxos.(*Paxos).propose(0xc000012345)
+            paxos/paxos.go:52 +0x1d
+
+The build gives the files of the solution and of the kit relative paths. Those of Go itself are absolute.
+"""
+
+import linecache
+import re
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+from common.snapshot import Place, Task
+
+BEGINNING: Final = re.compile(r"^goroutine \d+ [^\[\n]{0,200}\[", re.MULTILINE)
+"""Matches the first line of a stack."""
+INNERMOST: Final = re.compile(r"^  at (\S.*\.go):(\d+) in ", re.MULTILINE)
+"""Finds the first line of `where` in a message."""
+MOST_PLACES: Final = 6
+RUNNING: Final = "is running"
+IN_SYSTEM_CALL: Final = "is in a system call"
+LOOPING: Final = "is in a busy loop"
+
+_PLACE: Final = re.compile(r"\s+(\S.*\.go):(\d{1,9})\b")
+_IN_SIMULATION: Final = {"lockstep.nap(": LOOPING, "lockstep.beLate(": "comes late to a Lock"}
+"""The activity of a goroutine that has this function anywhere in its stack."""
+_ACTIVITIES: Final = {
+    "[runn": RUNNING,
+    "[syscall": IN_SYSTEM_CALL,
+    "Mutex).": "waits for a mutex",
+    "sync.(*WaitGroup).": "waits for a WaitGroup",
+    "sync.(*Cond).": "waits for a Cond",
+    ".Call": "waits for a reply",
+    ".Accept(": "listens",
+    "[chan send": "waits to send on a channel",
+    "[chan receive": "waits to receive from a channel",
+    "[select": "waits in a select",
+    "[sleep": "sleeps",
+}
+"""The first of these that is in a goroutine's state, or in the function that the solution has called, decides.
+
+The state is not enough: Go 1.19 has the same one for a mutex and a WaitGroup.
+"""
+
+
+def goroutines(text: str) -> list[Task]:
+    """Return the goroutines that are in the solution's own code."""
+    found = (_goroutine(stack) for stack in text.split("\n\n") if BEGINNING.match(stack))
+    return [each for each in found if each.places]
+
+
+def with_lines(tasks: list[Task], source: Path) -> list[Task]:
+    """Add the text of each line from the folder `source`. The tasks must be trusted: they could name any file."""
+    for task in tasks:
+        task.places = [
+            each._replace(text=linecache.getline(str(source / each.file), each.line).strip()) for each in task.places
+        ]
+    return tasks
+
+
+def where(tasks: list[Task]) -> str:
+    """Describe the innermost lines of the first of these goroutines. Each begins with a line break."""
+    places = tasks[0].places[::-1][:MOST_PLACES] if tasks else []
+    return "".join(f"\n  {'called from' if depth else 'at'} {place}" for depth, place in enumerate(places))
+
+
+def _goroutine(stack: str) -> Task:
+    stack = stack.partition("\ncreated by ")[0]
+    state, *lines = stack.split("\n")
+    places: list[Place] = []
+    callee = ""
+    for function, line in pairwise(lines):
+        place = _PLACE.match(line[:1000])
+        if place and not place[1].startswith(("/", "kit/")):
+            places.append(Place(place[1], int(place[2]), _name(function)))
+        elif place and not places:
+            callee = function
+    activities = [activity for mark, activity in _IN_SIMULATION.items() if mark in stack]
+    activities += [activity for mark, activity in _ACTIVITIES.items() if mark in state + callee]
+    name = places[-1].function if places else ""
+    return Task(name, places[::-1], "node.Dispatcher.run(" in stack, activities[0] if activities else "waits")
+
+
+def _name(function: str) -> str:
+    """Turn "labs/paxos.(*Paxos).propose(0xc000012345)" into "propose"."""
+    without_arguments = function.rpartition("(")[0] or function
+    without_package = without_arguments.rpartition("/")[2].partition(".")[2]
+    return without_package.partition(").")[2] or without_package

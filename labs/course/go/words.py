@@ -1,0 +1,16 @@
+"""The hints of the graded tests are written for Python. This module gives them the words of Go."""
+
+from typing import Final
+
+WORDS: Final = {
+    "after an `await`": "after an `Unlock`",
+    "a list or dict": "a slice or map",
+}
+
+
+def in_words_of(language: str, hint: str) -> str:
+    """Return a hint for a solution in this language. See `Cluster.language`."""
+    if language == "go":
+        for python, go in WORDS.items():
+            hint = hint.replace(python, go)
+    return hint

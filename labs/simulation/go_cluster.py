@@ -1,0 +1,65 @@
+"""The cluster of a graded test in the simulation, with servers in Go."""
+
+import asyncio
+from typing import Any
+
+from common.snapshot import Snapshot, Task
+from labs.cluster import ServerStopped
+from labs.course.go.simulated import GoProgram
+from labs.simulation.go_process import GoProcess
+from labs.simulation.network import SimProcess
+from labs.simulation.sim_cluster import SimCluster
+from labs.traces.shapes import loaded_shapes
+
+
+class GoCluster(SimCluster):
+    """Only the servers differ from those of a `SimCluster`. The network, the faults and the choices are the same."""
+
+    def __init__(self, program: GoProgram, *settings: Any) -> None:
+        """`settings` are the arguments of `SimCluster`."""
+        super().__init__(*settings)
+        self.language = "go"
+        self._program = program
+        self._processes: dict[str, GoProcess] = {}
+
+    def _load_roles(self) -> None:
+        if self.recorder is not None:
+            self.shapes = loaded_shapes()  # those of the tests. Go's messages carry the names of their fields.
+
+    def close(self) -> None:
+        """End the real processes."""
+        for process in self._processes.values():
+            process.stop_child()
+
+    def _check_role(self, role: str, name: str, arguments: dict[str, Any]) -> None:
+        if name in self.disks:
+            raise ServerStopped(f"{name} cannot start: this server was given a disk, but the Go kit has no disks")
+
+    def _new_process(self, name: str, incarnation: int) -> SimProcess:
+        self._processes[name] = GoProcess(self._program, name, incarnation, self.network, self._logs[name])
+        return self._processes[name]
+
+    async def _run_role(self, process: SimProcess, role: str, arguments: dict[str, Any]) -> None:
+        assert isinstance(process, GoProcess)
+        self._loop.call_soon(process.start, role, arguments, context=process.context)
+        await asyncio.shield(process.serving)
+
+    def _relink(self, src: str, dst: str) -> None:
+        super()._relink(src, dst)
+        if src in self._processes:
+            self._processes[src].knows_links = False
+
+    def memory(self, name: str) -> int:
+        return self._processes[name].heap()
+
+    async def snapshot(self, name: str) -> Snapshot:
+        """Return only the state, as for a real process. Graded tests take a server with tasks for one in Python."""
+        if not self.running(name):
+            return Snapshot("killed")
+        return Snapshot("paused" if name in self._paused else "running")
+
+    async def _examine(self, name: str) -> Snapshot:
+        return self.look_into(name)
+
+    def _places_of(self, process: SimProcess) -> list[Task]:
+        return self._processes[process.name].goroutines()

@@ -1,0 +1,295 @@
+"""A simulated server in Go. It is a real process with one thread, in lock step with the event loop.
+
+In each step, the process gets one event and the time. It runs until all its goroutines are blocked, and reports the
+messages that they have sent and the time of its next timer. The loop waits meanwhile, so real time plays no part. The
+other end is the package `lockstep` in `labs/course/go/simulation/kit`.
+"""
+
+import asyncio
+import json
+import re
+from functools import cache, partial
+from pathlib import Path
+from random import Random
+from typing import Any, Final, NoReturn
+
+import msgspec
+
+from common.snapshot import Task
+from common.wire import LOST, Request, ResponseFrame, request_frame, response_frame
+from labs.course import go
+from labs.course.go import stacks
+from labs.course.go.simulated import EPOCH, GoProgram, environment
+from labs.simulation import guard
+from labs.simulation.choices import LOCK
+from labs.simulation.errors import NotSimulated, Runaway, SimulationError
+from labs.simulation.event_loop import SimHandle
+from labs.simulation.go_child import MOST_BUSY, PRINTED, Ended, GoChild, Hangs, frame
+from labs.simulation.network import NOTHING, USUAL_DELAY, Network, SimCall, SimProcess
+
+SHORTEST_SLEEP: Final = 1_000_000
+"""An idle process wakes after this many nanoseconds at the earliest, as on Linux.
+
+Otherwise, a loop with `time.Sleep(10)` would need a hundred million steps for each second.
+"""
+LATE: Final = (0.001, 0.003)
+VERY_LATE: Final = (0.003, 0.020)
+"""How late a goroutine comes to a Lock, in seconds. It is very late in one of ten cases."""
+MOST_LAST_LINES: Final = 10
+"""If a server ends without a panic, its message has this many of the lines that it printed in its last step."""
+
+_INSTEAD: Final = {
+    "file": ("opened the file {}", "keep the data in memory, and print with the package log"),
+    "socket": ("opened a real socket", "talk to other servers only with kit.Call or net/rpc"),
+    "program": ("started the program {}", "use goroutines"),
+}
+"""For each thing that no seed can repeat: what the server did, and what it should do."""
+_ERROR: Final = re.compile(r"^(panic|fatal error): .*?(?=\n\n|\n\[signal |\Z)", re.MULTILINE | re.DOTALL)
+_read_call = msgspec.msgpack.Decoder(tuple[Any, Any, msgspec.Raw]).decode
+_read_response = msgspec.msgpack.Decoder(ResponseFrame).decode
+_read_lock = msgspec.msgpack.Decoder(tuple[str, str]).decode
+
+
+@cache
+def _request_type(method: str) -> type[Request[Any]]:
+    """Return a request with this name, because the network knows a method by its type."""
+    return type(method, (Request,), {})
+
+
+class GoProcess(SimProcess):
+    """One life of a server or a clerk."""
+
+    def __init__(self, program: GoProgram, name: str, incarnation: int, world: Network, log: list[str]) -> None:
+        super().__init__(name, incarnation, world, log)
+        self.knows_links = False
+        """Whether the process knows which servers it can dial now."""
+        self._program = program
+        self._child: GoChild | None = None
+        self._lateness = Random(f"{world.seed} {name} {incarnation} locks")
+        self._clock = EPOCH
+        self._due = 0
+        """The time of the next timer of the process, or 0."""
+        self._timer: SimHandle | None = None
+        self._printed = bytearray()
+        """The output that is not in the log yet."""
+        self._last_lines = ""
+        self._requests: dict[int, SimCall[Any]] = {}
+        self._last_request = 0
+        self._calls: dict[int, SimCall[Any]] = {}
+
+    def start(self, role: str, arguments: dict[str, Any]) -> None:
+        """Start the program, and run its first step."""
+        words = [*go.COMMAND, role, self.name, "", json.dumps(arguments)]
+        settings = environment(self.host.random.getrandbits(64), self._now(), self.host.lives)
+        try:
+            self._child = GoChild(words, self._program.folder, settings)
+        except OSError as error:
+            self._halt(NotSimulated(f"this machine cannot start {self.name}: {error}"))
+        self._exchange(self._links())
+
+    def end(self) -> None:
+        self.stop_child()
+        super().end()
+        self._tell_all_of_new_links()
+
+    def stop_child(self) -> int:
+        """End the real process, and return its exit status."""
+        child, self._child = self._child, None
+        return child.stop() if child else 0
+
+    # --- events ------------------------------------------------------------------------------------------------------
+
+    def take_request(self, call: SimCall[Any]) -> None:
+        self._last_request += 1
+        self._requests[self._last_request] = call
+        self._step("M", request_frame(self._last_request, call.request.__name__, call.params))
+
+    def take_reply(self, call: SimCall[Any], result: bytes, error: str | None) -> None:
+        call.future.set_result((error, result))
+
+    def _call_ended(self, number: int, future: "asyncio.Future[tuple[str | None, bytes]]") -> None:
+        error, result = (LOST, NOTHING) if future.exception() else future.result()
+        if call := self._calls.pop(number, None):  # otherwise the caller has given up
+            del self.waiting[call]
+            self._step("M", response_frame(number, error, result))
+
+    def wake(self) -> None:
+        """Run the timers that are due."""
+        self._clock, self._due = max(self._clock, self._due), 0  # the loop's time is a float, and may fall short
+        self._step("T")
+
+    def _step(self, kind: str, message: bytes = b"") -> None:
+        self._exchange(self._links() + frame(kind, self._now(), message))
+
+    def _now(self) -> int:
+        self._clock = max(self._clock, EPOCH + round(self.world.loop.now * 1e9))
+        return self._clock
+
+    def _links(self) -> bytes:
+        """Return a frame with the servers that a dial reaches, unless the process knows them."""
+        if self.knows_links:
+            return b""
+        self.knows_links, names = True, []
+        for name, other in self.world.processes.items():
+            link = self.world.links.get((self.name, name))
+            # As in real processes, a tap also listens for a dead server.
+            if link and link.up and (link.tap is not None or (other.alive and other.handlers is not None)):
+                names.append(name)
+        return frame("K", body=msgspec.msgpack.encode(names))
+
+    def _tell_all_of_new_links(self) -> None:
+        for process in self.world.processes.values():
+            assert isinstance(process, GoProcess)
+            process.knows_links = False
+
+    # --- questions between two steps ---------------------------------------------------------------------------------
+
+    def goroutines(self) -> list[Task]:
+        """Return where the goroutines wait. This has no effect on the run."""
+        return self._goroutines_in(self._exchange(frame("G"))[1].decode(errors="replace"))
+
+    def heap(self) -> int:
+        """Return the bytes of all objects that are in use."""
+        return self._exchange(frame("H"))[0]
+
+    def _goroutines_in(self, text: str) -> list[Task]:
+        return stacks.with_lines(stacks.goroutines(text), Path(self._program.folder))
+
+    # --- what the process does ---------------------------------------------------------------------------------------
+
+    def _exchange(self, frames: bytes) -> tuple[int, bytes]:
+        """Send frames, and act on those of the process until it waits again. Return its answer, if there is one."""
+        child, self._last_lines = self._child, ""
+        if child is None:
+            return 0, b""
+        with guard.suspended():  # the guard would take the wait for a server in Python that blocks the loop
+            try:
+                child.send(frames)
+                return self._follow(child)
+            except Ended:
+                self._has_crashed()
+            except Hangs as hangs:
+                self._hangs(child.last_stacks(), hangs.is_asleep)
+        return 0, b""
+
+    def _follow(self, child: GoChild) -> tuple[int, bytes]:
+        while self.alive:
+            kind, number, body = child.receive()
+            if kind == PRINTED:
+                self._printed += body
+                continue
+            if self._printed:
+                self._log(self._take_printed())
+            if kind == "A":
+                return number, body
+            if kind == "I":
+                child.rests()
+            if kind in "IB":
+                self._set_timer(number)
+                break
+            self._act(kind, number, body)
+        return 0, b""
+
+    def _act(self, kind: str, number: int, body: bytes) -> None:
+        match kind:
+            case "R":
+                reply = _read_response(body)
+                self.world.reply(self._requests.pop(reply.msgid), bytes(reply.result), reply.error)
+            case "C":
+                self._call(number, *_read_call(body))
+            case "U" if call := self._calls.pop(number, None):
+                call.time_out(round(self.world.loop.now - self.waiting.pop(call), 3))
+            case "L":
+                self._choose_lateness(*_read_lock(body))
+            case "S":
+                self.serve({})
+                self._tell_all_of_new_links()
+            case "X":
+                self._has_exited(number, body.decode(errors="replace"))
+            case "F":
+                self._refuse(*body.decode(errors="replace").split("\0", 2))
+
+    def _call(self, number: int, server: str | bytes, method: str | bytes, params: msgspec.Raw) -> None:
+        loop = self.world.loop
+        if not isinstance(server, str) or server not in self.world.processes:  # such as "", for no backup
+            loop.call_later(
+                USUAL_DELAY[0], self._step, "M", response_frame(number, LOST, NOTHING), context=self.context
+            )
+            return
+        call = self.world.call_encoded(self, server, _request_type(str(method)), bytes(params), None, control=False)
+        self._calls[number], self.waiting[call] = call, loop.now
+        call.future.add_done_callback(partial(self._call_ended, number), context=self.context)
+
+    def _set_timer(self, due: int) -> None:
+        if due == self._due:
+            return
+        if self._timer is not None:
+            self._timer.cancel()
+        self._due = due
+        if due:
+            when = max(due, self._clock + SHORTEST_SLEEP)
+            self._timer = self.world.loop.call_at((when - EPOCH) / 1e9, self.wake, context=self.context)
+
+    def _choose_lateness(self, site: str, place: str) -> None:
+        """Tell the process how late a goroutine comes to a Lock. The process decides which calls may be late."""
+        assert self._child
+        drawn = seconds = self._lateness.uniform(*(VERY_LATE if self._lateness.random() < 0.1 else LATE))
+        if self.world.choices is not None:
+            seconds = self.world.choices.choose(f"{LOCK}{self.name} in {site}", lambda: drawn, 0.0, place)
+        if seconds and self.world.recorder is not None:
+            self.world.tell("note", self.name, f"{self.name} comes {1000 * seconds:.1f} ms late to the Lock at {place}")
+        self._child.send(frame("A", round(seconds * 1e9)))
+
+    def _take_printed(self) -> str:
+        printed, self._printed = self._printed, bytearray()
+        return printed.decode(errors="replace")
+
+    def _log(self, text: str) -> None:
+        self._last_lines += text
+        self.write(text)
+
+    # --- wrong code --------------------------------------------------------------------------------------------------
+
+    def _has_crashed(self) -> None:
+        """Report a process that has ended. Of its stacks, only the solution's lines of the first one are kept."""
+        status, printed = self.stop_child(), self._take_printed()
+        errors = list(_ERROR.finditer(printed))
+        if not errors:
+            self._log(printed)
+            self._ends(f"it got signal {-status}" if status < 0 else f"it ended with status {status}")
+            return
+        error = errors[-1]
+        self.write(printed[: error.start()])
+        self._last_lines = ""
+        self._ends(error[0], self._goroutines_in(printed[error.end() :]))
+
+    def _has_exited(self, status: int, stack: str) -> None:
+        how = "log.Fatal" if re.search(r"^log\..*Fatal", stack, re.MULTILINE) else f"os.Exit({status})"
+        self._ends(f"it called {how}", self._goroutines_in(stack))
+
+    def _ends(self, reason: str, goroutines: list[Task] | None = None) -> None:
+        said = self._last_lines.splitlines()[-MOST_LAST_LINES:]
+        report = f"{reason}{stacks.where(goroutines or [])}\n"
+        self.write(report)
+        self.end_by_itself(reason.partition("\n")[0], "\n".join([*said, report]))
+
+    def _refuse(self, kind: str, name: str, stack: str) -> None:
+        did, instead = _INSTEAD[kind]
+        where = stacks.where(self._goroutines_in(stack))
+        self._halt(NotSimulated(f"{self.name} {did.format(name)}{where}\nA simulation cannot repeat that: {instead}."))
+
+    def _hangs(self, text: str, is_asleep: bool) -> None:
+        found = self._goroutines_in(text)
+        active = (stacks.IN_SYSTEM_CALL, stacks.RUNNING, stacks.LOOPING)
+        # A goroutine that only waits for its turn is "runnable", and Go prints the one that runs before it.
+        where = stacks.where([each for each in found if each.activity in active])
+        if is_asleep:
+            advice = "A simulation cannot repeat that: wait with time.Sleep, a channel or a sync.Cond."
+            self._halt(NotSimulated(f"{self.name} is blocked in a system call{where}\n{advice}"))
+        advice = "Let a loop that waits for something sleep in each turn, or wait on a channel or a sync.Cond."
+        self._halt(Runaway(f"{self.name} has computed for {MOST_BUSY:g} s without waiting{where}\n{advice}"))
+
+    def _halt(self, error: SimulationError) -> NoReturn:
+        self.stop_child()
+        self.world.loop.halt(error)
+        raise error

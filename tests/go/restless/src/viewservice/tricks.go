@@ -1,0 +1,112 @@
+package viewservice
+
+import (
+	"fmt"
+	"log"
+	"net/rpc"
+	"os"
+	"os/signal"
+	"runtime"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// trick does something unusual. A test finds the line that a message must name by its comment.
+func (vs *ViewServer) trick(name string) {
+	var over atomic.Bool
+	time.AfterFunc(200*time.Millisecond, func() { over.Store(true) })
+	switch name {
+	case "work":
+		for i := 0; i < 6; i++ {
+			go vs.work(i)
+		}
+	case "count": // a race around an Unlock
+		vs.mu.Lock()
+		next := vs.counter + 1
+		vs.mu.Unlock()
+		vs.mu.Lock() // count
+		vs.counter = next
+		vs.mu.Unlock()
+
+	// These work in real processes, so they must work in the simulation.
+	case "spin":
+		for !over.Load() {
+		}
+	case "poll the clock":
+		for began := time.Now(); time.Since(began) < 200*time.Millisecond; {
+		}
+	case "goto":
+	again:
+		if !over.Load() {
+			goto again
+		}
+	case "short sleeps":
+		for !over.Load() {
+			time.Sleep(10)
+		}
+	case "dial again":
+		dialUntil(&over)
+	case "dial vs":
+		if _, err := rpc.Dial("unix", "vs"); err != nil {
+			panic(err)
+		}
+	case "threads":
+		runtime.GOMAXPROCS(4)
+		runtime.LockOSThread()
+		signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+		runtime.GC()
+		time.Sleep(time.Millisecond)
+	case "print":
+		quiet, _ := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+		fmt.Fprintln(quiet, "hidden")
+		fmt.Println("one", map[int]int{1: 2, 3: 4})
+		log.Print("two")
+		println("three")
+
+	// These are wrong.
+	case "panic":
+		var nothing *View
+		nothing.Viewnum++ // panic
+	case "unlock":
+		vs.mu.Unlock() // unlock
+	case "recurse":
+		recurse(0)
+	case "exit":
+		os.Exit(3) // exit
+	case "fatal":
+		log.Fatal("no view") // fatal
+	case "deadlock":
+		vs.mu.Lock()
+		vs.mu.Lock() // deadlock
+	case "endless":
+		for { // endless
+		}
+	case "compute":
+		fibonacci(90)
+	case "file":
+		os.WriteFile("notes.txt", nil, 0o666) // file
+	case "socket":
+		syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM, 0) // socket
+	case "block":
+		var ends [2]int
+		syscall.Pipe(ends[:])
+		fmt.Println("blocking")
+		syscall.Read(ends[0], make([]byte, 1)) // block
+	}
+}
+
+func dialUntil(over *atomic.Bool) {
+	if _, err := rpc.Dial("unix", "nobody"); err != nil && !over.Load() {
+		dialUntil(over)
+	}
+}
+
+func recurse(depth int) int { return recurse(depth+1) + 1 } // recurse
+
+func fibonacci(n int) int {
+	if n < 2 {
+		return n
+	}
+	return fibonacci(n-1) + fibonacci(n-2) // compute
+}

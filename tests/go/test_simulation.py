@@ -1,0 +1,311 @@
+"""Servers in Go in the simulation: a seed repeats, odd code works, and wrong code is explained.
+
+The tests run with the installed Go. If LAB_OTHER_GO names the folder `bin` of another one, they also run with that.
+"""
+
+import os
+import re
+import shutil
+from pathlib import Path
+
+import psutil
+import pytest
+
+from common.protocol import GetView, Ping
+from labs.building import BuildFailed, NotBuilt
+from labs.building.for_simulation import built_for_simulation, toolchain
+from labs.course import go, read_course
+from labs.course.go import overlay
+from labs.course.submission import commands
+from labs.simulation import go_child
+from labs.simulation.choices import LOCK
+from tests import simulating
+from tests.go.restless import races
+
+pytestmark = pytest.mark.slow
+
+RESTLESS = Path(__file__).parent / "restless"
+PACKAGE = "lab1_pbservice"
+SOURCES = (
+    *("math/rand", "crypto/rand", "maphash", "clock", "pid", "before main"),
+    *("strings", "numbers", "pointers", "select", "goroutines"),
+)
+
+
+@pytest.fixture(scope="module", params=["installed", "other"], autouse=True)
+def version(request, compiler):
+    with pytest.MonkeyPatch.context() as patch:
+        if request.param == "other":
+            if not (other := os.environ.get("LAB_OTHER_GO")):
+                pytest.skip("LAB_OTHER_GO names no other Go")
+            patch.setenv("PATH", other, prepend=os.pathsep)
+            patch.delenv("GOROOT", raising=False)
+        yield go.installed_version()
+
+
+@pytest.fixture(scope="module")
+def builds(tmp_path_factory):
+    return tmp_path_factory.mktemp("builds")
+
+
+@pytest.fixture(scope="module")
+def build(version, builds, tmp_path_factory):
+    def build(edit=lambda folder: None):
+        folder = shutil.copytree(RESTLESS, tmp_path_factory.mktemp("go") / "mine")
+        (folder / "go.mod").write_text(f"module mine\ngo 1.{version}\n")  # from 1.24 on, rand.Seed does nothing
+        edit(folder)
+        return built_for_simulation(commands(read_course(""), folder)[PACKAGE], builds)
+
+    return build
+
+
+@pytest.fixture(scope="module")
+def program(build):
+    return build()
+
+
+@pytest.fixture
+def run(program):
+    def run(scenario, seed=1, **fields):
+        outcome = simulating.run(scenario, PACKAGE, seed, **{"go": program} | fields)
+        assert not [each for each in psutil.Process().children() if each.name() == "lab-server"]
+        return outcome
+
+    return run
+
+
+def doing(trick):
+    async def scenario(cluster):
+        await cluster.start("viewserver", "vs")
+        await cluster.call("vs", Ping(trick, 0), timeout=2.0)
+
+    return scenario
+
+
+def line_of(trick):
+    """Return the place of the line in tricks.go that ends with this comment."""
+    lines = (RESTLESS / "src/viewservice/tricks.go").read_text().split("\n")
+    (number,) = (number for number, line in enumerate(lines, 1) if line.endswith(f" // {trick}"))
+    return f"src/viewservice/tricks.go:{number} in "
+
+
+# --- a seed repeats --------------------------------------------------------------------------------------------------
+
+
+def test_each_source_of_randomness_depends_on_the_seed_the_server_and_its_life(run, version):
+    sources = [*SOURCES, *(["math/rand/v2"] if version >= 22 else [])]
+
+    def values(seed):
+        found = []
+
+        async def scenario(cluster):
+            await cluster.start("viewserver", "a")
+            await cluster.start("viewserver", "b")
+            for name in "aba":
+                found.append([(await cluster.call(name, Ping(source, 0))).primary for source in sources])
+                await cluster.kill(name)
+                await cluster.restart(name)
+
+        assert run(scenario, seed).status == "passed"
+        return found
+
+    first = values(1)
+    assert values(1) == first
+    for source, *seen in zip(sources, *first, *values(2), strict=True):
+        assert len(set(seen)) == 6, source
+
+
+async def restless(cluster):
+    await cluster.start("viewserver", "work")
+    for turn in range(8):
+        await cluster.sleep(0.2)
+        await cluster.call("work", GetView())
+        if turn == 2:
+            await cluster.kill("work")
+            await cluster.restart("work")
+        elif turn == 4:
+            cluster.pause("work")
+            await cluster.sleep(0.5)
+            cluster.resume("work")
+        elif turn == 6:
+            assert cluster.memory("work") > 200_000
+
+
+def test_a_seed_repeats_with_contention_and_garbage_whether_or_not_it_is_recorded(run, tmp_path):
+    first = run(restless, note_choices=True)
+    assert first.status == "passed", first.message
+    others = [run(restless), run(restless, folder=tmp_path), run(restless, schedule=first.choices)]
+    assert {each.digest for each in others} == {first.digest}
+    assert run(restless, 2).digest != first.digest
+
+
+def test_a_look_at_the_goroutines_changes_nothing(run):
+    def digest(looks):
+        async def scenario(cluster):
+            await cluster.start("viewserver", "work")
+            for _ in range(30):
+                await cluster.sleep(0.03)
+                assert not looks or len(cluster.look_into("work").tasks) >= 6
+                await cluster.call("work", GetView())
+            assert not (await cluster.snapshot("work")).tasks, "graded tests would take it for Python"
+
+        outcome = run(scenario)
+        assert outcome.status == "passed", outcome.message
+        return outcome.digest
+
+    assert digest(looks=True) == digest(looks=False)
+
+
+def test_a_race_around_an_unlock_is_found_and_is_a_recorded_choice(run, build):
+    def add_a_line(folder):
+        file = folder / "src/viewservice/tricks.go"
+        file.write_text(file.read_text().replace("\tswitch name {", '\tlog.Print("doing ", name)\n\tswitch name {'))
+
+    outcomes = (run(races.test_counter, seed, note_choices=True) for seed in range(1, 21))
+    failed = next(each for each in outcomes if each.status == "failed")
+    assert all(choice.of.startswith(f"{LOCK}vs in viewservice.ViewServer.") for choice in failed.choices)
+    assert line_of("count").removesuffix(" in ") in {choice.place for choice in failed.choices}
+    assert run(races.test_counter, failed.seed, schedule=[]).status == "passed"
+    edited = build(add_a_line)
+    for schedule in (None, failed.choices):
+        assert run(races.test_counter, failed.seed, go=edited, schedule=schedule).digest == failed.digest
+
+
+# --- odd code --------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("trick", ["spin", "poll the clock", "goto", "short sleeps", "dial again", "threads"])
+def test_code_that_works_in_real_processes_works_here(run, trick):
+    outcome = run(doing(trick))
+    assert outcome.status == "passed", outcome.message
+    assert outcome.virtual_seconds < 0.25
+
+
+@pytest.mark.parametrize(("is_killed", "status"), [(False, "passed"), (True, "failed")])
+def test_a_server_can_dial_the_running_ones_while_it_starts(run, is_killed, status):
+    async def scenario(cluster):
+        await cluster.start("viewserver", "vs")
+        if is_killed:
+            await cluster.kill("vs")
+        await cluster.start("viewserver", "dial-vs")
+
+    assert run(scenario).status == status
+
+
+def test_all_output_is_in_the_log(run):
+    outcome = run(doing("print"), note_output=True)
+    assert [text for _, _, text in outcome.output] == ["one map[1:2 3:4]", "two", "three"]
+
+
+# --- wrong code ------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("trick", "status", "said"),
+    [
+        ("panic", "failed", "panic: runtime error: invalid memory address or nil pointer dereference\n  at "),
+        ("unlock", "failed", "fatal error: sync: unlock of unlocked mutex\n  at "),
+        ("recurse", "failed", "fatal error: stack overflow\n  at "),
+        ("exit", "failed", "\nit called os.Exit(3)\n  at "),
+        ("fatal", "failed", "\nno view\nit called log.Fatal\n  at "),
+        ("deadlock", "failed", "waits for a mutex at "),
+        ("endless", "failed", "is in a busy loop at "),
+        ("file", "error", "opened the file notes.txt\n  at "),
+        ("socket", "error", "opened a real socket\n  at "),
+        ("block", "error", "is blocked in a system call\n  at "),
+    ],
+)
+@pytest.mark.parametrize("when", ["in a handler", "at the start"])
+def test_wrong_code_is_explained_with_its_line(run, program, trick, status, said, when):
+    async def at_the_start(cluster):
+        await cluster.start("viewserver", trick)
+
+    outcome = run(doing(trick) if when == "in a handler" else at_the_start, limit=3.0)
+    assert outcome.status == status
+    text = f"{outcome.message}\n{outcome.stuck.partition(chr(10) * 2)[0]}"
+    assert said + line_of(trick) in text
+    assert not re.search(r"kit/|0x[0-9a-f]|labs/simulation", text)
+    assert not Path(program.folder, "notes.txt").exists()
+
+
+@pytest.mark.parametrize("trick", ["compute", "endless"])
+def test_the_watchdog_stops_a_server_that_never_rests(run, monkeypatch, trick):
+    async def scenario(cluster):
+        await cluster.start("viewserver", "vs")
+        await cluster.call("vs", Ping(trick, 0), timeout=None)
+
+    monkeypatch.setattr(go_child, "MOST_BUSY", 0.3)
+    outcome = run(scenario, limit=1e6)
+    assert outcome.runaway
+    assert re.search(r"vs has computed for .* s without waiting\n  at src/viewservice/tricks.go:", outcome.message)
+    assert line_of(trick) in outcome.message
+
+
+def test_the_watchdog_does_not_count_the_time_without_a_processor(run, monkeypatch):
+    async def scenario(cluster):
+        await cluster.start("viewserver", "vs")
+        pid = cluster._processes["vs"]._child._process.pid
+        with go_child.guard.suspended():
+            psutil.Process(pid).suspend()
+            later = psutil.Popen(["sh", "-c", f"sleep 1; kill -CONT {pid}"])
+        assert cluster.memory("vs") > 0
+        with go_child.guard.suspended():
+            later.wait()
+
+    monkeypatch.setattr(go_child, "MOST_BUSY", 0.3)
+    monkeypatch.setattr(go_child, "LOOK_EVERY", 0.02)
+    outcome = run(scenario)
+    assert outcome.status == "passed", outcome.message
+
+
+# --- the build -------------------------------------------------------------------------------------------------------
+
+
+def test_a_compiler_error_keeps_its_line_and_column(build):
+    def add_errors(folder):
+        text = "package viewservice\n\nfunc more(vs *ViewServer) {\n\tfor { vs.mu.Lock(); missing() }\n}\n"
+        (folder / "src/viewservice/more.go").write_text(text, encoding="utf-8-sig", newline="\r\n")
+
+    with pytest.raises(BuildFailed, match=r"mine/src/viewservice/more.go:4:22: undefined: missing"):
+        build(add_errors)
+
+
+def test_hooks_fit_into_every_kind_of_statement(build, run):
+    text = """package viewservice
+
+type box[T any] struct{ ViewServer }
+
+var _ = func() int { for range []int{1} { }; return 0 }()
+
+func (b *box[T]) odd(c chan int) int {
+    for _, n := range map[int][]int{1: {2}} { _ = n }
+    for i := (View{}); func() bool { for { return false } }(); i = (View{}) { _ = i }
+    if b.mu.Lock(); true { defer b.mu.Unlock() }
+    switch { case true: b.mu.Lock(); fallthrough; default: go b.mu.Lock() }
+    select { case <-c: b.mu.Lock() }
+outer:
+    for { for {b.mu.Lock()
+        if len(c) > 0 { continue outer }
+        goto end } }
+end: b.mu.Lock()
+last: goto last
+}
+"""
+    program = build(lambda folder: (folder / "src/viewservice/odd.go").write_text(text))
+    assert run(doing("spin"), go=program).status == "passed"
+
+
+@pytest.mark.parametrize(
+    ("edit", "why"),
+    [
+        (overlay.Edit("runtime/proc.go", "no such line", ""), "its runtime/proc.go has changed"),
+        (overlay.Edit("runtime/gone.go", "", ""), "its runtime/gone.go cannot be read"),
+        (overlay.Edit("go/ast/walk.go", r"\Z", "var _ = gone"), "does not compile with our changes"),
+        (overlay.Edit("go/ast/walk.go", r"\Z", "func init() { panic(1) }"), "a small test program does not run"),
+        (overlay.Edit("hash/fnv/fnv.go", r"Sum64\(\) uint64 +\{", r"\g<0> return 7;"), "the seed does not decide"),
+    ],
+)
+def test_a_go_that_does_not_fit_is_refused(monkeypatch, builds, edit, why):
+    monkeypatch.setattr(overlay, "EDITS", (*overlay.EDITS, edit))
+    with pytest.raises(NotBuilt, match=rf"the simulation does not work with go1\..*{why}.*Use --world process"):
+        toolchain(builds)
