@@ -2,6 +2,8 @@
 
 package runtime
 
+import _ "unsafe" // for go:linkname
+
 // LabBefore is called before the program opens a file or a socket, starts another program, or exits.
 var LabBefore = func(what, name string, status int) {}
 
@@ -54,6 +56,8 @@ func labFill(key []byte) {
 }
 
 // LabRand is the source of math/rand and crypto/rand.
+//
+//go:linkname LabRand
 func LabRand() uint64 { return labNextRandom(&labOfSolution) }
 
 // LabPid replaces os.Getpid.

@@ -80,6 +80,7 @@ func (seeded) Read(data []byte) (int, error) {
 }
 
 func drive() {
+	var ballast [20 << 10]byte // With it, this stack is large from the start, and answerWithStacks never grows it.
 	for {
 		next := runtime.LabWait()
 		mu.Lock()
@@ -91,26 +92,30 @@ func drive() {
 		flush()
 		beginStep()
 		mu.Unlock()
+		runtime.KeepAlive(&ballast)
 	}
 }
 
 // beginStep answers the questions of the harness until the next event comes.
 func beginStep() {
 	for {
-		switch kind, now := readHeader(); kind {
+		kind, now := readHeader()
+		if kind == goroutines {
+			answerWithStacks()
+			continue
+		}
+		runtime.LabAdvance(now)
+		work = 0
+		switch kind {
 		case links:
 			setLinks(readBody())
-		case goroutines:
-			answerWithStacks()
 		case heap:
 			add(answer, heapSize(), nil)
 			flush()
 		case message:
 			deliver(readBody())
-			fallthrough
+			return
 		case timer:
-			work = 0
-			runtime.LabAdvance(now)
 			return
 		}
 	}

@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"hash/fnv"
+	"math/rand"
 	"os"
 	"runtime"
 	"sync"
@@ -13,6 +14,7 @@ import (
 
 // check runs goroutines that depend on all that usually differs between runs. It returns a checksum of what they saw.
 func check() uint64 {
+	rand.Seed(int64(runtime.LabRand()))
 	var mu sync.Mutex
 	sum, running := fnv.New64(), 4
 	note := func(values ...any) {
@@ -60,5 +62,5 @@ func observe(me int, note func(...any)) {
 		note("second")
 	}
 	garbage = make([]byte, 200_000) // enough to start the collector
-	note(me, time.Now().UnixNano(), os.Getpid())
+	note(me, time.Now().UnixNano(), os.Getpid(), rand.Int())
 }
