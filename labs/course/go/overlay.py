@@ -47,6 +47,7 @@ EDITS: Final = (
     Edit("runtime/stubs.go", _RANDOM, _SEEDED, _BEFORE_22),
     Edit("runtime/alg.go", r"getRandomData\(", "labFill(", _BEFORE_22),
     Edit("runtime/rand.go", _RANDOM, _SEEDED, _SINCE_22),
+    Edit("runtime/symtab.go", r"\bcheaprandn\(", "labVictim(", _SINCE_22),
     Edit("math/rand/rand.go", r"^(//go:linkname \w+) runtime\.rand$", r"\1 runtime.LabRand", _SINCE_22),
     Edit("math/rand/v2/rand.go", r"^(//go:linkname \w+) runtime\.rand$", r"\1 runtime.LabRand", _SINCE_22),
     Edit("runtime/time_fake.go", r"return faketime / 1e9, .*", "return labNow()"),

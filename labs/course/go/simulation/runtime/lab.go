@@ -55,6 +55,15 @@ func labFill(key []byte) {
 	}
 }
 
+// labVictim chooses the entry that leaves the cache of line numbers. A look at the stacks changes that cache, so with
+// labRand, it would change how many random numbers a later step uses.
+func labVictim(entries uint32) uint32 {
+	labVictims++
+	return labVictims % entries
+}
+
+var labVictims uint32
+
 // LabRand is the source of math/rand and crypto/rand.
 //
 //go:linkname LabRand
