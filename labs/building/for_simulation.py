@@ -27,7 +27,8 @@ CHECK_WITHIN: Final = 60.0
 _CHANGED: Final = Path("_changed")
 """The folder with the files of the overlay. Go ignores a folder whose name begins with an underscore."""
 _HELPER: Final = "./prepare"
-_BUILD: Final = ("go", "build", f"{go.TAGS},faketime", f"-overlay={_CHANGED}/overlay.json")
+_BUILD: Final = ("go", "build", f"{go.TAGS},faketime", f"-overlay={_CHANGED}/overlay.json", "-ldflags=-s -w")
+"""Without symbols for a debugger, the linker is quicker. Stacks still have their files and lines."""
 _ENVIRONMENT: Final = {"LC_ALL": LOCALE, **go.BUILD_ENVIRONMENT, "CGO_ENABLED": "0"}  # C would need a second thread
 _FIRST_TIME: Final = "Preparing {} for the simulation. The first time, this can take a minute."
 

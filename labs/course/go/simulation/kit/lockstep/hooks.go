@@ -24,9 +24,10 @@ const (
 )
 
 var (
-	work    time.Duration // the costs since the step began, or since the last pause
-	pausing int           // how many goroutines are in nap
-	sites   = map[string]*site{}
+	work      time.Duration // the costs since the step began, or since the last pause
+	hasLocked bool          // whether the solution has called Lock in this step
+	pausing   int           // how many goroutines are in nap
+	sites     = map[string]*site{}
 )
 
 // CountedTurn begins each turn of a loop with a range or with a post statement.
@@ -69,11 +70,16 @@ func (s *site) mayBeLate() bool {
 }
 
 // Lock comes before each Lock and RLock. The name of the site has no line number, so it survives most edits.
+//
+// The first Lock of a step is never late. That would be much the same as a late message, which the network has anyway.
 func Lock(name string) {
 	spend(costOfLock)
-	if delay := lateness(name); delay > 0 {
-		beLate(delay)
+	if hasLocked {
+		if delay := lateness(name); delay > 0 {
+			beLate(delay)
+		}
 	}
+	hasLocked = true
 }
 
 // lateness lets the harness choose, because it records all choices of a run.

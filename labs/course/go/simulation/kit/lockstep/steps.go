@@ -48,7 +48,7 @@ const (
 
 var (
 	// The garbage collector can interrupt a goroutine anywhere, so even one thread needs a mutex.
-	mu       sync.Mutex // guards all variables of this package, except work
+	mu       sync.Mutex // guards all variables of this package, except work and hasLocked
 	in       *bufio.Reader
 	out      int
 	unsent   []byte
@@ -105,7 +105,7 @@ func beginStep() {
 			continue
 		}
 		runtime.LabAdvance(now)
-		work = 0
+		work, hasLocked = 0, false
 		switch kind {
 		case links:
 			setLinks(readBody())
