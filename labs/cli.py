@@ -613,7 +613,7 @@ def doctor(
     from labs.doctor import conclusion, examine
 
     table = Table("", "Found", "Consequence")
-    findings = examine()
+    findings = examine(click.echo)
     for finding in findings:
         table.add_row(finding.what, Text(finding.found, "green" if finding.good else "yellow"), Text(finding.follows))
     Console().print(table)

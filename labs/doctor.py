@@ -12,11 +12,14 @@ import sys
 import time
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 import psutil
 
 from common import platforms
+from labs.building import Announce, NotBuilt
+from labs.building.for_simulation import toolchain
 from labs.course import go
 from labs.course.submission import own_code
 from labs.processes import busyness, quota
@@ -44,8 +47,8 @@ class Finding:
     """The consequence for a run, if there is one."""
 
 
-def examine() -> list[Finding]:
-    """Run all checks. This takes about half a second."""
+def examine(announce: Announce = str) -> list[Finding]:
+    """Run all checks. This takes about half a second, plus the time to try Go in the simulation."""
     return [
         _python(),
         _system(),
@@ -55,6 +58,7 @@ def examine() -> list[Finding]:
         _uvloop(),
         _runtimes(),
         *_go(),
+        *_go_simulation(announce),
         *_sandbox(),
         _timers(),
         _pressure(),
@@ -123,6 +127,18 @@ def _go() -> list[Finding]:
         return []
     missing = go.missing_compiler(mine)
     return [Finding("Go", _version("go", "version") or "not installed", not missing, missing and f"install {missing}")]
+
+
+def _go_simulation(announce: Announce) -> list[Finding]:
+    """Build and run a small program for the simulation, if Go is installed and the student's code is not in Python."""
+    mine = own_code()
+    if go.installed_version() < go.OLDEST or (mine is not None and not go.is_root(mine)):
+        return []
+    try:
+        with TemporaryDirectory() as builds:
+            return [Finding("Go in the simulation", f"works with {toolchain(Path(builds), announce).version}", True)]
+    except NotBuilt as error:
+        return [Finding("Go in the simulation", "does not work", False, str(error))]
 
 
 def _version(program: str, question: str) -> str:

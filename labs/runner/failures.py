@@ -24,6 +24,8 @@ from labs.traces.history import History, Operation
 
 LOG_LINES: Final = 8
 """A failure shows this many of the last lines of each server's log."""
+UNWRITTEN: Final = re.compile("NotImplementedError|is still to be written")
+"""Finds the errors of the skeletons in Python and in Go."""
 
 
 def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> Failure:

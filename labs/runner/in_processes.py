@@ -15,7 +15,7 @@ from labs.processes.busyness import wait_for_ports
 from labs.processes.interruption import run
 from labs.processes.launcher import Launcher
 from labs.runner import output
-from labs.runner.failures import header_of, verdict_of
+from labs.runner.failures import UNWRITTEN, header_of, verdict_of
 from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.options import TestOptions
 from labs.runner.process_run import ProcessRun
@@ -153,7 +153,7 @@ class ProcessRunner:
             return WorldReport(status, 1, [], failure, undecided=1, starved=starved - 1)
         if status == "passed":
             return WorldReport(status, 1, starved=starved)
-        failure.search = self._search(item, failure) if status == "failed" else ""
+        failure.search = self.search(item, failure) if status == "failed" else ""
         lacks_messages = explains and self.options.record is None and not self._records_all(item)
         if status == "failed" and lacks_messages and self.has_hung:
             failure.again = "To see all messages between the servers, add --trace to the replay command."
@@ -162,11 +162,12 @@ class ProcessRunner:
             failure = self._recorded(item, seed, folder, failure)
         return WorldReport(status, 1, [seed], failure, starved=starved)
 
-    def _search(self, item: GradedItem, failure: Failure) -> str:
-        """Return the command that looks for a seed with which the test fails, or "" if no simulation can find one."""
-        if not self._programs.get(item.suite.package, "process").language or failure.cause == "not loaded":
-            return ""
-        return "" if "WARNING: DATA RACE" in failure.message else item.search(self.options)
+    def search(self, item: GradedItem, failure: Failure) -> str:
+        """Return the command that looks for a seed with which the test fails, or "" if that would be of no use."""
+        can_be_simulated = bool(self._programs.get(item.suite.package, "process").language)
+        is_certain = failure.cause == "not loaded" or UNWRITTEN.search(failure.message)
+        needs_threads = "WARNING: DATA RACE" in failure.message
+        return item.search(self.options) if can_be_simulated and not is_certain and not needs_threads else ""
 
     def _records_all(self, item: GradedItem) -> bool:
         """Whether every link has a tap. A sweep needs them anyway."""
@@ -175,13 +176,14 @@ class ProcessRunner:
     def _recorded(self, item: GradedItem, seed: int, folder: Path, failure: Failure) -> Failure:
         """Run a failed test once more to record all its messages.
 
-        If the new run fails in the same way, return its failure, which needs no search for a seed. Otherwise return
-        the first failure, with a note.
+        If the new run fails in the same way, return its failure. Otherwise return the first failure, with a note.
         """
         again = Failure("", seed, failure.replay, str(folder / events.AGAIN))
         with self._turn():
             status = self._once(item, seed, folder / events.AGAIN, again, tap_all=True)
         if status == "failed" and (again.where or again.kind()) == (failure.where or failure.kind()):
+            if self.options.repeat or self.options.until_confident:  # the other runs may pass
+                again.search = failure.search
             return again
         what = {"passed": "passed", "failed": "failed in another way"}.get(status, "gave no verdict")
         failure.again = (

@@ -85,5 +85,7 @@ class Runner:
         seed = report.failure.seed + report.runs
         status = (self.processes if world == "process" else self.simulation).repeat(item, seed, folder / "repeated")
         report.repeat = "passed" if status == "passed" else "failed" if status == "failed" else "inconclusive"
+        if report.repeat == "passed" and world == "process":
+            report.failure.search = self.processes.search(item.playing(report.failure.episode), report.failure)
         if report.repeat == "inconclusive":
             report.failure.message += "\nThis essential test was repeated, but the second run gave no verdict."

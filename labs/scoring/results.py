@@ -81,8 +81,10 @@ class Failure(msgspec.Struct):
     episode: str = ""
     """The name of the episode, if the test is a sweep."""
     search: str = ""
-    """The command that looks for a failing seed in the simulation. Only for real processes, and empty if a second run
-    has failed in the same way."""
+    """The command that looks for a failing seed in the simulation. Only for real processes.
+
+    Empty if the failure seems to repeat there.
+    """
 
     def tidy(self) -> None:
         """Shorten long texts, and make control characters visible, because servers may have written them."""

@@ -113,8 +113,13 @@ class GoProcess(SimProcess):
             del self.waiting[call]
             self._step("M", response_frame(number, error, result))
 
-    def wake(self) -> None:
+    def _wake(self, when: float) -> None:
         """Run the timers that are due."""
+        loop = self.world.loop
+        if when < loop.now:
+            # The process was paused. A message that has come meanwhile goes first, and then races with the timers.
+            self._timer = loop.call_at(loop.now, self._wake, loop.now, context=self.context)
+            return
         self._clock, self._due = max(self._clock, self._due), 0  # the loop's time is a float, and may fall short
         self._step("T")
 
@@ -227,8 +232,8 @@ class GoProcess(SimProcess):
             self._timer.cancel()
         self._due = due
         if due:
-            when = max(due, self._clock + SHORTEST_SLEEP)
-            self._timer = self.world.loop.call_at((when - EPOCH) / 1e9, self.wake, context=self.context)
+            when = (max(due, self._clock + SHORTEST_SLEEP) - EPOCH) / 1e9
+            self._timer = self.world.loop.call_at(when, self._wake, when, context=self.context)
 
     def _choose_lateness(self, site: str, place: str) -> None:
         """Tell the process how late a goroutine comes to a Lock. The process decides which calls may be late."""

@@ -1,19 +1,24 @@
 """The build step of `lab.toml`, with the rights of the user and in the sandbox. The "compiler" is mostly a shell."""
 
 import os
+import pickle
 import secrets
 import shlex
 import shutil
+import signal
 import socket
 import subprocess
-from contextlib import ExitStack, closing
+import sys
+import time
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
+import psutil
 import pytest
 from msgspec.structs import replace
 
 from labs.archives import unpacking
-from labs.building import BuildFailed, NotBuilt, built, sources
+from labs.building import BuildFailed, NotBuilt, built, folders, sources
 from labs.course import read_course
 from labs.course.submission import commands
 from labs.course.tracebacks import own_lines
@@ -59,6 +64,36 @@ def test_each_version_is_built_once_and_the_submission_stays_as_it_is():
     assert "newer" in (built(command, announce=builds.append).folder / "server").read_text()
     assert len(builds) == 2
     assert {file.name for file in Path("mine").iterdir()} == {"source", "lab.toml"}
+
+
+def test_old_builds_are_deleted_unless_a_command_uses_them(tmp_path, monkeypatch):
+    monkeypatch.setattr(folders, "KEPT", 2)
+    builds, command = tmp_path / "builds", submission(MAKES)
+    in_use = built(command, builds).folder
+    script = "from labs.building import built; import pickle, sys; print(built(*pickle.load(sys.stdin.buffer)).folder)"
+    Path("mine/source").write_text("#!/bin/sh\n# for another command\n")
+    ended = subprocess.check_output([sys.executable, "-c", script], input=pickle.dumps((command, builds)))
+    assert Path(ended.decode().strip(), "server").exists()
+    for number in range(3):
+        with pytest.raises(BuildFailed):
+            built(submission(f"exit {number + 1}"), builds)
+    assert (in_use / "server").exists()
+    assert not Path(ended.decode().strip()).exists()
+    assert len([*builds.glob("*/lock")]) == 3
+
+
+def test_an_interrupted_build_leaves_no_process(tmp_path):
+    old = signal.signal(signal.SIGUSR1, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            built(submission(f"sleep 600 & echo $! > {tmp_path}/pid; sleep 1; kill -USR1 {os.getpid()}; wait"))
+    finally:
+        signal.signal(signal.SIGUSR1, old)
+    with suppress(psutil.NoSuchProcess):
+        sleeper, deadline = psutil.Process(int((tmp_path / "pid").read_text())), time.monotonic() + 60
+        while sleeper.status() != psutil.STATUS_ZOMBIE:
+            assert time.monotonic() < deadline
+            time.sleep(0.01)
 
 
 def test_servers_run_where_they_were_built(build):

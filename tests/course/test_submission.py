@@ -159,7 +159,9 @@ def test_the_simulation_refuses_commands(write: Callable[[str, str], None], tmp_
     write("mine/lab.toml", FAILS)
     done = lab(*words, "--submission", "mine", folder=tmp_path, status=2)
     (line,) = done.stderr.splitlines()
-    assert line.startswith("lab: the simulation runs Python only, and lab1_pbservice in mine is a command (sh -c ")
+    assert line.startswith(
+        "lab: the simulation runs only Python and the Go kit, and lab1_pbservice in mine is a command"
+    )
     assert line.endswith("use --world process")
 
 
@@ -170,7 +172,7 @@ def test_the_simulation_also_refuses_commands_under_pytest(write: Callable[[str,
     words = [suite, "-k", "first_primary", "--world=sim", "--submission", tmp_path / "mine", "--out", tmp_path / "run"]
     done = python("-m", "pytest", "-q", *words)
     assert done.returncode == 1, done.stdout + done.stderr
-    assert "the simulation runs Python only" in done.stdout
+    assert "the simulation runs only Python and the Go kit" in done.stdout
 
 
 def test_the_output_of_a_command_that_ends_at_once_is_shown(write: Callable[[str, str], None], tmp_path: Path) -> None:

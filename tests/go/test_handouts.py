@@ -1,14 +1,18 @@
 """What staff and students get for a course in Go. No compiler is needed."""
 
+import re
 import zipfile
+from pathlib import Path
 
 import pytest
 import yaml
 
 from labs import starter
-from labs.course import read_course
+from labs.course import go, read_course
+from labs.course.go import words
 from labs.course.submission import commands
-from labs.handout import autograders
+from labs.handout import autograders, handout
+from labs.runner.selection import select
 
 COURSE = read_course("")
 
@@ -23,6 +27,23 @@ def test_githubs_autograder_installs_go_only_for_go(language):
 def test_gradescopes_autograder_installs_go(tmp_path):
     with zipfile.ZipFile(autograders.gradescope(COURSE, tmp_path, ["lab1"], None, language="go")) as archive:
         assert "\nlanguage=go\n" in archive.read("setup.sh").decode()
+
+
+def test_no_handout_has_the_solution_in_go(tmp_path):
+    handout(COURSE, tmp_path / "course", language="go")
+    handed_out = {file.read_bytes() for file in tmp_path.rglob("*.go")}
+    skeleton = {file.read_bytes() for file in go.skeleton(COURSE.labs).values()}
+    solution = {file.read_bytes() for file in (Path(__file__).parent / "solution").rglob("*.go")} - skeleton
+    assert len(solution) > 10
+    assert not solution & handed_out
+    assert (tmp_path / "course/labs/course/go/simulation/runtime/lab.go").is_file()
+
+
+def test_no_hint_for_go_has_the_words_of_python():
+    hints = [item.grade.hint for item in select(COURSE, ["lab1", "lab2", "lab3"])]
+    assert all(any(python in hint for hint in hints) for python in words.WORDS)
+    of_python = re.compile(r"\b(await|asyncio|coroutine|host\.\w+|CallFailed|dict|tuple|None|exception)\b")
+    assert not [hint for hint in hints if of_python.search(words.in_words_of("go", hint))]
 
 
 def test_the_language_of_a_course_or_of_existing_code_is_kept(tmp_path):

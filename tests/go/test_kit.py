@@ -12,7 +12,21 @@ from pathlib import Path
 import pytest
 
 from common.host import CallFailed, CallRefused
-from common.protocol import Decided, DoneUpTo, Get, GetView, Max, Place, Start, Status, Submit, Value, shard_of
+from common.protocol import (
+    Decided,
+    DoneUpTo,
+    Forgotten,
+    Get,
+    GetView,
+    Max,
+    Pending,
+    Place,
+    Start,
+    Status,
+    Submit,
+    Value,
+    shard_of,
+)
 from labs import building
 from labs.archives.pack import pack
 from labs.building import BuildFailed, built
@@ -115,6 +129,29 @@ def test_a_compiler_error_names_the_students_line(mine, tmp_path):
     (mine / "paxos/more.go").write_text('package paxos\n\nimport "net/rpc"\n\nvar _ = rpc.NewServer(missing)\n')
     with pytest.raises(BuildFailed, match=r"mine/paxos/more.go:5:23: "):
         built(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
+
+
+def test_a_missing_function_is_not_reported_as_an_error_in_our_files(mine, tmp_path):
+    file = mine / "kvpaxos/client.go"
+    file.write_text(file.read_text().replace("func MakeClerk(", "func NewClerk("))
+    with pytest.raises(BuildFailed, match=r"(?s)^your code lacks a name .*undefined: kvpaxos.MakeClerk$") as failed:
+        built(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
+    assert "kit/" not in str(failed.value)
+
+
+@pytest.mark.anyio
+async def test_the_skeleton_of_2014_runs_without_append(tmp_path):
+    command = commands(COURSE, HERE / "of_2014")[PACKAGE]
+    assert "skeleton of 2014" in command.edition_hint(COURSE)
+    async with peers(built(command, tmp_path / "builds"), tmp_path) as cluster:
+        assert await cluster.call("a", Status(0)) == Pending()
+        assert await tell(cluster, "x") == "x"
+        await cluster.call("a", DoneUpTo(0))
+        assert await cluster.call("a", Status(0)) == Forgotten()
+        clerk = await cluster.clerk("ck", servers=["a"])
+        assert await clerk.get("k") == "k"
+        with pytest.raises(CallRefused, match="this is the skeleton of 2014, which has PutHash in place of Append"):
+            await clerk.append("k", "v")
 
 
 @pytest.mark.anyio

@@ -12,6 +12,7 @@ import psutil
 import pytest
 
 from common.protocol import GetView, Ping
+from labs import building, doctor
 from labs.building import BuildFailed, NotBuilt
 from labs.building.for_simulation import built_for_simulation, toolchain
 from labs.course import go, read_course
@@ -171,6 +172,25 @@ def test_a_race_around_an_unlock_is_found_and_is_a_recorded_choice(run, build):
         assert run(races.test_counter, failed.seed, go=edited, schedule=schedule).digest == failed.digest
 
 
+def test_after_a_pause_a_request_races_with_the_timers_that_are_due(run):
+    def is_request_first(seed):
+        views = []
+
+        async def scenario(cluster):
+            await cluster.start("viewserver", "count-later")
+            cluster.pause("count-later")
+            await cluster.sleep(0.5)
+            asked = cluster.spawn(cluster.call("count-later", GetView()))
+            await cluster.sleep(0.5)
+            cluster.resume("count-later")
+            views.append(await asked)
+
+        assert run(scenario, seed).status == "passed"
+        return views[0].viewnum == 0
+
+    assert {is_request_first(seed) for seed in range(1, 21)} == {True, False}
+
+
 # --- odd code --------------------------------------------------------------------------------------------------------
 
 
@@ -309,3 +329,17 @@ def test_a_go_that_does_not_fit_is_refused(monkeypatch, builds, edit, why):
     monkeypatch.setattr(overlay, "EDITS", (*overlay.EDITS, edit))
     with pytest.raises(NotBuilt, match=rf"the simulation does not work with go1\..*{why}.*Use --world process"):
         toolchain(builds)
+
+
+def test_the_doctor_tries_the_simulation_and_shows_progress(monkeypatch, version):
+    monkeypatch.setattr(building, "PROGRESS_EVERY", 0.05)
+    lines = []
+    (finding,) = doctor._go_simulation(lines.append)
+    assert finding.good
+    assert finding.found.startswith(f"works with go1.{version}")
+    assert lines[0].startswith(f"Preparing go1.{version}")
+    assert re.fullmatch(r"  \d+ packages? so far", lines[1])
+    monkeypatch.setattr(overlay, "EDITS", [overlay.Edit("runtime/proc.go", "no such line", "")])
+    (finding,) = doctor._go_simulation(str)
+    assert not finding.good
+    assert "Use --world process" in finding.follows

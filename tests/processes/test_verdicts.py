@@ -370,6 +370,7 @@ def test_a_failed_test_is_run_again_to_record_all_messages(bench: Bench) -> None
     assert report.failure
     assert Path(report.failure.folder) == bench.folder / "test_x" / "recorded"
     assert not report.failure.again, "the second run failed in the same way, so there is nothing to report"
+    assert not report.failure.search
     header, events = trace_of(Path(report.failure.folder))
     assert header.complete
     assert calls_between_servers(events) == 1
@@ -383,6 +384,8 @@ def test_a_failure_counts_even_if_the_recorded_run_passes(bench: Bench) -> None:
     assert Path(report.failure.folder) == bench.folder / "test_x"
     assert report.failure.again.startswith("It ran once more to record all messages, and passed. That run is in ")
     assert report.failure.again in report.failure.text()
+    assert report.failure.search.endswith(" --world sim --for 2m")
+    assert report.failure.search in report.failure.text()
 
 
 def test_a_test_that_hangs_is_not_run_again(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -34,7 +34,7 @@ def test_a_missing_or_broken_runtime_is_reported(tmp_path: Path, monkeypatch: py
 
 def test_what_to_install_is_shown_with_its_brackets(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        doctor, "examine", lambda: [doctor.Finding("uvloop", "none", False, "pip install -e '.[fast]'")]
+        doctor, "examine", lambda _: [doctor.Finding("uvloop", "none", False, "pip install -e '.[fast]'")]
     )
     shown = CliRunner().invoke(cli.lab, ["doctor"]).output
     assert "pip install -e '.[fast]'" in shown
@@ -51,5 +51,6 @@ def test_it_warns_if_servers_could_share_files(
     monkeypatch: pytest.MonkeyPatch, missing: set[str], warnings: int
 ) -> None:
     found = [layers.Layer(name, name not in missing, "") for name in layers.MEANING]
+    monkeypatch.setattr(doctor, "_go_simulation", lambda _: [])
     monkeypatch.setattr(layers, "probe", lambda _: layers.Findings(found, exposed=False))
     assert sum("ignore cut links" in finding.follows for finding in doctor.examine()) == warnings

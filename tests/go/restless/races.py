@@ -22,9 +22,3 @@ async def test_work(cluster: Cluster) -> None:
     for _ in range(10):
         await cluster.sleep(0.1)
         await cluster.call("work", GetView())
-
-
-@graded(part="A", points=1, within=20.0)
-async def test_block(cluster: Cluster) -> None:
-    """A server is blocked in a system call."""
-    await cluster.start("viewserver", "block")

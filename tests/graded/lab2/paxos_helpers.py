@@ -326,6 +326,14 @@ def slack(cluster: Cluster) -> int:
     return 3 * MEGABYTE // 2 if cluster.world == "sim" else 30 * MEGABYTE
 
 
+def small_slack(cluster: Cluster) -> int:
+    """Return by how many bytes a simulated server may grow when it should not grow at all.
+
+    Go never frees the record of a goroutine, and its maps never shrink. So its heap varies by some ten thousand bytes.
+    """
+    return 100_000 if cluster.language == "go" else 10_000
+
+
 async def shows_freed_memory(cluster: Cluster, name: str) -> bool:
     """Return whether the memory that a server has freed no longer counts when it is measured.
 

@@ -4,7 +4,7 @@ import asyncio
 import math
 
 from kvpaxos_helpers import MEGABYTE, Service, slack
-from paxos_helpers import leak_limits
+from paxos_helpers import leak_limits, small_slack
 
 from labs.testing import (
     A_LONG_WHILE,
@@ -448,7 +448,7 @@ async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
     await work(count // 2)
     before = await live_memory(cluster, service.servers)
     await work(count)
-    allowed = 10_000 if cluster.world == "sim" else slack(cluster)
+    allowed = small_slack(cluster) if cluster.world == "sim" else slack(cluster)
     await until_freed(
         cluster,
         before,

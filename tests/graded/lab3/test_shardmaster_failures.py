@@ -3,6 +3,7 @@
 import asyncio
 
 from lab3_parameters import shard_count
+from paxos_helpers import small_slack
 from shardmaster_helpers import (
     BUSY_LOOP,
     MEGABYTE,
@@ -437,7 +438,7 @@ async def test_memory(cluster: Cluster) -> None:
     await cluster.sleep(2 * A_WHILE)
     before = await live_memory(cluster, masters.names)
     await cluster.gather(*(ask(ck, 75) for ck in clerks))
-    allowed = 10_000 if cluster.world == "sim" else 20 * MEGABYTE
+    allowed = small_slack(cluster) if cluster.world == "sim" else 20 * MEGABYTE
     await until_freed(
         cluster,
         before,

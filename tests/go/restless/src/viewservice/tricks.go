@@ -28,6 +28,8 @@ func (vs *ViewServer) trick(name string) {
 		vs.mu.Lock() // count
 		vs.counter = next
 		vs.mu.Unlock()
+	case "count later":
+		time.AfterFunc(100*time.Millisecond, func() { vs.trick("count") })
 
 	// These work in real processes, so they must work in the simulation.
 	case "spin":
