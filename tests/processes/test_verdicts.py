@@ -384,7 +384,7 @@ def test_a_failure_counts_even_if_the_recorded_run_passes(bench: Bench) -> None:
     assert Path(report.failure.folder) == bench.folder / "test_x"
     assert report.failure.again.startswith("It ran once more to record all messages, and passed. That run is in ")
     assert report.failure.again in report.failure.text()
-    assert report.failure.search.endswith(" --world sim --for 2m")
+    assert "::test_x --world sim --for 2m --submission " in report.failure.search
     assert report.failure.search in report.failure.text()
 
 

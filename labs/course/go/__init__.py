@@ -13,6 +13,7 @@ A lab can be written in Go if there is a folder `go/` beside its manifest, with:
 
 A build for the simulation also gets the folder `simulation/`, and a few changes to Go's own library (`overlay.py`).
 `simulated.py` describes its result. `stacks.py` reads the stacks of goroutines, in both worlds.
+`words.py` adapts the hints of the tests.
 """
 
 import json

@@ -32,12 +32,11 @@ func main() {
 	if roles[role] == nil {
 		log.Fatalf("cannot start: this Go submission has no role %q. %s", role, lacking)
 	}
-	node.Name = name
-	if err := node.Net.Open(network); err != nil {
+	if err := node.Open(name, network); err != nil {
 		log.Fatal(err)
 	}
 	roles[role]([]byte(arguments))
-	log.Fatal(node.Net.Serve())
+	log.Fatal(node.Serve())
 }
 
 // role defines a role. The fields of the struct A are its arguments.
@@ -132,6 +131,11 @@ func alone(operation func()) record {
 
 // A keyValue is the clerk of a key/value service.
 type keyValue interface {
+	getPut
+	Append(key, value string)
+}
+
+type getPut interface {
 	Get(key string) string
 	Put(key, value string)
 }
@@ -139,7 +143,7 @@ type keyValue interface {
 // withoutAppend says why a clerk has no method Append. A variant can replace it.
 var withoutAppend = "the Clerk has no method Append(key, value string)"
 
-func serveClerk(ck keyValue) {
+func serveClerk(ck getPut) {
 	handle("Get", func(key string) record {
 		var value string
 		alone(func() { value = ck.Get(key) })
@@ -147,7 +151,7 @@ func serveClerk(ck keyValue) {
 	})
 	handle("Put", func(key, value string) record { return alone(func() { ck.Put(key, value) }) })
 	handle("Append", func(key, value string) any {
-		appender, canAppend := ck.(interface{ Append(key, value string) })
+		appender, canAppend := ck.(keyValue)
 		if !canAppend {
 			return errors.New(withoutAppend)
 		}

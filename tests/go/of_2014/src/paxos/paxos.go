@@ -18,5 +18,5 @@ func (px *Paxos) Max() int                     { return -1 }
 func (px *Paxos) Min() int                     { return px.min }
 
 func (px *Paxos) Status(seq int) (bool, interface{}) {
-	return px.values[seq] != nil, px.values[seq]
+	return seq >= px.min && px.values[seq] != nil, px.values[seq]
 }

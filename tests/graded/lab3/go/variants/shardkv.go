@@ -22,12 +22,12 @@ func init() {
 	})
 	role("clerk", func(args struct{ Masters []string }) {
 		// Since 2025, MakeClerk queries the masters. If they do not answer, the clerk starts, and its operations wait.
-		var ck struct{ *shardkv.Clerk }
+		var ck struct{ keyValue }
 		made := make(chan struct{})
 		clerkBusy.Lock()
 		go func() {
 			defer clerkBusy.Unlock()
-			ck.Clerk = shardkv.MakeClerk(args.Masters)
+			ck.keyValue = shardkv.MakeClerk(args.Masters)
 			close(made)
 		}()
 		select {
