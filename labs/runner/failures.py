@@ -148,7 +148,7 @@ def line_of_test(item: GradedItem, frames: Iterable[traceback.FrameSummary]) -> 
 _CHAIN: Final = re.compile(r"\n\n(?:The above exception was|During handling of the above).*:\n\n")
 _TRACEBACK: Final = re.compile(r"Traceback \(most recent call last\):\n((?:  .*\n)+)")
 _FRAME: Final = re.compile(r'  File "(.+)", line (\d+), in (.+)')
-_AS_EXPECTED: Final = re.compile(r"^(?:AssertionError|labs\.cluster\.[\w.]+): ", re.MULTILINE)
+_AS_EXPECTED: Final = re.compile(r"^(?:(?:AssertionError|labs\.cluster\.[\w.]+): |common\.host\.)", re.MULTILINE)
 
 
 def parse_traceback(text: str) -> tuple[str, list[traceback.FrameSummary]]:

@@ -10,6 +10,7 @@ import struct
 import subprocess
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from enum import StrEnum
 from time import perf_counter
 from typing import Final
 
@@ -26,12 +27,35 @@ LOOKS_ASLEEP: Final = 8
 LAST_WORDS_WITHIN: Final = 10.0
 """Real seconds in which a server that is stopped must go on printing its stacks."""
 
-PRINTED: Final = "P"
-"""The kind of a frame with standard output or error."""
 _HEADER: Final = struct.Struct(">2sccqI")
 
 Frame = tuple[str, int, bytes]
-"""Its kind, its number and its body."""
+"""Its `Kind`, its number and its body."""
+
+
+class Kind(StrEnum):
+    """The kinds of frames, with the names that the kit has for them."""
+
+    # To the process.
+    MESSAGE = "M"
+    TIMER = "T"
+    LINKS = "K"
+    GOROUTINES = "G"
+    HEAP = "H"
+    # From the process.
+    IDLE = "I"
+    BUSY = "B"
+    SERVES = "S"
+    CALLS = "C"
+    GIVES_UP = "U"
+    REPLIES = "R"
+    LOCKS = "L"
+    EXITS = "X"
+    REFUSES = "F"
+    PRINTED = "P"
+    """Standard output or error. Go's runtime writes these frames."""
+    # In both directions.
+    ANSWER = "A"
 
 
 class Ended(Exception):
@@ -46,7 +70,7 @@ class Hangs(Exception):
         """Whether it is blocked in a system call. Otherwise it computes."""
 
 
-def frame(kind: str, number: int = 0, body: bytes = b"") -> bytes:
+def frame(kind: Kind, number: int = 0, body: bytes = b"") -> bytes:
     """Return a frame for the process."""
     return _HEADER.pack(b"", b"L", kind.encode(), number, len(body)) + body
 
@@ -108,7 +132,7 @@ class GoChild:
             return None
         body = bytes(unread[_HEADER.size : end])
         del unread[:end]
-        return kind.decode() if source == b"L" else PRINTED, number, body
+        return kind.decode() if source == b"L" else Kind.PRINTED, number, body
 
     def _read(self) -> None:
         piece = os.read(self._output.fileno(), 1 << 16)

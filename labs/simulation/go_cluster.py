@@ -44,6 +44,10 @@ class GoCluster(SimCluster):
         self._loop.call_soon(process.start, role, arguments, context=process.context)
         await asyncio.shield(process.serving)
 
+    async def dismiss(self, name: str) -> None:
+        await self.kill(name)
+        self.names.remove(name)
+
     def _relink(self, src: str, dst: str) -> None:
         super()._relink(src, dst)
         if src in self._processes:

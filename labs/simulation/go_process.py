@@ -24,7 +24,7 @@ from labs.simulation import guard
 from labs.simulation.choices import LOCK
 from labs.simulation.errors import NotSimulated, Runaway, SimulationError
 from labs.simulation.event_loop import SimHandle
-from labs.simulation.go_child import MOST_BUSY, PRINTED, Ended, GoChild, Hangs, frame
+from labs.simulation.go_child import MOST_BUSY, Ended, GoChild, Hangs, Kind, frame
 from labs.simulation.network import NOTHING, USUAL_DELAY, Network, SimCall, SimProcess
 
 SHORTEST_SLEEP: Final = 1_000_000
@@ -102,7 +102,7 @@ class GoProcess(SimProcess):
     def take_request(self, call: SimCall[Any]) -> None:
         self._last_request += 1
         self._requests[self._last_request] = call
-        self._step("M", request_frame(self._last_request, call.request.__name__, call.params))
+        self._step(Kind.MESSAGE, request_frame(self._last_request, call.request.__name__, call.params))
 
     def take_reply(self, call: SimCall[Any], result: bytes, error: str | None) -> None:
         call.future.set_result((error, result))
@@ -111,7 +111,7 @@ class GoProcess(SimProcess):
         error, result = (LOST, NOTHING) if future.exception() else future.result()
         if call := self._calls.pop(number, None):  # otherwise the caller has given up
             del self.waiting[call]
-            self._step("M", response_frame(number, error, result))
+            self._step(Kind.MESSAGE, response_frame(number, error, result))
 
     def _wake(self, when: float) -> None:
         """Run the timers that are due."""
@@ -121,9 +121,9 @@ class GoProcess(SimProcess):
             self._timer = loop.call_at(loop.now, self._wake, loop.now, context=self.context)
             return
         self._clock, self._due = max(self._clock, self._due), 0  # the loop's time is a float, and may fall short
-        self._step("T")
+        self._step(Kind.TIMER)
 
-    def _step(self, kind: str, message: bytes = b"") -> None:
+    def _step(self, kind: Kind, message: bytes = b"") -> None:
         self._exchange(self._links() + frame(kind, self._now(), message))
 
     def _now(self) -> int:
@@ -140,7 +140,7 @@ class GoProcess(SimProcess):
             # As in real processes, a tap also listens for a dead server.
             if link and link.up and (link.tap is not None or (other.alive and other.handlers is not None)):
                 names.append(name)
-        return frame("K", body=msgspec.msgpack.encode(names))
+        return frame(Kind.LINKS, body=msgspec.msgpack.encode(names))
 
     def _tell_all_of_new_links(self) -> None:
         for process in self.world.processes.values():
@@ -151,11 +151,11 @@ class GoProcess(SimProcess):
 
     def goroutines(self) -> list[Task]:
         """Return where the goroutines wait. This has no effect on the run."""
-        return self._goroutines_in(self._exchange(frame("G"))[1].decode(errors="replace"))
+        return self._goroutines_in(self._exchange(frame(Kind.GOROUTINES))[1].decode(errors="replace"))
 
     def heap(self) -> int:
         """Return the bytes of all objects that are in use."""
-        return self._exchange(frame("H"))[0]
+        return self._exchange(frame(Kind.HEAP))[0]
 
     def _goroutines_in(self, text: str) -> list[Task]:
         return stacks.with_lines(stacks.goroutines(text), Path(self._program.folder))
@@ -180,16 +180,16 @@ class GoProcess(SimProcess):
     def _follow(self, child: GoChild) -> tuple[int, bytes]:
         while self.alive:
             kind, number, body = child.receive()
-            if kind == PRINTED:
+            if kind == Kind.PRINTED:
                 self._printed += body
                 continue
             if self._printed:
                 self._log(self._take_printed())
-            if kind == "A":
+            if kind == Kind.ANSWER:
                 return number, body
-            if kind == "I":
+            if kind == Kind.IDLE:
                 child.rests()
-            if kind in "IB":
+            if kind in (Kind.IDLE, Kind.BUSY):
                 self._set_timer(number)
                 break
             self._act(kind, number, body)
@@ -197,29 +197,28 @@ class GoProcess(SimProcess):
 
     def _act(self, kind: str, number: int, body: bytes) -> None:
         match kind:
-            case "R":
+            case Kind.REPLIES:
                 reply = _read_response(body)
                 self.world.reply(self._requests.pop(reply.msgid), bytes(reply.result), reply.error)
-            case "C":
+            case Kind.CALLS:
                 self._call(number, *_read_call(body))
-            case "U" if call := self._calls.pop(number, None):
+            case Kind.GIVES_UP if call := self._calls.pop(number, None):
                 call.time_out(round(self.world.loop.now - self.waiting.pop(call), 3))
-            case "L":
+            case Kind.LOCKS:
                 self._choose_lateness(*_read_lock(body))
-            case "S":
+            case Kind.SERVES:
                 self.serve({})
                 self._tell_all_of_new_links()
-            case "X":
+            case Kind.EXITS:
                 self._has_exited(number, body.decode(errors="replace"))
-            case "F":
+            case Kind.REFUSES:
                 self._refuse(*body.decode(errors="replace").split("\0", 2))
 
     def _call(self, number: int, server: str | bytes, method: str | bytes, params: msgspec.Raw) -> None:
         loop = self.world.loop
         if not isinstance(server, str) or server not in self.world.processes:  # such as "", for no backup
-            loop.call_later(
-                USUAL_DELAY[0], self._step, "M", response_frame(number, LOST, NOTHING), context=self.context
-            )
+            lost = response_frame(number, LOST, NOTHING)
+            loop.call_later(USUAL_DELAY[0], self._step, Kind.MESSAGE, lost, context=self.context)
             return
         call = self.world.call_encoded(self, server, _request_type(str(method)), bytes(params), None, control=False)
         self._calls[number], self.waiting[call] = call, loop.now
@@ -243,7 +242,7 @@ class GoProcess(SimProcess):
             seconds = self.world.choices.choose(f"{LOCK}{self.name} in {site}", lambda: drawn, 0.0, place)
         if seconds and self.world.recorder is not None:
             self.world.tell("note", self.name, f"{self.name} comes {1000 * seconds:.1f} ms late to the Lock at {place}")
-        self._child.send(frame("A", round(seconds * 1e9)))
+        self._child.send(frame(Kind.ANSWER, round(seconds * 1e9)))
 
     def _take_printed(self) -> str:
         printed, self._printed = self._printed, bytearray()

@@ -163,7 +163,7 @@ def test_a_traceback_within_the_message_is_kept() -> None:
 
 def test_other_exceptions_keep_their_names() -> None:
     message, _ = parse_traceback(TRACEBACK + "common.host.CallFailed: vs does not run\n")
-    assert message == "common.host.CallFailed: vs does not run"
+    assert message == "CallFailed: vs does not run"
 
 
 def test_without_a_traceback_the_whole_text_is_the_message() -> None:
