@@ -56,6 +56,8 @@ def with_own_paths(output: str, code: Path, copy: Copy, submission: Path) -> str
 
     def replaced(found: re.Match[str]) -> str:
         path = re.sub(r"^(\.\.?/)+", "", found[0])
+        while path.endswith(".go") and path not in own and re.match(r"[^/]+/[^/]+/", path) and path[:4] != "kit/":
+            path = path.partition("/")[2]  # Go may add the folder of an overlay, or that of the package once more
         names = [own[path]] if path in own else endings.get(path, [])
         return short(submission / names[0]) if len(names) == 1 else found[0]
 

@@ -22,6 +22,7 @@ from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
 from labs.scoring.results import Failure
 from labs.simulation.choices import LOCK, Choice
+from labs.simulation.errors import Runaway
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
 from labs.support.usage import BadUsage
@@ -64,6 +65,8 @@ def simplify(options: TestOptions, test: str, failure: Failure, told: Callable[[
         job = job_of(course, item, failure.seed, options.submission, patience)
     except BadUsage:
         return None
+    if job.go and f"{Runaway.__name__}: " in failure.message:
+        return None  # each run would take seconds, and the watchdog would end it at another moment
     with SimWorker() as worker:
         play = partial(run, worker, job)
         found = search(play, told)

@@ -8,6 +8,7 @@ from rich.console import Console
 from labs.course import Course
 from labs.debugger.schedules import Schedule, count, listing
 from labs.runner.failures import failure_of, keep
+from labs.runner.options import TestOptions
 from labs.support.paths import short
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage
 
@@ -46,6 +47,11 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
             else " It also passed when it was saved."
         )
         console.print(f"It passes.{before}")
+        if schedule.failure and outcome.digest != schedule.digest:
+            options = TestOptions(course=course, submission=submission, patience=schedule.patience)
+            console.print(
+                f"\nChanged code can take another course, and still be wrong.\nsearch  {item.search(options)}"
+            )
         return PASSED
     logs = [f"\n{name} wrote\n{tail}" for name, tail in failure.logs.items()]
     stuck = f"\n{failure.stuck}" if failure.stuck else ""

@@ -27,6 +27,7 @@ from labs.simulation.choices import DELAY, DISK, FATE, LOCK, NEVER, Choice
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
+from labs.support.text import counted
 from labs.support.usage import BadUsage
 
 SHOWN: Final = 40
@@ -153,7 +154,7 @@ NOTHING: Final = "nothing"
 def count(choices: Sequence[Choice]) -> str:
     """Return the number of choices of each kind, in words."""
     kinds = [kind_of(choice) for choice in choices]
-    return ", ".join(f"{kinds.count(kind)} {kind}" for kind in KINDS if kind in kinds) or "nothing"
+    return ", ".join(counted(kinds.count(kind), kind.removesuffix("s")) for kind in KINDS if kind in kinds) or "nothing"
 
 
 def listing(choices: Sequence[Choice]) -> str:

@@ -37,8 +37,8 @@ def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
     console = Console(highlight=False, soft_wrap=True)
     found = _Search(options)
     try:
-        with interruptible(), console.status("") as status:
-            found.run(time.monotonic() + seconds, status.update)
+        with interruptible(), console.status("") as progress:
+            found.run(time.monotonic() + seconds, progress.update)
     except KeyboardInterrupt:
         console.print(f"interrupted: {found.summary()}")
         return INTERRUPTED
@@ -50,7 +50,10 @@ def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
     seeds = MANY_SEEDS if outcome.message.startswith(NOT_REPEATABLE) else None
     again = replace(options, targets=(f"{item.file}::{item.name}",), keyword=None, seed=outcome.seed, seeds=seeds)
     again = replace(again, episode=outcome.episode or None)
-    return suites_run.run(again, simplify) or FAILED
+    status = suites_run.run(again, simplify)
+    if status == PASSED:  # for example, another program has killed the worker
+        console.print(f"The failure did not repeat. In the search, it was this:\n{outcome.message}", markup=False)
+    return status or FAILED
 
 
 def _check(options: TestOptions) -> None:

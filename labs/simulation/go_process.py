@@ -32,6 +32,8 @@ SHORTEST_SLEEP: Final = 1_000_000
 
 Otherwise, a loop with `time.Sleep(10)` would need a hundred million steps for each second.
 """
+OVERSLEEP: Final = 10_000
+"""A timer fires this many nanoseconds late. Code may rely on more time having passed than it has slept."""
 LATE: Final = (0.001, 0.003)
 VERY_LATE: Final = (0.003, 0.020)
 """How late a goroutine comes to a Lock, in seconds. It is very late in one of ten cases."""
@@ -39,11 +41,13 @@ MOST_LAST_LINES: Final = 10
 """If a server ends without a panic, its message has this many of the lines that it printed in its last step."""
 
 _INSTEAD: Final = {
-    "file": ("opened the file {}", "keep the data in memory, and print with the package log"),
+    "file": ("used the file {}", "keep the data in memory, and print with the package log"),
     "socket": ("opened a real socket", "talk to other servers only with kit.Call or net/rpc"),
     "program": ("started the program {}", "use goroutines"),
 }
 """For each thing that no seed can repeat: what the server did, and what it should do."""
+_LAST_WORDS: Final = (b"panic: ", b"fatal error: ")
+"""Go's runtime writes these by themselves. They begin a line, even if the solution has not ended its last one."""
 _ERROR: Final = re.compile(r"^(panic|fatal error): .*?(?=\n\n|\n\[signal |\Z)", re.MULTILINE | re.DOTALL)
 _read_call = msgspec.msgpack.Decoder(tuple[Any, Any, msgspec.Raw]).decode
 _read_response = msgspec.msgpack.Decoder(ResponseFrame).decode
@@ -66,7 +70,6 @@ class GoProcess(SimProcess):
         self._program = program
         self._child: GoChild | None = None
         self._lateness = Random(f"{world.seed} {name} {incarnation} locks")
-        self._clock = EPOCH
         self._due = 0
         """The time of the next timer of the process, or 0."""
         self._timer: SimHandle | None = None
@@ -120,15 +123,14 @@ class GoProcess(SimProcess):
             # The process was paused. A message that has come meanwhile goes first, and then races with the timers.
             self._timer = loop.call_at(loop.now, self._wake, loop.now, context=self.context)
             return
-        self._clock, self._due = max(self._clock, self._due), 0  # the loop's time is a float, and may fall short
+        self._due = 0
         self._step(Kind.TIMER)
 
     def _step(self, kind: Kind, message: bytes = b"") -> None:
         self._exchange(self._links() + frame(kind, self._now(), message))
 
     def _now(self) -> int:
-        self._clock = max(self._clock, EPOCH + round(self.world.loop.now * 1e9))
-        return self._clock
+        return EPOCH + round(self.world.loop.now * 1e9)
 
     def _links(self) -> bytes:
         """Return a frame with the servers that a dial reaches, unless the process knows them."""
@@ -181,6 +183,8 @@ class GoProcess(SimProcess):
         while self.alive:
             kind, number, body = child.receive()
             if kind == Kind.PRINTED:
+                if body in _LAST_WORDS and self._printed and not self._printed.endswith(b"\n"):
+                    self._printed += b"\n"
                 self._printed += body
                 continue
             if self._printed:
@@ -231,7 +235,7 @@ class GoProcess(SimProcess):
             self._timer.cancel()
         self._due = due
         if due:
-            when = (max(due, self._clock + SHORTEST_SLEEP) - EPOCH) / 1e9
+            when = (max(due + OVERSLEEP, self._now() + SHORTEST_SLEEP) - EPOCH) / 1e9
             self._timer = self.world.loop.call_at(when, self._wake, when, context=self.context)
 
     def _choose_lateness(self, site: str, place: str) -> None:

@@ -131,6 +131,15 @@ def test_a_compiler_error_names_the_students_line(mine, tmp_path):
         built(commands(COURSE, mine)[PACKAGE], tmp_path / "builds")
 
 
+def test_a_parameter_of_the_wrong_type_is_named(mine, tmp_path):
+    file = mine / "pbservice/client.go"
+    file.write_text(re.sub(r"func MakeClerk\((\w+) string", r"func MakeClerk(\1 string, n int", file.read_text()))
+    command = built(commands(COURSE, mine)["lab1_pbservice"], tmp_path / "builds")
+    words = [*command.words, "clerk", "a", tmp_path / "network", '{"viewserver": "vs"}']
+    done = subprocess.run(words, cwd=command.folder, capture_output=True, text=True, timeout=60)
+    assert "parameter 2 of pbservice.MakeClerk has the type int, but must be a string" in done.stderr
+
+
 def test_a_missing_function_is_not_reported_as_an_error_in_our_files(mine, tmp_path):
     file = mine / "kvpaxos/client.go"
     file.write_text(file.read_text().replace("func MakeClerk(", "func NewClerk("))

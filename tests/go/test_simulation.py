@@ -172,6 +172,16 @@ def test_a_race_around_an_unlock_is_found_and_is_a_recorded_choice(run, build):
         assert run(races.test_counter, failed.seed, go=edited, schedule=schedule).digest == failed.digest
 
 
+def test_a_late_lock_in_a_helper_names_its_caller(run):
+    async def scenario(cluster):
+        await cluster.start("viewserver", "vs")
+        for _ in range(100):
+            await cluster.call("vs", Ping("count with a helper", 0))
+
+    (place,) = {choice.place for choice in run(scenario, note_choices=True).choices}
+    assert place.endswith(f", called from {line_of('count with a helper').removesuffix(' in ')}")
+
+
 def test_after_a_pause_a_request_races_with_the_timers_that_are_due(run):
     def is_request_first(seed):
         views = []
@@ -194,7 +204,9 @@ def test_after_a_pause_a_request_races_with_the_timers_that_are_due(run):
 # --- odd code --------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("trick", ["spin", "poll the clock", "goto", "short sleeps", "dial again", "threads"])
+@pytest.mark.parametrize(
+    "trick", ["spin", "poll and print", "oversleep", "poll the clock", "goto", "short sleeps", "dial again", "threads"]
+)
 def test_code_that_works_in_real_processes_works_here(run, trick):
     outcome = run(doing(trick))
     assert outcome.status == "passed", outcome.message
@@ -230,7 +242,9 @@ def test_all_output_is_in_the_log(run):
         ("fatal", "failed", "\nno view\nit called log.Fatal\n  at "),
         ("deadlock", "failed", "waits for a mutex at "),
         ("endless", "failed", "is in a busy loop at "),
-        ("file", "error", "opened the file notes.txt\n  at "),
+        ("file", "error", "used the file notes.txt\n  at "),
+        ("folder", "error", "used the file notes.txt\n  at "),
+        ("go", "failed", "panic: sync: negative WaitGroup counter\n  at "),
         ("socket", "error", "opened a real socket\n  at "),
         ("block", "error", "is blocked in a system call\n  at "),
     ],
@@ -248,7 +262,7 @@ def test_wrong_code_is_explained_with_its_line(run, program, trick, status, said
     assert not Path(program.folder, "notes.txt").exists()
 
 
-@pytest.mark.parametrize("trick", ["compute", "endless"])
+@pytest.mark.parametrize("trick", ["compute", "endless", "print forever"])
 def test_the_watchdog_stops_a_server_that_never_rests(run, monkeypatch, trick):
     async def scenario(cluster):
         await cluster.start("viewserver", "vs")
@@ -258,7 +272,7 @@ def test_the_watchdog_stops_a_server_that_never_rests(run, monkeypatch, trick):
     outcome = run(scenario, limit=1e6)
     assert outcome.runaway
     assert re.search(r"vs has computed for .* s without waiting\n  at src/viewservice/tricks.go:", outcome.message)
-    assert line_of(trick) in outcome.message
+    assert line_of(trick) in outcome.message or trick == "print forever"  # that loop has two lines
 
 
 def test_the_watchdog_does_not_count_the_time_without_a_processor(run, monkeypatch):
@@ -288,6 +302,25 @@ def test_a_compiler_error_keeps_its_line_and_column(build):
 
     with pytest.raises(BuildFailed, match=r"mine/src/viewservice/more.go:4:22: undefined: missing"):
         build(add_errors)
+
+
+@pytest.mark.parametrize("imports", ['import "os"', 'import "os" 1', 'import "missing/one"'])
+def test_an_error_among_the_imports_names_the_students_file(build, imports):
+    with pytest.raises((BuildFailed, NotBuilt), match=r"/mine/src/viewservice/more.go:3:") as failed:
+        build(lambda folder: (folder / "src/viewservice/more.go").write_text(f"package viewservice\n\n{imports}\n"))
+    assert "_changed" not in str(failed.value)
+
+
+def test_an_edit_may_change_an_import_and_keep_the_size(build):
+    for name in ("fmt", "log"):
+        text = f'package viewservice\n\nimport "{name}"\n\nvar _ = {name}.Println\n'
+
+        def add_package(folder, text=text):
+            (folder / "src/other").mkdir()
+            (folder / "src/other/other.go").write_text(text)
+            (folder / "src/viewservice/more.go").write_text('package viewservice\n\nimport _ "other"\n')
+
+        assert Path(build(add_package).folder, "lab-server").is_file()
 
 
 def test_hooks_fit_into_every_kind_of_statement(build, run):

@@ -50,7 +50,7 @@ def test_a_race_is_found_shrunk_replayed_and_debugged(tmp_path):
 
     seed = re.search(r"replay .* --seed (\d+)", found)[1]
     shrunk = run("shrink", COUNTER, "--seed", seed, "--out", "small.json", status=0)
-    assert re.search(rf"after 1 late locks;.* vs: {LATE}", shrunk)
+    assert re.search(rf"after 1 late lock;.* vs: {LATE}", shrunk)
     assert "This is exactly the run that was saved." in run("replay", "small.json", status=1)
 
     typed = "next late\nwhere vs\nstate vs\nstate vs counter\ntimers\nstep 3\nback 2\ndiverge\n"
@@ -59,6 +59,12 @@ def test_a_race_is_found_shrunk_replayed_and_debugged(tmp_path):
     assert session.count("cannot show the variables of a server in Go") == 3
     assert session.count("! ") == 1
     assert "vs: comes on time to the Lock at" in session
+
+    mine = shutil.copytree(RESTLESS, tmp_path / "mine")
+    tricks = mine / "src/viewservice/tricks.go"
+    tricks.write_text(tricks.read_text().replace("vs.mu.Unlock()\n\t\tvs.mu.Lock() // count\n", ""))
+    corrected = lab("replay", "small.json", "--submission", mine, folder=tmp_path, status=0).stdout
+    assert re.search(r"It passes(?s:.*)\nsearch .* --world sim --for 2m --submission mine\n", corrected)
 
     saved = json.loads((tmp_path / "small.json").read_text())
     (tmp_path / "small.json").write_text(json.dumps(saved | {"go": "go1.7 plan9/386"}))

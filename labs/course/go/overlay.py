@@ -52,8 +52,12 @@ EDITS: Final = (
     Edit("math/rand/v2/rand.go", r"^(//go:linkname \w+) runtime\.rand$", r"\1 runtime.LabRand", _SINCE_22),
     Edit("runtime/time_fake.go", r"return faketime / 1e9, .*", "return labNow()"),
     Edit("os/exec.go", r"syscall\.Getpid\(\)", "runtime.LabPid()"),
+    # Output is counted. Its lock would block the handler of the signal with which the watchdog asks for the stacks.
+    Edit("runtime/time_fake.go", r"\block\(&faketimeState\.lock\)", "LabPrints++"),
+    Edit("runtime/time_fake.go", r"\bunlock\(&faketimeState\.lock\)", ""),
     # The harness learns when the program reaches for the real world, or exits.
     Edit("os/file.go", r"testlog\.Open\(name\)", r'\g<0>; runtime.LabBefore("file", name, 0)'),
+    Edit("os/file.go", r"^func (?:Mkdir|Rename)\((\w+).*\{", r'\g<0> runtime.LabBefore("file", \1, 0);'),
     Edit("os/exec.go", r"testlog\.Open\(name\)", r'\g<0>; runtime.LabBefore("program", name, 0)'),
     Edit("syscall/syscall_unix.go", r"^func Socket\(.*\{", r'\g<0> runtime.LabBefore("socket", "", 0);'),
     Edit("os/proc.go", r"^func Exit\((\w+) int\) \{", r'\g<0> runtime.LabBefore("exit", "", \1);'),

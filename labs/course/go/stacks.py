@@ -49,7 +49,7 @@ The state is not enough: Go 1.19 has the same one for a mutex and a WaitGroup.
 
 
 def goroutines(text: str) -> list[Task]:
-    """Return the goroutines that are in the solution's own code."""
+    """Return the goroutines that are in the solution's own code, or that it has started."""
     found = (_goroutine(stack) for stack in text.split("\n\n") if BEGINNING.match(stack))
     return [each for each in found if each.places]
 
@@ -70,8 +70,20 @@ def where(tasks: list[Task]) -> str:
 
 
 def _goroutine(stack: str) -> Task:
-    stack = stack.partition("\ncreated by ")[0]
+    stack, _, creator = stack.partition("\ncreated by ")
     state, *lines = stack.split("\n")
+    places, callee = _own_places(lines)
+    if not places:  # as after `go wg.Done()`
+        function, _, place = creator.partition("\n")
+        places, _ = _own_places([function.partition(" in goroutine ")[0] + "()", place])
+    activities = [activity for mark, activity in _IN_SIMULATION.items() if mark in stack]
+    activities += [activity for mark, activity in _ACTIVITIES.items() if mark in state + callee]
+    name = places[-1].function if places else ""
+    return Task(name, places[::-1], "node.Dispatcher.run(" in stack, activities[0] if activities else "waits")
+
+
+def _own_places(lines: list[str]) -> tuple[list[Place], str]:
+    """Return the solution's lines in a stack, the innermost first, and the function that this one has called."""
     places: list[Place] = []
     callee = ""
     for function, line in pairwise(lines):
@@ -80,10 +92,7 @@ def _goroutine(stack: str) -> Task:
             places.append(Place(place[1], int(place[2]), _name(function)))
         elif place and not places:
             callee = function
-    activities = [activity for mark, activity in _IN_SIMULATION.items() if mark in stack]
-    activities += [activity for mark, activity in _ACTIVITIES.items() if mark in state + callee]
-    name = places[-1].function if places else ""
-    return Task(name, places[::-1], "node.Dispatcher.run(" in stack, activities[0] if activities else "waits")
+    return places, callee
 
 
 def _name(function: str) -> str:

@@ -10,7 +10,9 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path"
 	"reflect"
+	"runtime"
 	"sync"
 
 	"labs/kit/internal/node"
@@ -73,6 +75,11 @@ func construct(function any, arguments ...any) any {
 		values[i] = reflect.Zero(f.Type().In(i))
 		if i < len(arguments) {
 			values[i] = reflect.ValueOf(arguments[i])
+		}
+		if !values[i].Type().AssignableTo(f.Type().In(i)) {
+			name := path.Base(runtime.FuncForPC(f.Pointer()).Name())
+			log.Fatalf("cannot start: parameter %d of %s has the type %v, but must be a %v, as in the skeleton",
+				i+1, name, f.Type().In(i), values[i].Type())
 		}
 	}
 	if results := f.Call(values); len(results) > 0 {

@@ -4,8 +4,11 @@ package runtime
 
 import _ "unsafe" // for go:linkname
 
-// LabBefore is called before the program opens a file or a socket, starts another program, or exits.
+// LabBefore is called before the program uses a file or a socket, starts another program, or exits.
 var LabBefore = func(what, name string, status int) {}
+
+// LabPrints counts the writes to standard output and error.
+var LabPrints int
 
 var (
 	labSeed   uint64

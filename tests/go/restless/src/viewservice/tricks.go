@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -28,12 +29,28 @@ func (vs *ViewServer) trick(name string) {
 		vs.mu.Lock() // count
 		vs.counter = next
 		vs.mu.Unlock()
+	case "count with a helper":
+		vs.lock()
+		next := vs.counter + 1
+		vs.mu.Unlock()
+		vs.lock() // count with a helper
+		vs.counter = next
+		vs.mu.Unlock()
 	case "count later":
 		time.AfterFunc(100*time.Millisecond, func() { vs.trick("count") })
 
 	// These work in real processes, so they must work in the simulation.
 	case "spin":
 		for !over.Load() {
+		}
+	case "poll and print":
+		for !over.Load() {
+			fmt.Println("not yet")
+		}
+	case "oversleep":
+		began := time.Now()
+		if time.Sleep(time.Millisecond); time.Since(began) <= time.Millisecond {
+			panic("too early")
 		}
 	case "poll the clock":
 		for began := time.Now(); time.Since(began) < 200*time.Millisecond; {
@@ -68,10 +85,14 @@ func (vs *ViewServer) trick(name string) {
 
 	// These are wrong.
 	case "panic":
+		fmt.Print("no line break")
 		var nothing *View
 		nothing.Viewnum++ // panic
 	case "unlock":
 		vs.mu.Unlock() // unlock
+	case "go":
+		go new(sync.WaitGroup).Done() // go
+		time.Sleep(time.Second)
 	case "recurse":
 		recurse(0)
 	case "exit":
@@ -86,6 +107,12 @@ func (vs *ViewServer) trick(name string) {
 		}
 	case "compute":
 		fibonacci(90)
+	case "print forever":
+		for {
+			fmt.Print(".") // print forever
+		}
+	case "folder":
+		os.Mkdir("notes.txt", 0o777) // folder
 	case "file":
 		os.WriteFile("notes.txt", nil, 0o666) // file
 	case "socket":
@@ -97,6 +124,8 @@ func (vs *ViewServer) trick(name string) {
 		syscall.Read(ends[0], make([]byte, 1)) // block
 	}
 }
+
+func (vs *ViewServer) lock() { vs.mu.Lock() }
 
 func dialUntil(over *atomic.Bool) {
 	if _, err := rpc.Dial("unix", "nobody"); err != nil && !over.Load() {

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"hash/fnv"
 	"os"
+	"path"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"labs/kit/internal/wire"
@@ -21,6 +23,12 @@ const (
 	costOfTurn        = 100 * time.Nanosecond
 	costOfLock        = time.Microsecond
 	costOfFailedDial  = 50 * time.Microsecond
+)
+
+// Output only counts if a step has very much of it, so that a student can add some without changing the run.
+const (
+	manyPrints  = 200
+	costOfPrint = 100 * time.Microsecond
 )
 
 var (
@@ -37,15 +45,16 @@ func CountedTurn() { spend(costOfCountedTurn) }
 func Turn() { spend(costOfTurn) }
 
 func spend(cost time.Duration) {
-	if work += cost; work >= pause {
+	if work += cost; work >= pause || runtime.LabPrints >= manyPrints {
 		nap()
 	}
 }
 
 func nap() {
-	work = 0
+	length := pause + time.Duration(runtime.LabPrints)*costOfPrint
+	work, runtime.LabPrints = 0, 0
 	countPausing(1)
-	time.Sleep(pause)
+	time.Sleep(length)
 	countPausing(-1)
 }
 
@@ -72,10 +81,15 @@ func (s *site) mayBeLate() bool {
 // Lock comes before each Lock and RLock. The name of the site has no line number, so it survives most edits.
 //
 // The first Lock of a step is never late. That would be much the same as a late message, which the network has anyway.
-func Lock(name string) {
+func Lock(name string) { lock(name, false) }
+
+// LockForCaller is Lock in a function without an Unlock. That is usually a helper, so each of its callers is a site.
+func LockForCaller(name string) { lock(name, true) }
+
+func lock(name string, isForCaller bool) {
 	spend(costOfLock)
 	if hasLocked {
-		if delay := lateness(name); delay > 0 {
+		if delay := lateness(name, isForCaller); delay > 0 {
 			beLate(delay)
 		}
 	}
@@ -83,7 +97,15 @@ func Lock(name string) {
 }
 
 // lateness lets the harness choose, because it records all choices of a run.
-func lateness(name string) time.Duration {
+func lateness(name string, isForCaller bool) time.Duration {
+	const depthOfLock = 3
+	calledFrom := ""
+	if isForCaller {
+		if pc, file, line, found := runtime.Caller(depthOfLock + 1); found && isOwn(file) {
+			name += " for " + path.Base(runtime.FuncForPC(pc).Name())
+			calledFrom = fmt.Sprintf(", called from %s:%d", file, line)
+		}
+	}
 	mu.Lock()
 	defer mu.Unlock()
 	if sites[name] == nil {
@@ -94,13 +116,16 @@ func lateness(name string) time.Duration {
 	if !sites[name].mayBeLate() {
 		return 0
 	}
-	_, file, line, _ := runtime.Caller(2)
-	question, _ := wire.Encode(name, fmt.Sprintf("%s:%d", file, line))
+	_, file, line, _ := runtime.Caller(depthOfLock)
+	question, _ := wire.Encode(name, fmt.Sprintf("%s:%d%s", file, line, calledFrom))
 	add(locks, 0, question)
 	flush()
 	_, nanoseconds := readHeader()
 	return time.Duration(nanoseconds)
 }
+
+// isOwn reports whether a file belongs to the solution. Only those of Go itself have absolute paths.
+func isOwn(file string) bool { return !path.IsAbs(file) && !strings.HasPrefix(file, "kit/") }
 
 // beLate is a function of its own so that it appears in stacks.
 func beLate(delay time.Duration) { time.Sleep(delay) }

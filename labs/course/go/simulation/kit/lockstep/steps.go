@@ -105,7 +105,7 @@ func beginStep() {
 			continue
 		}
 		runtime.LabAdvance(now)
-		work, hasLocked = 0, false
+		work, hasLocked, runtime.LabPrints = 0, false, 0
 		switch kind {
 		case links:
 			setLinks(readBody())

@@ -49,7 +49,10 @@ func withHooks(source []byte) []byte {
 
 func hooksOf(declaration ast.Decl, name string) (found []insertion) {
 	insert := func(at token.Pos, call string) { found = append(found, insertion{at, alias + "." + call + ";"}) }
-	locks := 0
+	hook, locks := "Lock", 0
+	if !hasUnlock(declaration) {
+		hook = "LockForCaller"
+	}
 	ast.Inspect(declaration, func(node ast.Node) bool {
 		switch loop := node.(type) {
 		case *ast.RangeStmt:
@@ -66,7 +69,7 @@ func hooksOf(declaration ast.Decl, name string) (found []insertion) {
 				insert(statement.Pos(), "Turn()")
 			} else if isLock(statement) {
 				locks++
-				insert(statement.Pos(), fmt.Sprintf(`Lock("%s#%d")`, name, locks))
+				insert(statement.Pos(), fmt.Sprintf(`%s("%s#%d")`, hook, name, locks))
 			}
 		}
 		return true
@@ -100,6 +103,15 @@ func isLock(statement ast.Stmt) bool {
 	}
 	method, isMethod := call.Fun.(*ast.SelectorExpr)
 	return isMethod && (method.Sel.Name == "Lock" || method.Sel.Name == "RLock")
+}
+
+func hasUnlock(declaration ast.Decl) (found bool) {
+	ast.Inspect(declaration, func(node ast.Node) bool {
+		name, isName := node.(*ast.Ident)
+		found = found || isName && (name.Name == "Unlock" || name.Name == "RUnlock")
+		return true
+	})
+	return found
 }
 
 // nameOf returns "PBServer.Get" for that method.
