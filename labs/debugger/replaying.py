@@ -49,9 +49,8 @@ def replay(course: Course, file: Path, submission: Path | None = None, out: Path
         console.print(f"It passes.{before}")
         if schedule.failure and outcome.digest != schedule.digest:
             options = TestOptions(course=course, submission=submission, patience=schedule.patience)
-            console.print(
-                f"\nChanged code can take another course, and still be wrong.\nsearch  {item.search(options)}"
-            )
+            console.print("\nChanged code can take another course, and still be wrong. To look for another failure:")
+            console.print(f"search  {item.search(options)}")
         return PASSED
     logs = [f"\n{name} wrote\n{tail}" for name, tail in failure.logs.items()]
     stuck = f"\n{failure.stuck}" if failure.stuck else ""
