@@ -178,7 +178,7 @@ def _summary(cluster: Cluster, found: Mapping[str, Snapshot], waits: list[Wait],
     yield from unanswered[:MOST_UNANSWERED]
     if len(unanswered) > MOST_UNANSWERED:
         yield f"  … and {len(unanswered) - MOST_UNANSWERED} more requests are not answered"
-    yield from islice(_suspects(found), MOST_SUSPECTS)
+    yield from islice(_suspects(cluster, found), MOST_SUSPECTS)
     running = {name: snapshot for name, snapshot in found.items() if snapshot.state == "running"}
     # If a real process reports no tasks, it is a program in another language. We do not know what it waits for.
     if not (waits or unanswered) and (cluster.world == "sim" or all(each.tasks for each in running.values())):
@@ -236,12 +236,12 @@ def _unanswered(found: Mapping[str, Snapshot]) -> Iterator[str]:
         yield f"  {name} has not answered {request}{times}: it {doing}"
 
 
-def _suspects(found: Mapping[str, Snapshot]) -> Iterator[str]:
+def _suspects(cluster: Cluster, found: Mapping[str, Snapshot]) -> Iterator[str]:
     """Describe the background tasks of servers in which a mutex is awaited. Go does not record who holds a mutex."""
     for name, snapshot in found.items():
         if _awaits_mutex(snapshot):
             tasks = (task for task in _deepest_first(snapshot) if not task.is_handler and _own(task.places))
-            yield from dict.fromkeys(f"  {name}: a goroutine {_doing(task)}" for task in tasks)
+            yield from dict.fromkeys(f"  {name}: a {_noun(cluster)} {_doing(task)}" for task in tasks)
 
 
 def _awaits_mutex(snapshot: Snapshot) -> bool:

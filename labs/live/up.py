@@ -68,12 +68,13 @@ def run(options: UpOptions) -> int:
     """
     found = shape(options.course, options.lab, options.servers, options.groups, options.disks, options.submission)
     package = found.suite.package
-    program, defaults = None, None
+    program, defaults, language = None, None, "python"
     if options.submission is not None:
         check_offered(options.course, options.submission, package, "process")
         program = commands(options.course, options.submission).get(package)
-        defaults = program.parameters() if program else None
-        program = program and built(program, announce=show)
+        if program is not None:
+            defaults, language = program.parameters(), program.language
+            program = built(program, announce=show)
     if options.script is not None and not options.script.is_file():
         raise BadUsage(f"there is no script {options.script}")
     run = Run.begin(None if options.out is None else str(options.out))
@@ -90,6 +91,7 @@ def run(options: UpOptions) -> int:
     # With `--data`, the session may last for months, so its messages are not recorded.
     cluster = ProcessCluster(package, keeper, 0, folder, options.patience, recorder, tap_all=data is None)
     cluster.rules = options.course.rules(package, defaults)
+    cluster.language = language
     cluster.max_replies = math.inf
     try:
         with asyncio.Runner(loop_factory=new_event_loop) as runner:

@@ -130,7 +130,7 @@ class GoChild:
         end = _HEADER.size + length
         if len(unread) < end:
             return None
-        body = bytes(unread[_HEADER.size : end])
+        body = bytes(memoryview(unread)[_HEADER.size : end])
         del unread[:end]
         return kind.decode() if source == b"L" else Kind.PRINTED, number, body
 

@@ -39,6 +39,16 @@ def test_the_solution_gets_full_points_in_both_worlds(name, tmp_path, monkeypatc
         assert re.search(rf"{name} total +100/100", done.stdout)
 
 
+def test_a_clerk_of_2015_may_give_up_if_it_cannot_reach_the_view_server(tmp_path):
+    """Such a call never fails in that course. So its tests must not let it fail, in either world."""
+    mine = shutil.copytree(SOLUTION, tmp_path / "mine")
+    client = mine / "pbservice/client.go"
+    gives_up = 'if _, err := rpc.Dial("unix", "vs"); err != nil { return "" }; time.Sleep('
+    client.write_text(client.read_text().replace("time.Sleep(", gives_up).replace('"time"', '"time"; "net/rpc"'))
+    test = "pbservice::test_old_primary_serves_no_gets"
+    lab("test", test, "--world", "both", "--seed", 1, "--submission", mine, "--out", tmp_path / "run", status=0)
+
+
 def test_a_race_is_found_shrunk_replayed_and_debugged(tmp_path):
     def run(*words, status, typed=""):
         return flat(lab(*words, "--submission", RESTLESS, folder=tmp_path, status=status, typed=typed).stdout)

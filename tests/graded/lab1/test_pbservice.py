@@ -365,7 +365,7 @@ async def stall_view_server(ck: Clerk, get: "asyncio.Task[str]") -> None:
     """Once the clerk has sent its Get to pb-1, let its calls to the view server wait instead of failing.
 
     In the course, a clerk's call to the view server never fails, so some clerks give up if it does. A reply would lead
-    the clerk away from pb-1. Only the calls of the course have no timeout, so the simulation does not need this.
+    the clerk away from pb-1. Only the calls of the course have no timeout, so simulated Python does not need this.
     """
     cluster, end = ck.cluster, ck.cluster.now() + A_WHILE
     cluster.hold(ck.name, "pb-1")
@@ -385,7 +385,7 @@ async def late_get(ck: Clerk, at: float, watch: float, hint: str) -> None:
     end = cluster.now() + watch
     await cluster.sleep(max(0.0, at - cluster.now()))
     get = cluster.spawn(ck.get("a"))
-    if cluster.world == "process":
+    if cluster.world == "process" or cluster.language == "go":
         await stall_view_server(ck, get)
     await not_stale(cluster, get, "1", hint, max(A_WHILE, end - cluster.now()))
     cluster.cancel(get)
