@@ -2,9 +2,11 @@
 
 * `manifest`: A lab and its suites, as its `manifest.toml` describes them.
 * `editions`: Our labs under the rules of one course, such as EECS 491.
+* `conditions`: Expressions such as `not B12`, with which assignments and freedoms depend on the course.
+* `parameters`: Checks the `[parameters]` of a course against the manifests.
 * `loading`, `assertions`: Import a lab's files. In tests, `assert` shows the values that it has compared.
 * `helpers`: Finds the modules that lie beside a lab's tests.
-* `mistakes`: A lab's tables of mistakes.
+* `mistakes`, `freedoms`: A lab's tables of changes that its tests must notice, and of those that they must accept.
 * `submission`: The labs in a student's folder.
 * `given`: The staff's own skeleton, over which the editable files of a submission are laid.
 * `go`: The kit for solutions in Go.
@@ -16,6 +18,7 @@ Otherwise, the file beside the harness counts. We never search the current folde
 """
 
 import os
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -29,12 +32,14 @@ from common import protocol
 from common.wire import Request
 from labs.course import editions, helpers
 from labs.course.given import Given
-from labs.course.manifest import MANIFEST, Lab, Suite, course_hint, read_lab, read_toml, suggestion
+from labs.course.manifest import MANIFEST, Lab, Setting, Suite, course_hint, read_lab, read_toml, suggestion
 from labs.support import paths
 from labs.support.usage import BadUsage
 
 COURSE: Final = "course.toml"
 VARIABLE: Final = paths.COURSE_VARIABLE
+RULE: Final = re.compile(r"[A-Z]\d+")
+"""The number of a rule in an assignment."""
 
 
 class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -50,9 +55,9 @@ class CourseSettings(msgspec.Struct, frozen=True, omit_defaults=True):
     """That of the skeletons and autograders."""
     edition: str = ""
     without_rules: tuple[str, ...] = ()
-    """Rules that the course does not have. The added tests that need one of them are left out."""
-    parameters: dict[str, bool | int | float | str] = {}
-    """Values that tests read as `cluster.parameters`."""
+    """Rules that the course does not have. The assignment, the choice of tests and their parameters follow."""
+    parameters: dict[str, Setting] = {}
+    """Values that tests read as `cluster.parameters`. The manifests declare them."""
     given: dict[str, Given] = {}
 
 
@@ -178,6 +183,26 @@ class Course:
         helpers.install(self.helper_folders)
         return [lab.load(lab.messages) for lab in self.labs]
 
+    def dropped_rules(self, lab: Lab) -> set[str]:
+        """Return the rules of a lab's assignment that the course does not have, such as "B12"."""
+        names = [*self.settings.without_rules, *(self.edition.without_rules if lab.edition else ())]
+        scopes = {*lab.names, lab.package} if lab == self.lab_of(lab.package) else lab.names
+        pairs = (name.partition("::") for name in names)
+        return {word.upper() for scope, _, word in pairs if scope in scopes and RULE.fullmatch(word.upper())}
+
+    def parameters(self, package: str, of_submission: Mapping[str, Any] | None = None) -> dict[str, Any]:
+        """Return the parameters for the tests of a package. Those of a submission only replace defaults."""
+        parts = [lab for lab in self.labs if lab.package == package and lab.optional]
+        # If two labs declare the same name, the package's own lab wins over those that it builds on.
+        declared = {
+            each.name: (each, lab) for lab in (*self.used_labs(package)[::-1], *parts) for each in lab.parameters
+        }
+        values = {name: each.default for name, (each, _) in declared.items()} | dict(of_submission or {})
+        for name, (each, lab) in declared.items():
+            if self.dropped_rules(lab).intersection(each.rules):
+                values[name] = not each.default
+        return values | self.edition.parameters | self.settings.parameters
+
     def rules(self, package: str, defaults: Mapping[str, Any] | None = None) -> Rules:
         """Import and return the rules for the tests of a package. Raises `BadUsage`.
 
@@ -194,7 +219,7 @@ class Course:
         return Rules(
             check,
             [question for module in modules for question in getattr(module, "QUESTIONS", ())],
-            dict(defaults or {}) | self.edition.parameters | self.settings.parameters,
+            self.parameters(package, defaults),
             self.table(package),
         )
 

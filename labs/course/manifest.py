@@ -1,6 +1,7 @@
 """A lab, as its `manifest.toml` describes it. docs/authors/own-lab.md explains how to write one."""
 
 import os
+import re
 import tomllib
 import traceback
 from collections.abc import Iterable
@@ -49,6 +50,20 @@ class _SuiteTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     title: str
 
 
+Setting = bool | int | float | str
+
+
+class Parameter(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+    """A value that tests read from `cluster.parameters`, and that a course can set."""
+
+    name: str
+    default: Setting
+    meaning: str
+    """One sentence for staff."""
+    rules: tuple[str, ...] = ()
+    """The rules on which a default of true or false rests. A course that drops one of them gets the other value."""
+
+
 class Lab(msgspec.Struct, frozen=True, kw_only=True):
     """The content of a manifest.
 
@@ -91,7 +106,8 @@ class Lab(msgspec.Struct, frozen=True, kw_only=True):
     history: str = ""
     """The module or file whose `check(history)` raises `AssertionError`. By default, histories must be linearizable."""
     mistakes: Path
-    """The folder with the tables for `lab mistakes`. Students do not get it."""
+    """The folder with the tables for `lab mistakes` and `lab freedoms`. Students do not get it."""
+    parameters: tuple[Parameter, ...] = ()
 
     @property
     def suites(self) -> tuple[Suite, ...]:
@@ -140,6 +156,11 @@ def read_lab(file: Path) -> Lab:
     for suite in lab.suites:
         if not suite.name.isalnum():  # an underscore ends the suite's name in test_SUITE_TOPIC.py
             raise BadUsage(f"{file}: the name of the suite {suite.name!r} may only have letters and digits.")
+    for parameter in lab.parameters:
+        if parameter.rules and not isinstance(parameter.default, bool):
+            raise BadUsage(
+                f"{file}: the parameter {parameter.name!r} has `rules`, so its default must be true or false."
+            )
     for code in filter(None, map(lab.file, (lab.messages, lab.layout, lab.table, lab.history))):
         if not code.is_file():
             raise BadUsage(f"{file} names {code}, but there is no such file.")
@@ -163,8 +184,8 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
             raise ValueError(f"there is no setting {key!r}. {suggestion(key, keys)}")
         return msgspec.convert(defaults | content, kind, dec_hook=path)
     except (OSError, ValueError, msgspec.ValidationError) as error:
-        misplaced = "unknown field" in str(error) and "$.suites" in str(error)
-        hint = ". The settings of the lab must stand above the first [[suites]]." if misplaced else ""
+        misplaced = re.search(r"unknown field .*\$\.(suites|parameters)", str(error))
+        hint = f". The settings of the lab must stand above the first [[{misplaced[1]}]]." if misplaced else ""
         raise BadUsage(f"cannot read {file}: {error}{hint}") from None
 
 

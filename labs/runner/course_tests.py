@@ -6,7 +6,7 @@ from functools import cache
 from itertools import accumulate, pairwise
 
 from labs.cluster.grading import GradingInfo
-from labs.course import Course, CourseSettings
+from labs.course import RULE, Course, CourseSettings
 from labs.course.manifest import MANIFEST, Lab, suggestion
 from labs.runner.graded_item import GradedItem
 from labs.runner.names import named
@@ -32,7 +32,7 @@ class CourseTests:
     def _apply(self, settings: CourseSettings) -> None:
         """Leave out tests, and then share the points in proportion to those that the tests have had until now."""
         self._left_out |= {item.id for name in settings.leave_out for item in self._named(name)}
-        needing = (item for name in settings.without_rules for item in self._named(name))
+        needing = (item for name in settings.without_rules for item in self._needing(name))
         self._left_out |= {item.id for item in needing if not item.grade.is_original}
         points: dict[str, float] = {}
         for name in sorted(settings.points, key=lambda name: len(self._kept(name))):
@@ -76,6 +76,13 @@ class CourseTests:
         sums = [rounded((total - fixed) * each / sum(weights)) for each in accumulate(weights)]
         for item, (before, after) in zip(free, pairwise([0, *sums]), strict=True):
             points[item.id] = rounded(after - before)
+
+    def _needing(self, rule: str) -> list[GradedItem]:
+        """Return the tests that need a rule. It is dropped for the whole lab, even if its name has only one suite."""
+        items, word = self._named(rule), rule.partition("::")[2]
+        if not items or not RULE.fullmatch(word.upper()):
+            return items
+        return [*items, *self._named(f"{items[0].suite.lab}::{word}")]
 
     def _kept(self, name: str) -> list[GradedItem]:
         kept = [item for item in self._named(name) if not self.is_left_out(item)]

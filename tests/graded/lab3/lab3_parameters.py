@@ -1,4 +1,4 @@
-"""The values of lab 3 that a course can set under `[parameters]`."""
+"""The values of lab 3 that depend on the course. `manifest.toml` declares them."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -35,5 +35,6 @@ def is_unhurried(parameters: Parameters) -> bool:
 
 def master_arguments(parameters: Parameters, alone: bool) -> dict[str, Any]:
     """Return the arguments of the role `shardmaster`, besides `servers`. `alone` means that no group is running."""
-    arguments: dict[str, Any] = {"shards": shard_count(parameters)} if "shards" in parameters else {}
+    shards = shard_count(parameters)
+    arguments: dict[str, Any] = {} if shards == DEFAULT_SHARDS else {"shards": shards}
     return arguments | {"alone": True} if alone and masters_push(parameters) else arguments

@@ -1,0 +1,34 @@
+"""Check the `[parameters]` of a course against the declarations in the manifests.
+
+None of the faults is an error, because a hidden test or a lab of an earlier release may read any parameter.
+"""
+
+from collections.abc import Iterator
+
+from labs.course import Course, built_in
+from labs.course.manifest import MANIFEST, Setting, suggestion
+
+
+def warnings(course: Course) -> Iterator[str]:
+    """Yield a sentence for each parameter that is misspelt, has the wrong type, or brings a dropped rule back."""
+    declared = {each.name: each for lab in (*built_in(), *course.labs) for each in lab.parameters}
+    for name, value in course.settings.parameters.items():
+        if name not in declared:
+            advice = suggestion(name, declared) if declared else ""
+            yield f"no lab has a parameter {name!r}. {advice} A lab declares its parameters in its {MANIFEST}."
+        elif _kind(value) != _kind(declared[name].default):
+            yield f"the parameter {name!r} must be {_kind(declared[name].default)}. {declared[name].meaning}"
+    for lab in course.labs:
+        for each in lab.parameters:
+            dropped = sorted(course.dropped_rules(lab).intersection(each.rules))
+            if dropped and course.settings.parameters.get(each.name) == each.default:
+                yield (
+                    f"the parameter {each.name!r} makes tests need {lab.name}::{dropped[0]}, which your course does not"
+                    " have. Remove the parameter."
+                )
+
+
+def _kind(value: Setting) -> str:
+    if isinstance(value, bool):
+        return "true or false, without quotes"
+    return "a text in quotes" if isinstance(value, str) else "a number, without quotes"
