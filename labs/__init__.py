@@ -21,7 +21,7 @@ Labs import only `testing` and `layout`. These are the packages. Each one import
 * `archives`: `lab pack` makes the archive to hand in, and the grader unpacks it.
 * `grade`: `lab grade` and `lab regrade` grade a class.
 * `handout`: `lab handout` makes a repository for students, and `lab new-lab` a first lab for staff.
-* `mistakes`: `lab mistakes` plants mistakes in a solution, to test the tests.
+* `mistakes`: `lab mistakes` and `lab freedoms` test the tests, with wrong solutions and with correct ones.
 * `benchmark`: The measurements of `lab bench`.
 
 The `lab` command itself is `cli.py`. Each server starts in `common/main.py`, which imports the code of a submission.

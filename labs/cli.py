@@ -45,7 +45,7 @@ STEPS = "Stop a search after this many steps. Without this option it continues u
 
 SECTIONS = {
     "For students": ("new", "test", "show", "up", "debug", "trace", "shrink", "replay", "pack", "update", "doctor"),
-    "For a course": ("handout", "grade", "regrade", "new-lab", "mistakes"),
+    "For a course": ("handout", "grade", "regrade", "new-lab", "mistakes", "freedoms"),
     "For any key/value store": ("linearizable", "recheck"),
     "For this project": ("check", "mutants", "bench"),
 }
@@ -56,6 +56,7 @@ STAFF = {
     "grade": "grade",
     "regrade": "grade",
     "mistakes": "mistakes",
+    "freedoms": "mistakes",
     "check": "checking.py",
     "mutants": "checking.py",
     "bench": "benchmark",
@@ -569,6 +570,29 @@ def mistakes(order: bool, **options: Any) -> int:
             raise BadUsage("--order takes only the names of labs. Leave the other options out")
         return ordering.run(course, labs)
     return planting.run(planting.MistakesOptions(**options))
+
+
+@lab.command()
+@click.argument("targets", nargs=-1, metavar="[LAB, SUITE or NAME]...")
+@click.option(
+    "--sandbox", is_flag=True, help="Run real processes in the sandbox, as lab grade does. Implies --together."
+)
+@click.option("--together", is_flag=True, help="Run the freedoms that fit together as one solution.")
+@click.option("--seeds", type=click.IntRange(min=1), metavar="N", help="Simulate each test with N seeds.  [default: 1]")
+@click.option("-n", "workers", type=click.IntRange(min=1), metavar="WORKERS", help="Number of worker processes.")
+@click.option("--tables", "folder", type=FOLDER, metavar="DIR", help="Use these tables instead of the labs' own.")
+def freedoms(**options: Any) -> int:
+    """Check that changes which the rules allow keep all points.
+
+    \b
+    lab freedoms lab1                 each alone, in the simulation
+    lab freedoms lab1 --sandbox       those that fit together, in the run that gives points
+    lab freedoms --edition mit2015    also those that only this course allows
+    lab freedoms pause --seeds 20     a part of a name
+    """
+    from labs.mistakes import fairness
+
+    return fairness.run(fairness.FreedomsOptions(**options))
 
 
 @lab.command()

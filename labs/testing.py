@@ -45,6 +45,7 @@ from labs.cluster.operations import (
 from labs.cluster.storm import Storm, expect_dead
 from labs.cluster.sweep import Routine, Stage, StoreStage
 from labs.cluster.traps import Message, Trap
+from labs.course.freedoms import Freedom
 from labs.course.mistakes import Edit, Mistake, MistakeKind
 from labs.support.text import shown
 from labs.traces.history import HarnessCall, History, Operation
@@ -118,8 +119,9 @@ __all__ = [  # noqa: RUF022  # the reference page has this order, and these head
     "NoStart",
     "NoStartInTime",
     "Inconclusive",
-    # Mistakes
+    # Mistakes and freedoms
     "Mistake",
+    "Freedom",
     "Edit",
     "MistakeKind",
 ]

@@ -72,7 +72,7 @@ class Mistake:
 
 def load(table: Path) -> list[Mistake]:
     """Load the list `MISTAKES` from the file of a table. Raises `BadUsage`."""
-    mistakes = _run(table).get("MISTAKES", [])
+    mistakes = read_table(table).get("MISTAKES", [])
     if not isinstance(mistakes, list | tuple) or not all(isinstance(each, Mistake) for each in mistakes):
         raise BadUsage(f"MISTAKES in {table} must be a list of Mistake")
     for each in (each for each in mistakes if isinstance(each.caught_by, str) or isinstance(each.edits, Edit)):
@@ -81,7 +81,7 @@ def load(table: Path) -> list[Mistake]:
 
 
 def tables(course: Course, folder: Path | None = None) -> dict[str, list[Path]]:
-    """Return the files with the mistakes of each lab: those in its own folder for mistakes, or those in `folder`.
+    """Return the files with the tables of each lab: those in its own folder for mistakes, or those in `folder`.
 
     There, the table of a lab is `LAB.py` or `LAB_PART.py`. If the course has only one lab, any name will do.
     """
@@ -91,7 +91,7 @@ def tables(course: Course, folder: Path | None = None) -> dict[str, list[Path]]:
     only = course.main_labs[0].name if len(course.main_labs) == 1 else ""
     for file in sorted(folder.glob("*.py")):
         named = [lab.name for lab in course.labs if f"{file.stem}_".startswith(f"{lab.name}_")]
-        if name := max(named, key=len, default=only if b"MISTAKES" in file.read_bytes() else ""):
+        if name := max(named, key=len, default=only if re.search(b"MISTAKES|FREEDOMS", file.read_bytes()) else ""):
             found.setdefault(name, []).append(file)
     return found
 
@@ -107,10 +107,11 @@ def load_kinds(course: Course, folder: Path | None = None) -> dict[str, MistakeK
     """Return the `KINDS` of all `tables`, and of a `kinds.py` in `folder`. Raises `BadUsage`."""
     files = [file for each in tables(course, folder).values() for file in each]
     files += folder.glob("kinds.py") if folder else []
-    return {name: kind for file in files for name, kind in _run(file).get("KINDS", {}).items()}
+    return {name: kind for file in files for name, kind in read_table(file).get("KINDS", {}).items()}
 
 
-def _run(table: Path) -> dict[str, Any]:
+def read_table(table: Path) -> dict[str, Any]:
+    """Run the file of a table, and return its names. Raises `BadUsage`."""
     try:
         return runpy.run_path(str(table))
     except Exception as error:  # a table is Python code, so any error is possible

@@ -1,6 +1,7 @@
 """`lab mistakes`: put known mistakes into copies of the reference solution, and check which graded tests notice them.
 
 * `planting`: The command `lab mistakes`. It measures all mistakes and shows the results.
+* `fairness`: The command `lab freedoms`. Changes that the rules allow must keep all points.
 * `trial`: Puts one mistake into a copy, and runs tests on it. The project's own wrong solutions use it, too.
 * `measuring`: Counts how often tests notice a mistake, in a pool of processes.
 * `ordering`: `--order` finds the tests that are quick and notice most, which the simulation then runs first.

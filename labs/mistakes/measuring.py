@@ -8,17 +8,18 @@ import logging
 import multiprocessing
 import os
 import signal
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Final, Literal
 
 from labs.course import Course, inherited_course
-from labs.course.mistakes import Mistake
+from labs.course.mistakes import Mistake, plant
 from labs.mistakes import odds
-from labs.mistakes.trial import TrialRun, trial
+from labs.mistakes.trial import Trial, TrialRun, trial_of
 from labs.processes import system
 from labs.runner.course_tests import course_tests
 from labs.runner.discovery import graded_items
@@ -199,13 +200,19 @@ _folder: Path | None = None
 _sandbox: Sandbox | None = None
 
 
+def trial_in_worker(write: Callable[[Path], None] | None, world: World) -> AbstractContextManager[Trial]:
+    """Return the trial of the solution that `write` makes, in this worker's folder and sandbox."""
+    options = TestOptions(course=inherited_course(), world="sim" if world == "sim" else "process")
+    return trial_of(write, options, _folder, _sandbox)
+
+
 def do(job: MeasuringJob) -> list[NoticeCount] | str:
     """Run a job, and return the result of each test. If it gives no verdict on the tests, return the reason instead."""
     course = inherited_course()
-    options = TestOptions(course=course, world="sim" if job.world == "sim" else "process")
+    write = partial(plant, job.mistake, course.known[job.lab].solution / job.package) if job.mistake else None
     tallies = []
     try:
-        with trial(job.mistake, course.known[job.lab].solution / job.package, options, _folder, _sandbox) as planted:
+        with trial_in_worker(write, job.world) as planted:
             for item in (select_one(course, test) for test in job.tests):
                 tallies.append(NoticeCount(item.name, item.suite.name, named=False))
                 for run in planted.run(item, job.seeds, first_twice=len(job.seeds) >= MANY_SEEDS):

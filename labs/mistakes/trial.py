@@ -1,9 +1,10 @@
-"""Run graded tests on a solution with a mistake. This is the only place that decides whether a test has noticed it."""
+"""Run graded tests on a solution with a mistake or a freedom. Only this module decides whether it loses points."""
 
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
@@ -81,23 +82,33 @@ class Trial:
         self._runner.close()
 
 
-@contextmanager
 def trial(
     mistake: Mistake | None,
     package: Path,
     options: TestOptions,
     inside: Path | None = None,
     sandbox: Sandbox | None = None,
-) -> Iterator[Trial]:
+) -> AbstractContextManager[Trial]:
     """Put a mistake into a temporary copy of this package. Without a mistake, the tests run on the reference.
 
     `options` has the world and the patience. The copy is made `inside` a folder. Raises `ValueError` if an edit does
     not fit.
     """
+    return trial_of(partial(plant, mistake, package) if mistake else None, options, inside, sandbox)
+
+
+@contextmanager
+def trial_of(
+    write: Callable[[Path], None] | None,
+    options: TestOptions,
+    inside: Path | None = None,
+    sandbox: Sandbox | None = None,
+) -> Iterator[Trial]:
+    """Like `trial`, for the solution that `write` puts into an empty folder."""
     with TemporaryDirectory(dir=inside) as folder:
-        if mistake is not None:
-            plant(mistake, package, Path(folder))
-        options = replace(options, submission=Path(folder) if mistake else None, record=False, sandbox=bool(sandbox))
+        if write is not None:
+            write(Path(folder))
+        options = replace(options, submission=Path(folder) if write else None, record=False, sandbox=bool(sandbox))
         made = Trial(options, Path(folder), (inside or Path(folder)).name, sandbox)
         try:
             yield made

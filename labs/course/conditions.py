@@ -1,0 +1,31 @@
+"""Conditions on a course, with which a passage of an assignment or a freedom says where it belongs.
+
+A condition is an expression in Python, such as `not B12 and shards == 16`. It can use these names:
+
+* a rule of the lab's assignment, which is true unless the course has dropped it;
+* a parameter of the lab;
+* `edition`, which is "" if the lab has none.
+"""
+
+from collections.abc import Mapping
+from typing import Any
+
+from labs.course import RULE, Course
+from labs.course.manifest import Lab, suggestion
+
+
+def holds(condition: str, course: Course, lab: Lab, more: Mapping[str, Any] | None = None) -> bool:
+    """Whether a condition is true for a lab of this course. `more` has further names. Raises `ValueError`."""
+    known = course.parameters(lab.package) | {"edition": lab.edition.name if lab.edition else ""} | dict(more or {})
+    try:
+        code = compile(condition.strip() or "True", "<condition>", "eval")
+    except SyntaxError:
+        raise ValueError(f"{condition!r} is no condition. Write one such as 'not B12 and not B13'.") from None
+    dropped = course.dropped_rules(lab)
+    known |= {name: name not in dropped for name in code.co_names if RULE.fullmatch(name)}
+    for name in code.co_names:
+        if name not in known:
+            raise ValueError(f"{name!r} is no rule and no parameter of {lab.name}. {suggestion(name, known)}")
+    return bool(
+        eval(code, {"__builtins__": {}}, known)
+    )  # staff write conditions, and they never come from a submission

@@ -1,0 +1,112 @@
+"""A lab's tables of freedoms: small changes of a correct solution that its assignment allows."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from labs.course import Course
+from labs.course.manifest import Lab
+from labs.course.mistakes import Edit, read_table, tables
+from labs.support.files import copy_all, matching
+from labs.support.usage import BadUsage
+
+
+@dataclass(frozen=True, slots=True)
+class Freedom:
+    """A change that a student may make without losing a point."""
+
+    name: str
+    why: str
+    """The rule that allows the change, or the reason why no rule forbids it."""
+    edits: tuple[Edit, ...]
+    """The changes of the code. A file such as `../lab2_kvpaxos/roles.py` belongs to a lab that this one builds on."""
+    when: str = ""
+    """The courses that allow the change, as a condition such as `not B12` or `shards == 16`. "" means all."""
+    suites: tuple[str, ...] = ()
+    """The suites whose servers the change affects. By default, all suites of the lab."""
+    spends: tuple[str, ...] = ()
+    """Names for the limits that the change uses up. Two freedoms that spend the same one never run together."""
+    solutions: tuple[Path, ...] = ()
+    """Folders with the packages of other correct solutions, to change these instead of the reference."""
+
+
+def load_all(course: Course, folder: Path | None = None) -> dict[str, list[Freedom]]:
+    """Return the lists `FREEDOMS` in the `tables`, by lab. Raises `BadUsage`."""
+    course.load_modules()
+    found = {lab: [each for file in files for each in _load(file)] for lab, files in tables(course, folder).items()}
+    return {lab: freedoms for lab, freedoms in found.items() if freedoms}
+
+
+def _load(table: Path) -> list[Freedom]:
+    freedoms = read_table(table).get("FREEDOMS", [])
+    if not isinstance(freedoms, list | tuple) or not all(isinstance(each, Freedom) for each in freedoms):
+        raise BadUsage(f"FREEDOMS in {table} must be a list of Freedom")
+    for each in freedoms:
+        for field in ("edits", "suites", "spends", "solutions"):
+            if isinstance(getattr(each, field), str | Edit | Path):
+                raise BadUsage(f"{table}, {each.name!r}: `{field}` must be a tuple. Add a comma, as in (x,)")
+    return list(freedoms)
+
+
+def write_solution(freedom: Freedom, course: Course, lab: Lab, folder: Path) -> None:
+    """Write a submission with this freedom into `folder`. Raises `ValueError` if an edit does not fit."""
+    files = _sources(freedom, course, lab)
+    texts = _changed(freedom.edits, files, lab)
+    copy_all(files, folder)
+    for name, text in texts.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text, encoding="utf-8")
+
+
+def _sources(freedom: Freedom, course: Course, lab: Lab) -> dict[Path, Path]:
+    """Return the files of the unchanged solution, by their paths in a submission. Raises `ValueError`."""
+    for folder in freedom.solutions:
+        if not folder.is_dir():
+            raise ValueError(f"there is no solution in {folder}")
+    files: dict[Path, Path] = {}
+    for used in course.used_labs(lab.package):
+        reference = used.solution / used.package
+        other = next((each / used.package for each in freedom.solutions if (each / used.package).is_dir()), None)
+        own = matching(reference, used.given) | matching(other) if other else matching(reference)
+        files |= {used.package / name: file for name, file in own.items()}
+    return files
+
+
+def _changed(edits: Sequence[Edit], files: dict[Path, Path], lab: Lab) -> dict[Path, str]:
+    """Return the new text of each file that the edits change. Raises `ValueError` if one does not fit."""
+    texts: dict[Path, str] = {}
+    for edit in edits:
+        name = Path(edit.file.removeprefix("../")) if edit.file.startswith("../") else Path(lab.package, edit.file)
+        if name not in texts:
+            texts[name] = files[name].read_text(encoding="utf-8") if name in files else ""
+        texts[name] = edit.apply(texts[name])
+    return texts
+
+
+def combine(freedoms: Sequence[Freedom], course: Course, lab: Lab) -> list[list[Freedom]]:
+    """Divide freedoms into groups that can run as one solution. Each joins the first group that it fits."""
+    groups: list[list[Freedom]] = []
+    for freedom in freedoms:
+        group = next((each for each in groups if _fits(freedom, each, course, lab)), None)
+        if group is None:
+            groups.append([freedom])
+        else:
+            group.append(freedom)
+    return groups
+
+
+def _fits(freedom: Freedom, group: Sequence[Freedom], course: Course, lab: Lab) -> bool:
+    if any(each.solutions != freedom.solutions or set(each.spends) & set(freedom.spends) for each in group):
+        return False
+    try:
+        _changed(merged([*group, freedom]).edits, _sources(freedom, course, lab), lab)
+    except ValueError:
+        return False
+    return True
+
+
+def merged(group: Sequence[Freedom]) -> Freedom:
+    """Return the freedoms of a group as one. An edit that several of them share is made once."""
+    edits = dict.fromkeys(edit for each in group for edit in each.edits)
+    suites = dict.fromkeys(suite for each in group for suite in each.suites) if all(e.suites for e in group) else {}
+    return replace(group[0], name="; ".join(each.name for each in group), edits=tuple(edits), suites=tuple(suites))

@@ -1,0 +1,240 @@
+"""`lab freedoms`: make each change that the course's rules allow, and check that it keeps all points.
+
+In the simulation, each freedom runs alone. Real processes are slow, so in the sandbox the freedoms that fit together
+run as one solution.
+"""
+
+import sys
+from collections.abc import Sequence
+from concurrent.futures import Future, as_completed
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, NamedTuple
+
+from labs.course import Course, inherited_course
+from labs.course.conditions import holds
+from labs.course.freedoms import Freedom, combine, load_all, merged, write_solution
+from labs.course.manifest import Lab
+from labs.mistakes import measuring
+from labs.mistakes.measuring import World
+from labs.mistakes.trial import TrialRun
+from labs.processes import leftovers
+from labs.processes.interruption import held_back
+from labs.processes.quota import cores
+from labs.runner.graded_item import GradedItem
+from labs.runner.options import TestOptions
+from labs.runner.selection import select, select_one
+from labs.sandbox.limits import Limits
+from labs.sandbox.plan import Sandbox
+from labs.support.paths import short
+from labs.support.runfolders import Run
+from labs.support.text import counted
+from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage, interruptible
+
+TESTS_PER_CORE: Final = 4
+"""In real processes, tests mostly wait."""
+
+
+@dataclass(frozen=True, slots=True)
+class FreedomsOptions:
+    """The options of `lab freedoms`."""
+
+    course: Course
+    targets: tuple[str, ...] = ()
+    """Labs, suites, or parts of the freedoms' names. If this is empty, all freedoms of the course run."""
+    sandbox: bool = False
+    together: bool = False
+    """Whether the freedoms that fit together run as one solution in the simulation, too."""
+    seeds: int | None = None
+    workers: int | None = None
+    folder: Path | None = None
+    """The folder with the tables. None means those in the folder of each lab."""
+
+
+class FreedomJob(NamedTuple):
+    """Some tests of one solution, for a worker process."""
+
+    lab: str
+    freedom: Freedom
+    tests: list[str]
+    """Their keys, such as `kvpaxos::test_basic`."""
+    world: World
+    seeds: range
+
+
+@dataclass(slots=True)
+class Candidate:
+    """A solution with one or more freedoms, and its results so far."""
+
+    lab: Lab
+    freedoms: list[Freedom]
+    tests: list[GradedItem]
+    not_passed: dict[str, TrialRun] = field(default_factory=dict)
+    """By the key of the test."""
+    error: str = ""
+    """Why the tests could not run."""
+    waiting: int = 0
+    """The number of jobs that are not finished."""
+
+    @property
+    def has_lost(self) -> bool:
+        """Whether the solution would lose points."""
+        return bool(self.error) or any(run.noticed for run in self.not_passed.values())
+
+
+def run(options: FreedomsOptions) -> int:
+    """Run the tests on the chosen freedoms, and print the results. Return the exit status. Raises `BadUsage`."""
+    if options.sandbox and options.seeds:
+        raise BadUsage("--seeds is for the simulation. Leave out --seeds or --sandbox")
+    candidates, of_other_courses = _candidates(options)
+    kept = Run.begin(None)
+    with interruptible(), TemporaryDirectory(prefix="lab-freedoms-") as folder:
+        try:
+            _run_all(options, candidates, Path(folder), kept)
+        finally:
+            leftovers.sweep(Path(folder).name, Path(folder))
+    good = sum(len(each.freedoms) for each in candidates if not each.error and not each.not_passed)
+    print(f"{good} of {counted(sum(len(each.freedoms) for each in candidates), 'freedom')} kept all points.")
+    if of_other_courses:
+        print(f"Left out, because they need other rules than those of this course: {of_other_courses}")
+    if any(each.has_lost for each in candidates):
+        return FAILED
+    return INCONCLUSIVE if any(each.not_passed for each in candidates) else PASSED
+
+
+# --- choosing --------------------------------------------------------------------------------------------------------
+
+
+def _candidates(options: FreedomsOptions) -> tuple[list[Candidate], int]:
+    """Return the solutions to test, and the number of chosen freedoms that the course does not allow."""
+    course = options.course
+    candidates, of_other_courses = [], 0
+    for lab, chosen in _chosen(options).items():
+        allowed = [each for each in chosen if is_allowed(each, course, lab) and tests_for(each, course, lab)]
+        of_other_courses += len(chosen) - len(allowed)
+        groups = combine(allowed, course, lab) if options.sandbox or options.together else [[each] for each in allowed]
+        candidates += [Candidate(lab, group, tests_for(merged(group), course, lab)) for group in groups]
+    if not candidates:
+        raise BadUsage("the rules of this course allow none of these freedoms. Choose another --course or --edition")
+    return candidates, of_other_courses
+
+
+def _chosen(options: FreedomsOptions) -> dict[Lab, list[Freedom]]:
+    """Return the freedoms that the targets name, by lab. Raises `BadUsage` if a target names none."""
+    course = options.course
+    rows = [(course.known[lab], each) for lab, table in load_all(course, options.folder).items() for each in table]
+    if not rows:
+        where = short(options.folder or course.labs[0].mistakes)
+        raise BadUsage(f"found no tables of freedoms. Write FREEDOMS = [Freedom(…), …] into a file in {where}")
+    for target in options.targets:
+        if not any(_is_meant(target, lab, freedom, course) for lab, freedom in rows):
+            raise BadUsage(f"{target!r} names no freedom. Name a lab or suite that has some, or words of a name")
+    chosen: dict[Lab, list[Freedom]] = {}
+    for lab, freedom in rows:
+        if not options.targets or any(_is_meant(target, lab, freedom, course) for target in options.targets):
+            chosen.setdefault(lab, []).append(freedom)
+    return chosen
+
+
+def _is_meant(target: str, lab: Lab, freedom: Freedom, course: Course) -> bool:
+    if any(target in (*each.names, each.package) for each in course.labs):
+        return target in (lab.name, lab.package, *_suites(freedom, lab))
+    return target.lower() in freedom.name.lower()
+
+
+def _suites(freedom: Freedom, lab: Lab) -> Sequence[str]:
+    return freedom.suites or [suite.name for suite in lab.suites]
+
+
+def is_allowed(freedom: Freedom, course: Course, lab: Lab) -> bool:
+    """Whether the course's rules allow a freedom. Raises `BadUsage` if its condition is wrong."""
+    try:
+        return holds(freedom.when, course, lab)
+    except ValueError as error:
+        raise BadUsage(f"the freedom {freedom.name!r}: {error}") from None
+
+
+def tests_for(freedom: Freedom, course: Course, lab: Lab) -> list[GradedItem]:
+    """Return the course's tests of the suites that a freedom affects. Raises `BadUsage`."""
+    suites = [suite.name for suite in lab.suites]
+    for name in sorted(set(freedom.suites).difference(suites)):
+        raise BadUsage(f"the freedom {freedom.name!r}: {lab.name} has no suite {name!r}, only {', '.join(suites)}")
+    return [item for item in select(course, [lab.name]) if item.suite.name in _suites(freedom, lab)]
+
+
+# --- running ---------------------------------------------------------------------------------------------------------
+
+
+def _run_all(options: FreedomsOptions, candidates: list[Candidate], folder: Path, kept: Run) -> None:
+    """Run all tests inside `folder`. Print the result of each solution as soon as it is complete."""
+    sandbox = Sandbox.prepare(options.course, Limits(), folder) if options.sandbox else None
+    workers = options.workers or max(1, int(cores() * (TESTS_PER_CORE if sandbox else 1)))
+    with measuring.worker_pool(workers, folder, sandbox) as pool:
+        pending: dict[Future[dict[str, TrialRun] | str], Candidate] = {}
+        for candidate in candidates:
+            jobs = _jobs(options, candidate)
+            candidate.waiting = len(jobs)
+            with held_back():  # `submit` starts the workers
+                pending |= {pool.submit(do, job): candidate for job in jobs}
+        for done, future in enumerate(as_completed(pending), start=1):
+            candidate, result = pending[future], future.result()
+            if isinstance(result, str):
+                candidate.error = result
+            else:
+                candidate.not_passed |= result
+            candidate.waiting -= 1
+            if not candidate.waiting:
+                _show(options, candidate, kept, candidates.index(candidate) + 1)
+            elif sys.stdout.isatty():
+                print(f"{done} of {len(pending)} tests\r", end="", flush=True)
+
+
+def _jobs(options: FreedomsOptions, candidate: Candidate) -> list[FreedomJob]:
+    """In the simulation, one job runs all tests, because each job has to import the lab."""
+    job = partial(FreedomJob, candidate.lab.name, merged(candidate.freedoms))
+    seeds = range(1, (options.seeds or 1) + 1)
+    if options.sandbox:
+        return [job([item.key], "sandbox", seeds) for item in candidate.tests]
+    return [job([item.key for item in candidate.tests], "sim", seeds)]
+
+
+def do(job: FreedomJob) -> dict[str, TrialRun] | str:
+    """Run a job, and return the tests that did not pass. If the solution cannot run, return the reason instead."""
+    course = inherited_course()
+    write = partial(write_solution, job.freedom, course, course.known[job.lab])
+    not_passed = {}
+    try:
+        with measuring.trial_in_worker(write, job.world) as solution:
+            for test in job.tests:
+                for each in solution.run(select_one(course, test), job.seeds, until_failure=True, digests=False):
+                    if each.status != "passed":
+                        not_passed[test] = each
+    except ValueError as error:
+        return str(error)
+    return not_passed
+
+
+# --- showing ---------------------------------------------------------------------------------------------------------
+
+
+def _show(options: FreedomsOptions, candidate: Candidate, kept: Run, number: int) -> None:
+    """Print the result of a solution. If a test did not pass, keep the solution, so that the user can repeat it."""
+    verdict = "LOSES POINTS" if candidate.has_lost else "inconclusive" if candidate.not_passed else "keeps all points"
+    names = [each.name for each in candidate.freedoms]
+    title = names[0] if len(names) == 1 else "\n  + ".join([f"{len(names)} freedoms together", *names])
+    print(f"{'cannot run' if candidate.error else verdict}: {candidate.lab.name}, {title}", flush=True)
+    if candidate.error:
+        print(f"  {candidate.error}", flush=True)
+        return
+    if not candidate.not_passed:
+        return
+    kept.make_folder()
+    submission = kept.folder / f"freedom-{number}"
+    write_solution(merged(candidate.freedoms), options.course, candidate.lab, submission)
+    again = TestOptions(course=options.course, submission=submission, sandbox=options.sandbox)
+    for item in (item for item in candidate.tests if item.key in candidate.not_passed):
+        result = candidate.not_passed[item.key]
+        print(f"  {item.key} {result.status}: {measuring.gist(result.message)}")
+        print(f"    {item.replay(again, 'process' if options.sandbox else 'sim', result.seed)}", flush=True)
