@@ -11,8 +11,9 @@ from typing import Any, NoReturn
 
 import click
 
-from labs.course import VARIABLE, Course, choose, editions, inherited_course
+from labs.course import VARIABLE, Course, choose, editions, inherited_course, parameters
 from labs.runner.options import DURATION, FOLDER, NEW_FILE, OWN_CODE, PATIENCE, C, TestOptions, with_options
+from labs.support import paths
 from labs.support.usage import BAD_USAGE, INTERRUPTED, NO_READER, PASSED, BadUsage, discard
 
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
@@ -79,6 +80,8 @@ class Subcommand(click.Command):
             return super().invoke(ctx)
         path = os.environ.get(VARIABLE)  # child processes may start in another folder, so `choose` makes it absolute
         course = ctx.params["course"] = choose(Path(path)) if path else inherited_course()
+        for warning in parameters.warnings(course):
+            click.echo(f"Warning: {course.file}: {warning}", err=True)
         given = ctx.params.get("submission")
         if given and not ctx.params.get("sandbox"):  # a sandbox must not open more than the user has named
             from labs.course.submission import submission_around
@@ -152,6 +155,10 @@ def test(watch: bool, seconds: float | None, **options: Any) -> int:
     """
     if watch and seconds:
         raise BadUsage("choose either --watch or --for")
+    if paths.is_handout():
+        from labs.starter.update import warn_of_outdated_assignments
+
+        warn_of_outdated_assignments(paths.root())
     if watch:
         from labs.runner import watching
 
@@ -188,9 +195,9 @@ def new(course: Course, name: str, folder: Path, language: Any) -> int:
     from labs.support.paths import command
 
     package = starter.new(course, name, folder, language)
-    pages = " and ".join(str(page) for name in ("README.md", editions.RULES) if (page := package / name).is_file())
+    page = package / "README.md"
     click.echo(
-        f"Created {package}. Start with {pages or 'your assignment'}. "
+        f"Created {package}. Start with {page if page.is_file() else 'your assignment'}. "
         f"Then run {command()} test {name} --submission {folder}"
     )
     return PASSED
@@ -249,7 +256,7 @@ def handout_(
     """
     from labs.handout import autograders, given_code, handout
     from labs.starter import usual_language
-    from labs.starter.update import version_of
+    from labs.starter.update import version_of, warn_of_outdated_assignments
 
     language = language or usual_language(course, folder / "mine")
     if gradescope and github:
@@ -275,6 +282,7 @@ def handout_(
         language,
     )
     changes.show()
+    warn_of_outdated_assignments(folder)
     solved = [*(f"{each.name} (a tutorial)" for each in course.labs if each.tutorial), *reference]
     for line in given_code(course):
         click.echo(line)

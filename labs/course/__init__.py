@@ -192,15 +192,14 @@ class Course:
 
     def parameters(self, package: str, of_submission: Mapping[str, Any] | None = None) -> dict[str, Any]:
         """Return the parameters for the tests of a package. Those of a submission only replace defaults."""
-        parts = [lab for lab in self.labs if lab.package == package and lab.optional]
-        # If two labs declare the same name, the package's own lab wins over those that it builds on.
-        declared = {
-            each.name: (each, lab) for lab in (*self.used_labs(package)[::-1], *parts) for each in lab.parameters
-        }
-        values = {name: each.default for name, (each, _) in declared.items()} | dict(of_submission or {})
-        for name, (each, lab) in declared.items():
-            if self.dropped_rules(lab).intersection(each.rules):
-                values[name] = not each.default
+        labs = [*self.used_labs(package)[::-1], *(lab for lab in self.labs if lab.package == package)]
+        values = {each.name: each.default for lab in labs if lab.package == package for each in lab.parameters}
+        values |= of_submission or {}
+        # A lab may use the helpers of those that it builds on. If both declare a name, its own declaration wins.
+        declared = {each.name: (each, lab) for lab in labs for each in lab.parameters}
+        for name, (parameter, lab) in declared.items():
+            if self.dropped_rules(lab).intersection(parameter.rules):
+                values[name] = not parameter.default
         return values | self.edition.parameters | self.settings.parameters
 
     def rules(self, package: str, defaults: Mapping[str, Any] | None = None) -> Rules:

@@ -2,21 +2,19 @@
 
 * `course.toml`, which has the same settings as the file of a user, and lies beneath that file;
 * `test_SUITE_TOPIC.py` and helpers. These tests join their suite, and replace our tests of the same name;
-* `LAB.md`, the rules that differ from a lab's assignment;
 * `start/PACKAGE` and `solution/PACKAGE`, if a lab needs another skeleton or reference solution.
+
+It has no assignments. Those of the labs adapt to its settings (`labs/starter/pages.py`).
 """
 
 from pathlib import Path
-from typing import Final
 
 from msgspec.structs import replace
 
-from labs.course.manifest import Lab, suggestion
+from labs.course.manifest import MANIFEST, Lab, read_lab, suggestion
+from labs.support.files import matching
 from labs.support.paths import editions
 from labs.support.usage import BadUsage
-
-RULES: Final = "RULES.md"
-"""The name of an edition's `LAB.md` in a student's package."""
 
 
 def file_of(name: str) -> Path:
@@ -41,6 +39,9 @@ def has_own_skeleton(lab: Lab) -> bool:
     return lab.edition is not None and lab.skeleton.is_relative_to(lab.edition)
 
 
-def rules(lab: Lab) -> dict[Path, Path]:
-    """Return the page with the rules that differ, by its name in a student's package. It is empty if none differ."""
-    return {Path(RULES): page for page in lab.edition.glob(f"{lab.name}.md")} if lab.edition else {}
+def texts(lab: Lab) -> dict[Path, Path]:
+    """If the edition has replaced a lab's solution, return the pages and pictures that lie in our own."""
+    if lab.edition is None or not lab.solution.is_relative_to(lab.edition):
+        return {}
+    ours = read_lab(lab.folder / MANIFEST).solution / lab.package
+    return {name: file for name, file in matching(ours, lab.given).items() if name.suffix != ".py"}

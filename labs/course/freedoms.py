@@ -59,10 +59,7 @@ def write_solution(freedom: Freedom, course: Course, lab: Lab, folder: Path) -> 
 
 
 def _sources(freedom: Freedom, course: Course, lab: Lab) -> dict[Path, Path]:
-    """Return the files of the unchanged solution, by their paths in a submission. Raises `ValueError`."""
-    for folder in freedom.solutions:
-        if not folder.is_dir():
-            raise ValueError(f"there is no solution in {folder}")
+    """Return the files of the unchanged solution, by their paths in a submission."""
     files: dict[Path, Path] = {}
     for used in course.used_labs(lab.package):
         reference = used.solution / used.package

@@ -7,10 +7,13 @@ from collections.abc import Iterator
 
 from labs.course import Course, built_in
 from labs.course.manifest import MANIFEST, Setting, suggestion
+from labs.support import paths
 
 
 def warnings(course: Course) -> Iterator[str]:
     """Yield a sentence for each parameter that is misspelt, has the wrong type, or brings a dropped rule back."""
+    if paths.is_handout():  # staff have seen the warnings, and students can do nothing about them
+        return
     declared = {each.name: each for lab in (*built_in(), *course.labs) for each in lab.parameters}
     for name, value in course.settings.parameters.items():
         if name not in declared:

@@ -20,6 +20,7 @@ from labs.runner.course_tests import course_tests
 from labs.runner.discovery import graded_items
 from labs.scoring.results import rounded
 from labs.starter import Language
+from labs.starter.pages import copy_for, has_passages
 from labs.support.files import copy, copy_all, matching
 from labs.support.usage import BadUsage
 
@@ -45,13 +46,13 @@ def add_course(course: Course, folder: Path, references: Sequence[str], compiled
         if lab.tutorial:
             _add_tutorial(lab, start, folder / place(lab))
             continue
-        copy_all(start, folder / place(lab) / "start" / lab.package)  # for `lab new`
+        copy_for(course, start, folder / place(lab) / "start" / lab.package)  # for `lab new`
         parts = ["roles/*", "variants/*"] if editions.has_own_skeleton(lab) else ["**/*"]
         copy_all(matching(lab.folder / "go", parts), folder / place(lab) / "go")
         if lab.name in references:
             _add_solution(course, lab, folder / lab.package, compiled)
         elif chosen := starter.language_of(lab, language):
-            copy_all(starter.files_for(course, lab, chosen), folder / "mine")
+            copy_for(course, starter.files_for(course, lab, chosen), folder / "mine")
         _state_points(course, lab, [folder / home / lab.package for home in (f"{place(lab)}/start", "mine", ".")])
     for page in (page for top in ("mine", "tests", "examples") for page in folder.glob(f"{top}/**/*.md")):
         page.write_bytes(
@@ -80,16 +81,17 @@ def _state_points(course: Course, lab: Lab, packages: list[Path]) -> None:
     }
     if not any(tests.is_left_out(item) or tests.grade(item) != item.grade for each in suites.values() for item in each):
         return
-    note = ["> **Your course has its own points.** They replace all that this page says about points.", ">"]
-    for name, items in suites.items():
-        grades = [tests.grade(item) for item in items if not tests.is_left_out(item)]
-        essential = "; ".join(grade.title for grade in grades if grade.essential) or "none"
-        note.append(
-            f"> - `{name}`: {rounded(sum(grade.points for grade in grades))} points. Essential tests: {essential}."
-        )
-    if editions.rules(lab):
-        note[:0] = [f"> **Some rules differ in your course.** Read [{editions.RULES}]({editions.RULES}), too.", ">"]
-    for page in (page for package in packages for page in package.glob("*.md") if page.name != editions.RULES):
+    grades = {
+        name: [tests.grade(item) for item in items if not tests.is_left_out(item)] for name, items in suites.items()
+    }
+    totals = {name: rounded(sum(grade.points for grade in each)) for name, each in grades.items() if each}
+    correction = ["> **Your course has its own points.** They replace all that this page says about points.", ">"]
+    for name, total in totals.items():
+        essential = "; ".join(grade.title for grade in grades[name] if grade.essential) or "none"
+        correction.append(f"> - `{name}`: {total} points. Essential tests: {essential}.")
+    summary = ["> Points: " + ", ".join(f"{total} for `{name}`" for name, total in totals.items()) + "."]
+    for page in (page for package in packages for page in package.glob("*.md")):
+        note = summary if page.name == "README.md" and has_passages(lab) else correction  # that page is right already
         text = page.read_bytes()
         start = text.find(b"\n") + 1 if text.startswith(b"#") else 0
         page.write_bytes(text[:start] + "\n".join(["", *note, "", ""]).encode() + text[start:].lstrip(b"\r\n"))
@@ -142,10 +144,10 @@ def _add_solution(course: Course, lab: Lab, target: Path, compiled: bool) -> Non
     start, solution = starter.starting_files(course, lab), matching(lab.solution / lab.package)
     if not solution:
         raise BadUsage(f"--reference {lab.name} needs a solution in {lab.solution / lab.package}")
-    copy_all(starter.assignment(course, lab), target)
+    copy_for(course, starter.assignment(course, lab), target)
     for name, source in solution.items():
         if not compiled or (name in start and start[name].read_bytes() == source.read_bytes()):
-            copy(source, target / name)
+            copy_for(course, {name: source}, target)
         elif name.suffix == ".py":
             py_compile.compile(str(source), f"{target / name}c", dfile=source.name, doraise=True, optimize=2)
     if compiled:

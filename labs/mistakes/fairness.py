@@ -5,6 +5,7 @@ run as one solution.
 """
 
 import sys
+from collections import Counter
 from collections.abc import Sequence
 from concurrent.futures import Future, as_completed
 from dataclasses import dataclass, field
@@ -88,7 +89,7 @@ def run(options: FreedomsOptions) -> int:
     """Run the tests on the chosen freedoms, and print the results. Return the exit status. Raises `BadUsage`."""
     if options.sandbox and options.seeds:
         raise BadUsage("--seeds is for the simulation. Leave out --seeds or --sandbox")
-    candidates, of_other_courses = _candidates(options)
+    candidates, left_out = _candidates(options)
     kept = Run.begin(None)
     with interruptible(), TemporaryDirectory(prefix="lab-freedoms-") as folder:
         try:
@@ -97,8 +98,8 @@ def run(options: FreedomsOptions) -> int:
             leftovers.sweep(Path(folder).name, Path(folder))
     good = sum(len(each.freedoms) for each in candidates if not each.error and not each.not_passed)
     print(f"{good} of {counted(sum(len(each.freedoms) for each in candidates), 'freedom')} kept all points.")
-    if of_other_courses:
-        print(f"Left out, because they need other rules than those of this course: {of_other_courses}")
+    for reason, number in left_out.items():
+        print(f"Left out: {counted(number, 'freedom')} {reason}.")
     if any(each.has_lost for each in candidates):
         return FAILED
     return INCONCLUSIVE if any(each.not_passed for each in candidates) else PASSED
@@ -107,18 +108,33 @@ def run(options: FreedomsOptions) -> int:
 # --- choosing --------------------------------------------------------------------------------------------------------
 
 
-def _candidates(options: FreedomsOptions) -> tuple[list[Candidate], int]:
-    """Return the solutions to test, and the number of chosen freedoms that the course does not allow."""
+def _candidates(options: FreedomsOptions) -> tuple[list[Candidate], Counter[str]]:
+    """Return the solutions to test, and how many of the chosen freedoms cannot run, by reason. Raises `BadUsage`."""
     course = options.course
-    candidates, of_other_courses = [], 0
+    candidates: list[Candidate] = []
+    left_out: Counter[str] = Counter()
     for lab, chosen in _chosen(options).items():
-        allowed = [each for each in chosen if is_allowed(each, course, lab) and tests_for(each, course, lab)]
-        of_other_courses += len(chosen) - len(allowed)
-        groups = combine(allowed, course, lab) if options.sandbox or options.together else [[each] for each in allowed]
+        usable = []
+        for freedom in chosen:
+            if reason := _obstacle(freedom, course, lab):
+                left_out[reason] += 1
+            else:
+                usable.append(freedom)
+        groups = combine(usable, course, lab) if options.sandbox or options.together else [[each] for each in usable]
         candidates += [Candidate(lab, group, tests_for(merged(group), course, lab)) for group in groups]
     if not candidates:
-        raise BadUsage("the rules of this course allow none of these freedoms. Choose another --course or --edition")
-    return candidates, of_other_courses
+        raise BadUsage(f"this names only freedoms {' or '.join(left_out)}")
+    return candidates, left_out
+
+
+def _obstacle(freedom: Freedom, course: Course, lab: Lab) -> str:
+    """Return why a freedom cannot run, or "" if it can."""
+    if not is_allowed(freedom, course, lab) or not tests_for(freedom, course, lab):
+        return "for another --course or --edition"
+    for folder in freedom.solutions:
+        if not folder.is_dir():  # an installed package has only the reference solutions
+            return f"for the missing solution {short(folder)}"
+    return ""
 
 
 def _chosen(options: FreedomsOptions) -> dict[Lab, list[Freedom]]:

@@ -1,9 +1,10 @@
 """Apply `course.toml` to the graded tests: which are left out, their points, and checkpoints (docs/staff/course.md)."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import cache
-from itertools import accumulate, pairwise
+from itertools import accumulate, groupby, pairwise
+from typing import Final
 
 from labs.cluster.grading import GradingInfo
 from labs.course import RULE, Course, CourseSettings
@@ -12,6 +13,9 @@ from labs.runner.graded_item import GradedItem
 from labs.runner.names import named
 from labs.scoring.results import Attempt, rounded
 from labs.support.usage import BadUsage
+
+WHOLE_FROM: Final = 50
+"""If a lab has at least this total, its suites get whole numbers. With less, rounding would change their weight."""
 
 
 class CourseTests:
@@ -33,11 +37,16 @@ class CourseTests:
         """Leave out tests, and then share the points in proportion to those that the tests have had until now."""
         self._left_out |= {item.id for name in settings.leave_out for item in self._named(name)}
         needing = (item for name in settings.without_rules for item in self._needing(name))
-        self._left_out |= {item.id for item in needing if not item.grade.is_original}
+        self._left_out |= {item.id for item in needing if not self._stays(item)}
         points: dict[str, float] = {}
         for name in sorted(settings.points, key=lambda name: len(self._kept(name))):
             self._share(name, settings.points[name], points)
         self._points |= points
+
+    @property
+    def leaves_out_tests(self) -> bool:
+        """Whether the course leaves out any test."""
+        return bool(self._left_out)
 
     def is_left_out(self, item: GradedItem) -> bool:
         """Whether the course does not use this test."""
@@ -70,12 +79,39 @@ class CourseTests:
         fixed = rounded(sum(points.get(item.id, 0) for item in items))
         if fixed > total or (not free and fixed != total):
             raise self._error(f"{name!r} cannot have {total:g} points, because other lines give its tests {fixed:g}.")
-        weights = [self.grade(item).points for item in free]
-        weights = weights if any(weights) else [1] * len(free)
-        # Rounding the running sum keeps the total exact.
-        sums = [rounded((total - fixed) * each / sum(weights)) for each in accumulate(weights)]
-        for item, (before, after) in zip(free, pairwise([0, *sums]), strict=True):
-            points[item.id] = rounded(after - before)
+        shares = self._in_proportion(free, total - fixed)
+        if "::" not in name and total >= WHOLE_FROM:
+            shares = self._with_whole_suites(items, points, shares)
+        points |= shares
+
+    def _in_proportion(self, items: list[GradedItem], total: float) -> dict[str, float]:
+        """Divide points among tests, in proportion to those that they have now."""
+        weights = [self.grade(item).points for item in items]
+        weights = weights if any(weights) else [1] * len(items)
+        exact = [total * weight / sum(weights) for weight in weights]
+        return dict(zip((item.id for item in items), _round_all(exact, rounded), strict=True))
+
+    def _with_whole_suites(
+        self, items: list[GradedItem], fixed: dict[str, float], shares: dict[str, float]
+    ) -> dict[str, float]:
+        """Move less than a point between the suites of a lab, so that each has a whole number.
+
+        Only the tests in `shares` change. If that is not enough, return them as they are.
+        """
+        suites = [list(tests) for _, tests in groupby(items, lambda item: item.suite)]
+        now = fixed | shares
+        exact = [sum(now[item.id] for item in tests) for tests in suites]
+        if not float(rounded(sum(exact))).is_integer():
+            return shares
+        moved: dict[str, float] = {}
+        for tests, before, whole in zip(suites, exact, _round_all(exact, round), strict=True):
+            free = [item for item in tests if item.id in shares]
+            had = sum(shares[item.id] for item in free)
+            gets = rounded(had + whole - before)
+            if gets < 0 or (gets > 0) != (had > 0):
+                return shares
+            moved |= self._in_proportion(free, gets)
+        return moved
 
     def _needing(self, rule: str) -> list[GradedItem]:
         """Return the tests that need a rule. It is dropped for the whole lab, even if its name has only one suite."""
@@ -83,6 +119,11 @@ class CourseTests:
         if not items or not RULE.fullmatch(word.upper()):
             return items
         return [*items, *self._named(f"{items[0].suite.lab}::{word}")]
+
+    def _stays(self, item: GradedItem) -> bool:
+        """Whether a test stays although it names a dropped rule: it is an original one, and checks other rules, too."""
+        dropped = self._course.dropped_rules(self._course.known[item.suite.lab])
+        return item.grade.is_original and not (item.grade.rules and dropped.issuperset(item.grade.rules))
 
     def _kept(self, name: str) -> list[GradedItem]:
         kept = [item for item in self._named(name) if not self.is_left_out(item)]
@@ -101,6 +142,12 @@ class CourseTests:
 
     def _error(self, text: str) -> BadUsage:
         return BadUsage(f"{self._course.file}: {text}")
+
+
+def _round_all(values: list[float], round_one: Callable[[float], float]) -> list[float]:
+    """Round numbers so that they keep their sum, by rounding the running sum."""
+    sums = [round_one(each) for each in accumulate(values)]
+    return [rounded(after - before) for before, after in pairwise([0, *sums])]
 
 
 def _for_labs_of(course: Course) -> CourseSettings:

@@ -1,6 +1,7 @@
 """Make the starting point of a lab: `lab new`.
 
 It consists of what the lab's manifest names: the skeleton, the assignment, and the given files of the solution.
+`pages.py` adapts the assignment to the course, and `passages.py` changes its text.
 `update.py` brings a newer handout into a student's repository.
 """
 
@@ -15,7 +16,9 @@ from labs.course import Course, editions, go
 from labs.course.given import own_files
 from labs.course.manifest import MANIFEST, Lab
 from labs.course.submission import commands
-from labs.support.files import copy_all, matching
+from labs.starter import pages
+from labs.support.files import matching
+from labs.support.paths import command
 from labs.support.usage import BadUsage
 
 Language = Literal["python", "go"]
@@ -40,7 +43,7 @@ def new(course: Course, lab: str, folder: Path, language: Language | None = None
     for each in replaced:
         if not _is_begun(course, each, folder, language):
             files |= files_for(course, each, language)
-    copy_all({name: file for name, file in files.items() if not (folder / name).exists()}, folder)
+    _add_missing(course, files, folder)
     for each in replaced:
         _remove(_code(each, folder, _OTHER[language]), folder)
         print(f"Replaced the unchanged {_OTHER[language].title()} skeleton of {each.name}.")
@@ -49,10 +52,14 @@ def new(course: Course, lab: str, folder: Path, language: Language | None = None
     return folder / found.package
 
 
+def _add_missing(course: Course, files: dict[Path, Path], folder: Path) -> None:
+    missing = {name: file for name, file in files.items() if not (folder / name).exists()}
+    pages.copy_for(course, missing, folder, command())
+
+
 def _new_given(course: Course, lab: Lab, folder: Path) -> Path:
     """Add the files of the staff's skeleton that the folder lacks."""
-    files = files_for(course, lab, "python")
-    copy_all({name: file for name, file in files.items() if not (folder / name).exists()}, folder)
+    _add_missing(course, files_for(course, lab, "python"), folder)
     top = folder / _place_of_given(course, lab)
     return top / lab.package if (top / lab.package).is_dir() else top
 
@@ -225,7 +232,7 @@ def assignment(course: Course, lab: Lab) -> dict[Path, Path]:
         if part.package == lab.package and part != lab
         for name, file in matching(part.folder, part.assignment).items()
     }
-    return texts | matching(lab.folder, lab.assignment) | editions.rules(lab)
+    return editions.texts(lab) | texts | matching(lab.folder, lab.assignment)
 
 
 def _check_no_solution(lab: Lab, files: Iterable[Path]) -> None:

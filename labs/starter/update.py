@@ -8,6 +8,7 @@ import hashlib
 import os
 import shutil
 import subprocess
+import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
@@ -15,10 +16,10 @@ from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
 from labs.support.files import all_files, copy
-from labs.support.paths import command, root, short
+from labs.support.paths import HANDOUT_LIST, command, root, short
 from labs.support.usage import PASSED, BadUsage
 
-LIST: Final = "labs/handout.sha256"
+LIST: Final = HANDOUT_LIST
 """The list of a handout's files, in the format of `sha256sum`."""
 HARNESS: Final = (
     *("common", "labs", "tests", "lab", "requirements.txt", "setup.cfg", "setup.py", "pyproject.toml"),
@@ -65,6 +66,7 @@ def update(source: str) -> int:
         _save(repository, files_in(repository) | files_in(handout), saved)
         changes = apply(handout, repository)
     changes.show()
+    warn_of_outdated_assignments(repository)
     now = version_of(repository)
     print(f"This repository has version {now}" + f" (before: {before})" * (now != before))
     shutil.rmtree(repository / BEFORE if changes.changed else saved, ignore_errors=True)
@@ -96,6 +98,22 @@ def apply(handout: Path, repository: Path) -> Changes:
     copy(handout / LIST, repository / LIST)
     kept = {_owner(name) for name in own if listed.get(name) != new.get(name)}
     return Changes(changed if old else [], sorted(kept))
+
+
+def warn_of_outdated_assignments(repository: Path) -> None:
+    """Name the current assignment for each README.md that still needs the page `RULES.md`.
+
+    Until 0.5.0, the rules of an edition were on that page. An update removes it, but keeps a README.md that someone has
+    written into. That one then has the wrong rules. The first update runs the old code, so `lab test` checks this, too.
+    """
+    for current in sorted(repository.glob("tests/graded/*/start/*/README.md")):
+        page = repository / "mine" / current.parent.name / current.name
+        if page.is_file() and b"](RULES.md)" in page.read_bytes() and not page.with_name("RULES.md").exists():
+            print(
+                f"Warning: {short(page)} was changed, so the update kept it, but it lacks the rules of your course. "
+                f"Save your changes, and replace it with {short(current)}",
+                file=sys.stderr,
+            )
 
 
 def write_list(folder: Path) -> None:

@@ -9,6 +9,7 @@ from typing import Final
 LABS: Final = Path(__file__).parents[1]
 """The package `labs`, which is the harness."""
 COURSE_VARIABLE: Final = "LAB_COURSE"
+HANDOUT_LIST: Final = "labs/handout.sha256"
 
 
 def root() -> Path:
@@ -19,6 +20,11 @@ def root() -> Path:
 def is_checkout() -> bool:
     """Whether this is a checkout of the project."""
     return (root() / "pyproject.toml").is_file()
+
+
+def is_handout() -> bool:
+    """Whether this is a repository for students, which `lab handout` has made."""
+    return (root() / HANDOUT_LIST).is_file()
 
 
 def packages_folder() -> Path:

@@ -1,5 +1,7 @@
 """Editions are data beneath the user's own settings."""
 
+from collections import Counter
+
 import pytest
 
 from labs import starter
@@ -25,6 +27,14 @@ def test_each_lab_has_100_points(name):
     assert [round(sum(points(edition(name), each).values()), 2) for each in LABS] == [100] * 3
 
 
+@pytest.mark.parametrize("name", ["eecs491", "mit2015"])
+def test_each_suite_has_whole_points(name):
+    totals = Counter()
+    for test in catalogue(edition(name), LABS):
+        totals[test.suite] += test.points
+    assert all(round(total, 2).is_integer() for total in totals.values()), totals
+
+
 def test_the_tests_of_2015_keep_their_points():
     assert points(edition("mit2015"), *LABS, original=True) == points(read_course(""), *LABS, original=True)
 
@@ -35,7 +45,7 @@ def test_the_settings_of_a_course_apply_on_top(tmp_path):
     )
     course = read_course(str(tmp_path))
     halves = {test: each / 2 for test, each in points(edition("eecs491"), "lab3").items()}
-    assert points(course, "lab3") == pytest.approx(halves, abs=0.011)
+    assert points(course, "lab3") == pytest.approx(halves, rel=0.03, abs=0.011)  # its suites get whole numbers
     assert course.rules("lab3_shardkv").parameters.items() >= {"shards": 8, "masters_push": True}.items()
 
 
@@ -46,7 +56,7 @@ def test_our_go_skeleton_is_not_offered_for_another_design(tmp_path):
 
 def test_a_handout_has_the_rules_and_tests_of_its_edition_but_no_solution(tmp_path):
     handout(edition("eecs491"), tmp_path)
-    assert all((tmp_path / "mine" / package / "RULES.md").is_file() for package in ("lab1_pbservice", "lab3_shardkv"))
+    assert "There are always 16 shards." in (tmp_path / "mine/lab3_shardkv/README.md").read_text()
     assert not [*tmp_path.glob("**/shardmaster/core.py"), *tmp_path.glob("**/shardkv/server.go")]
     said = lab_of(tmp_path, "test", "shardkv::test_change_is_complete_when_it_returns", "--world", "sim").stdout
     assert "could not reach the starting state" in said

@@ -152,6 +152,7 @@ def test_only_the_start_of_a_process_reads_the_course_from_the_environment() -> 
         "worker",
         "dask_cluster",
         "measuring",
+        "fairness",
     }
 
 

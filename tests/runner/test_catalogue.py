@@ -118,7 +118,7 @@ def test_an_optional_part_cannot_have_a_history_check_that_would_never_run(write
 def test_an_assignment_states_the_points_of_the_course(write, tmp_path):
     write("course.toml", 'labs = ["queue", "lab1", "lab2"]\npoints = {queue = 12, pbservice = 35}\n')
     handout(inherited_course(), tmp_path / "students")
-    for package, note in (("queue_service", "`queue`: 12 points"), ("lab1_pbservice", "`pbservice`: 35 points")):
+    for package, note in (("queue_service", "`queue`: 12 points"), ("lab1_pbservice", "35 for `pbservice`")):
         pages = tmp_path.glob(f"students/**/{package}/README.md")
         assert [note in page.read_text() for page in pages] == [True, True]  # the second is for `lab new`
-    assert "its own points" not in (tmp_path / "students/mine/lab2_kvpaxos/README.md").read_text()
+    assert "\n> " not in (tmp_path / "students/mine/lab2_kvpaxos/README.md").read_text()

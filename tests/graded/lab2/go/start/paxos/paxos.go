@@ -23,7 +23,7 @@ type Paxos struct {
 	mu        sync.Mutex
 	peers     []string // the names of all peers, in the same order everywhere
 	me        int      // this peer's index in peers
-	restarted bool     // if so, it has lost its promises and must never vote again (rule B6)
+	restarted bool     // if so, it has lost its promises and must never vote again
 	// Add the state of each instance, and what you know about each peer's Done.
 }
 

@@ -6,7 +6,7 @@ import (
 	"labs/shardmaster"
 )
 
-// A Clerk is a client. It does one operation at a time, and tries until it has an answer (rules B10 and B12).
+// A Clerk is a client. It does one operation at a time, and tries until it has an answer.
 type Clerk struct {
 	sm *shardmaster.Clerk
 	id int64 // differs from that of every other clerk

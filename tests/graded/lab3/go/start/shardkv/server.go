@@ -64,7 +64,7 @@ type ShardInfo = struct {
 	Keys  int    // how many keys this server holds in the shard
 }
 
-// GetShards returns the number of this server's configuration, and each shard in order (rule B9). It asks nobody.
+// GetShards returns the number of this server's configuration, and each shard in order. It asks nobody.
 func (kv *ShardKV) GetShards() (int, []ShardInfo) {
 	return -1, nil // -1 tells the tests that this is still to be written; most of them work without it
 }

@@ -1,0 +1,150 @@
+"""Copy files for students, and give each assignment the rules, test titles and pages of the course, and no others."""
+
+import re
+from pathlib import Path
+from string import Template
+from typing import Any, Final
+
+import msgspec
+
+from labs.course import Course, editions
+from labs.course.conditions import holds
+from labs.course.manifest import Lab, read_toml
+from labs.runner.course_tests import course_tests
+from labs.runner.discovery import graded_items, remark
+from labs.starter import passages
+from labs.support.files import copy, matching
+from labs.support.paths import short
+from labs.support.usage import BadUsage
+
+PASSAGES: Final = "passages.toml"
+README: Final = Path("README.md")
+
+
+class Passage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A passage of a README.md that depends on the course. It has one of `old`, `after` and `rule`."""
+
+    when: str = ""
+    """The courses that get the new text, as a condition. By default, all."""
+    old: str = ""
+    """The words to replace."""
+    after: str = ""
+    """The words after which the new text is added."""
+    rule: str = ""
+    """If the course drops this rule, the new text stands in its place."""
+    new: str = ""
+    """`$name` is the value of a parameter."""
+
+    def __post_init__(self) -> None:
+        if sum(map(bool, (self.old, self.after, self.rule))) != 1:
+            raise ValueError("A passage needs exactly one of `old`, `after` and `rule`")
+
+
+class _PassagesFile(msgspec.Struct, frozen=True):
+    passages: tuple[Passage, ...] = ()
+    files: dict[str, str] = {}
+    """Pages and pictures that only some courses get, each with its condition."""
+
+
+def has_passages(lab: Lab) -> bool:
+    """Whether the lab's author has said which passages of the assignment depend on the course."""
+    return (lab.folder / PASSAGES).is_file()
+
+
+def copy_for(course: Course, files: dict[Path, Path], folder: Path, command: str = "./lab") -> None:
+    """Copy files to their paths in a folder, with the texts as the course has them. Raises `BadUsage`.
+
+    `command` is what the student has to type for `./lab`.
+    """
+    owners = {source: (lab, name) for lab in _adapted_labs(course) for name, source in _texts(lab).items()}
+    for target, source in files.items():
+        if source not in owners:
+            copy(source, folder / target)
+            continue
+        lab, name = owners[source]
+        try:
+            if not _holds(_read(lab).files.get(name.as_posix(), ""), course, lab):
+                continue
+            copy(source, folder / target)
+            if name.suffix == ".md":
+                _adapt(course, lab, name, folder / target, command)
+        except BadUsage:
+            raise
+        except ValueError as error:  # from a condition
+            raise BadUsage(f"{short(lab.folder / PASSAGES)}: {error}") from None
+
+
+def _adapted_labs(course: Course) -> list[Lab]:
+    return [lab for lab in course.labs if course.file and lab == course.lab_of(lab.package)]
+
+
+def _texts(lab: Lab) -> dict[Path, Path]:
+    """Return the pages and pictures of a lab, by their names in its package."""
+    files = matching(lab.solution / lab.package, lab.given) | editions.texts(lab)
+    files |= matching(lab.folder, lab.assignment) | matching(lab.skeleton / lab.package)
+    return {name: file for name, file in files.items() if name.suffix != ".py"}
+
+
+def _read(lab: Lab) -> _PassagesFile:
+    return read_toml(lab.folder / PASSAGES, _PassagesFile) if has_passages(lab) else _PassagesFile()
+
+
+def _holds(condition: str, course: Course, lab: Lab) -> bool:
+    return not condition or holds(condition, course, lab, _facts(course, lab))
+
+
+def _facts(course: Course, lab: Lab) -> dict[str, Any]:
+    """Return the names that only the conditions of an assignment have."""
+    tests = course_tests(course)
+    items = [item for suite in lab.suites for item in graded_items(course, suite).values()]
+    kept = [item for item in items if not tests.is_left_out(item)]
+    return {
+        **{suite.name: suite in course.suites for each in course.known.values() for suite in each.suites},
+        **{suite.name: any(item.suite == suite for item in kept) for suite in lab.suites},
+        "essential": any(tests.grade(item).essential for item in kept),
+        "usual_points": all(tests.grade(item).points == item.grade.points for item in kept),
+    }
+
+
+def _adapt(course: Course, lab: Lab, name: Path, page: Path, command: str) -> None:
+    """Rewrite the copy of a page. README.md belongs to the lab itself, and all other pages to its optional parts."""
+    parts = [lab] if name == README else [each for each in course.labs if each.package == lab.package and each != lab]
+    dropped = sorted({rule for part in parts for rule in course.dropped_rules(part)})
+    chosen = [each for each in _read(lab).passages if name == README and _holds(each.when, course, lab)]
+    before = page.read_text(encoding="utf-8-sig", errors="surrogateescape")
+    changes = _changes(before, chosen, dropped, course, lab)
+    if course_tests(course).leaves_out_tests:  # otherwise `lab new` need not import the tests
+        changes += passages.without_tests(before, _left_out_titles(course, parts))
+    text = passages.apply(before, changes).replace("./lab ", f"{command} ")
+    if text != before:
+        page.write_text(text, encoding="utf-8", errors="surrogateescape")
+    for rule in dropped:
+        if re.search(rf"\b{rule}\b", text):
+            remark(f"The assignment of {lab.name} still mentions rule {rule}, which your course does not have.")
+
+
+def _changes(text: str, chosen: list[Passage], dropped: list[str], course: Course, lab: Lab) -> list[passages.Change]:
+    """Return the changes for the chosen passages and the dropped rules."""
+    changes: list[passages.Change] = []
+    instead: dict[str, str] = {}
+    for passage in chosen:
+        new = Template(passage.new).safe_substitute(course.parameters(lab.package))
+        if passage.rule:
+            instead.setdefault(passage.rule, new.strip())
+        elif found := passages.find(text, passage.old or passage.after):
+            changes.append(found._replace(new=new) if passage.old else passages.Change(found.end, found.end, new))
+        else:  # staff may have edited the assignment, and must still be able to hand it out
+            remark(
+                f"The assignment of {lab.name} may not fit your course: {short(lab.folder / PASSAGES)} expects these"
+                f" words exactly once: {passage.old or passage.after!r}"
+            )
+    for rule in dropped:
+        changes += passages.without_rule(text, rule, instead.get(rule, ""))
+    return changes
+
+
+def _left_out_titles(course: Course, labs: list[Lab]) -> set[str]:
+    """Return the titles that only tests have which the course leaves out."""
+    tests = course_tests(course)
+    items = [item for lab in labs for suite in lab.suites for item in graded_items(course, suite).values()]
+    return {item.grade.title for item in items} - {item.grade.title for item in items if not tests.is_left_out(item)}

@@ -1,0 +1,88 @@
+"""Change the text of an assignment: remove rules and tests, and replace passages (docs/authors/assignment.md).
+
+All changes are found in the original text, so their order does not matter. Where one change lies inside another, the
+outer one counts. Then each paragraph that has changed is wrapped again.
+"""
+
+import re
+import textwrap
+from collections.abc import Collection, Iterable
+from typing import Final, NamedTuple
+
+WIDTH: Final = 130
+_CHANGED: Final = "\0"
+"""Marks the place of a change until its paragraph is wrapped."""
+_BULLET: Final = r" *(?:[-*]|\d+\.) "
+_PARAGRAPH: Final = re.compile(rf"^({_BULLET}| *)(\S.*(?:\n(?!{_BULLET}| *[|#]| *```) *\S.*)*)", re.MULTILINE)
+"""A paragraph, an item of a list or a row of a table: its bullet or indentation, and its text."""
+
+
+class Change(NamedTuple):
+    """New text for the characters from `start` to `end`."""
+
+    start: int
+    end: int
+    new: str
+
+
+def find(text: str, words: str) -> Change | None:
+    """Return the removal of these words, or None unless they occur exactly once.
+
+    Line breaks count as spaces, and " … " stands for any text.
+    """
+    first, *others = (r"\s+".join(map(re.escape, part.split())) for part in words.split(" … "))
+    found = re.search(".*?".join([first, *others]), text, re.DOTALL)
+    if found is None or len(re.findall(first, text)) > 1:
+        return None
+    return Change(found.start(), found.end(), "")
+
+
+def without_rule(text: str, rule: str, instead: str = "") -> list[Change]:
+    """Remove the item `- **B12.** …` with all that is indented below it, and each "(rule B12)".
+
+    If `instead` is given, it takes the item's place, without a number.
+    """
+    items = re.finditer(rf"^[-*] \*\*{rule}\.\*\*.*(?:\n+ +\S.*)*", text, re.MULTILINE)
+    references = re.finditer(rf"\s\(rule\s{rule}\)", text)
+    return [
+        *(Change(item.start(), item.end(), f"- {instead}" if instead else "") for item in items),
+        *(Change(reference.start(), reference.end(), "") for reference in references),
+    ]
+
+
+def without_tests(text: str, titles: Collection[str]) -> list[Change]:
+    """Remove each row of a table that begins with one of these titles, and each item of a list that only names one."""
+    rows = re.finditer(r"^\| *(.+?) *\|.*$", text, re.MULTILINE)
+    items = re.finditer(r"""^- (?:Part \w+: )?[*"]?(.+?)[*"]?$""", text, re.MULTILINE)
+    return [Change(line.start(), line.end(), "") for line in (*rows, *items) if line[1] in titles]
+
+
+def apply(text: str, changes: Iterable[Change]) -> str:
+    """Return the text with these changes. Of two changes of the same place, the first one counts."""
+    parts, position = [], 0
+    for change in sorted(changes, key=lambda change: (change.start, -change.end)):
+        if change.start >= position:
+            parts += [text[position : change.start], _marked(change.new)]
+            position = change.end
+    if not parts:
+        return text
+    changed = "".join(parts) + text[position:]
+    changed = re.sub(rf"^[ {_CHANGED}]*{_CHANGED}[ {_CHANGED}]*(\n|\Z)", "", changed, flags=re.MULTILINE)
+    return re.sub(r"\n{3,}(?=\S)", "\n\n", _PARAGRAPH.sub(_wrapped, changed))
+
+
+def _marked(new: str) -> str:
+    """Put the mark at the end of each line, where it hides no bullet."""
+    return "\n".join(line + _CHANGED if line else line for line in new.split("\n")) or _CHANGED
+
+
+def _wrapped(paragraph: re.Match[str]) -> str:
+    bullet, words = paragraph[1], " ".join(paragraph[2].replace(_CHANGED, "").split())
+    if _CHANGED not in paragraph[0]:
+        return paragraph[0]
+    if words.startswith(("|", "#")):
+        return bullet + words
+    indent = " " * len(bullet)
+    return textwrap.fill(
+        words, WIDTH, initial_indent=bullet, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
+    )
