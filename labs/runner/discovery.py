@@ -12,12 +12,12 @@ from pathlib import Path
 from types import ModuleType
 
 from labs.cluster.grading import grade_of
-from labs.course import Course
+from labs.course import COURSE, Course, helpers
 from labs.course.loading import load_tests
 from labs.course.manifest import Suite
 from labs.course.tracebacks import own_traceback
 from labs.runner.graded_item import GradedItem
-from labs.support.paths import short
+from labs.support.paths import editions, lab_folders, short
 from labs.support.usage import BadUsage
 
 
@@ -55,7 +55,7 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
     """Like `read_tests`, for a file that is imported already."""
     found = GradedFile(Path(str(module.__file__)), _suite_of(course, module))
     file = course.id_of_file(found.path)
-    replaced = _replaced(course, found)
+    replaced = replacements(course, found.suite, found.path)
     for name, value in vars(module).items():
         if name in replaced:
             continue
@@ -75,10 +75,49 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
     return found
 
 
-def _replaced(course: Course, file: GradedFile) -> set[str]:
-    """Return the names of the edition's tests, if this is one of the lab's own files."""
-    is_own = file.path.parent.resolve() == file.suite.folder
-    return {name for other in file.suite.files_of_edition if is_own for name in read_tests(course, other).items}
+def replacements(course: Course, suite: Suite, file: Path) -> dict[str, GradedItem]:
+    """Return the edition's tests by name, if this is one of the lab's own files. They replace tests of that name."""
+    if file.parent.resolve() != suite.folder:
+        return {}
+    return {name: item for other in suite.files_of_edition for name, item in read_tests(course, other).items.items()}
+
+
+def why_foreign(course: Course, path: Path) -> str | None:
+    """Return an error message if a file or folder of tests is not for this course, or else None. Imports nothing.
+
+    Such tests belong to another edition, or to a lab that the course lacks. A handout has some of the latter if one of
+    its labs reuses them.
+    """
+    path = path.resolve()
+    folder = path if path.is_dir() else path.parent
+    if folder not in (*course.helper_folders, *map(Path.resolve, lab_folders())):
+        return None
+    edition = editions().get(folder / COURSE)
+    if edition and edition != course.settings.edition:
+        return f"{short(path)} needs the rules of its edition. Run it with --edition {edition}"
+    if path.is_dir():
+        return None
+    owner = _owner(course, path)
+    if owner and owner not in course.suites:
+        return _not_in_course(course, path, owner)
+    if owner is None and path in _imported_files(course):
+        return f"the tests of this course only import {short(path)}. Choose one of the suites {_suite_names(course)}"
+    return None
+
+
+@cache
+def _imported_files(course: Course) -> set[Path]:
+    """Return the files of the course's tests, and all files that they import or reuse."""
+    files = (file for suite in course.suites for file in suite.files)
+    return {file.resolve() for file in helpers.needed_by(files, course.helper_folders)}
+
+
+def _not_in_course(course: Course, file: Path, suite: Suite) -> str:
+    return f"{file} tests {suite.name}, which is not in this course. Its suites are {_suite_names(course)}"
+
+
+def _suite_names(course: Course) -> str:
+    return ", ".join(suite.name for suite in course.suites)
 
 
 def _looks_like_a_test(name: str, value: object) -> bool:
@@ -137,8 +176,7 @@ def check_tests(course: Course, paths: Iterable[Path], strict: bool) -> None:
     files = [read_tests(course, path) for path in dict.fromkeys(Path(os.path.abspath(path)) for path in paths)]
     for file in files:
         if file.suite not in course.suites:
-            names = ", ".join(suite.name for suite in course.suites)
-            raise BadUsage(f"{file.path} tests {file.suite.name}, which is not in this course. Its suites are {names}")
+            raise BadUsage(_not_in_course(course, file.path, file.suite))
         if strict and file.unusable:
             name, reason = next(iter(file.unusable.items()))
             raise BadUsage(f"{name} in {file.path} {reason}")

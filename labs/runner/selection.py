@@ -10,11 +10,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from labs.course import Course
-from labs.course.manifest import MANIFEST, Suite, suggestion
+from labs.course.manifest import MANIFEST, Lab, Suite, suggestion
 from labs.course.submission import FILE as LAB_TOML
 from labs.course.submission import packages
 from labs.runner.course_tests import course_tests
-from labs.runner.discovery import check_tests, graded_items, read_tests, remark
+from labs.runner.discovery import check_tests, graded_items, read_tests, remark, replacements, why_foreign
 from labs.runner.graded_item import GradedItem
 from labs.runner.names import among, existing, named
 from labs.scoring.results import Attempt
@@ -40,10 +40,11 @@ def select(
     if keyword and keyword.strip():
         items = called(course, items, keyword) or _matching(course, items, keyword)
     if not items:
-        wanted = [f"matches -k {keyword!r}"] * bool(keyword) + ["is from 2015"] * original
-        wanted += ["is in this course"] * bool(
-            course.settings.leave_out or course.settings.without_rules or course.settings.edition
-        )
+        wanted = [f"matches -k {keyword!r}"] if keyword else []
+        if original:
+            wanted.append("is from 2015")
+        if course.settings.leave_out or course.settings.without_rules or course.settings.edition:
+            wanted.append("is in this course")
         raise BadUsage(f"no test of {' '.join(targets) or 'any lab'} {' and '.join(wanted) or 'was found'}")
     return items
 
@@ -52,7 +53,7 @@ def select_one(course: Course, target: str) -> GradedItem:
     """Return the only test that a target names. Raises `BadUsage`."""
     first, *others = items = _meant(course, target, strict=False)[1] or select(course, [target])
     if others:
-        choices = ", ".join(item.key for item in items[:5]) + ", …" * (len(items) > 5)
+        choices = ", ".join(item.key for item in items[:5]) + (", …" if len(items) > 5 else "")
         raise BadUsage(f"{target!r} names {counted(len(items), 'test')}. Choose one of {choices}")
     return first
 
@@ -62,6 +63,29 @@ def catalogue(
 ) -> list[Attempt]:
     """Return an empty result for each test that is selected for grading. Raises `BadUsage`."""
     return [course_tests(course).blank(item) for item in select(course, targets, keyword, original, strict=True)]
+
+
+def is_in_course(course: Course, item: GradedItem) -> bool:
+    """Whether a test runs if the user names its lab, file or folder. Plain pytest asks this, too."""
+    return (
+        item.suite in course.suites
+        and item.name not in replacements(course, item.suite, item.file)
+        and not course_tests(course).is_left_out(item)
+    )
+
+
+def default_labs(course: Course, submission: Path | None) -> list[Lab]:
+    """Return the labs that are tested if the user names none. Raises `BadUsage`."""
+    if submission is None:
+        return list(course.main_labs)
+    offered = packages(course, submission)
+    return [lab for lab in course.labs if not lab.optional and lab.package in offered]
+
+
+def refuse_foreign(course: Course, path: Path) -> None:
+    """Raise `BadUsage` if the user has named a file or folder of tests that is not for this course."""
+    if reason := why_foreign(course, path):
+        raise BadUsage(reason)
 
 
 def _meant(course: Course, target: str, strict: bool) -> tuple[list[Path], list[GradedItem]]:
@@ -82,7 +106,7 @@ def _meant(course: Course, target: str, strict: bool) -> tuple[list[Path], list[
         suite = read_tests(course, files[0]).suite
         items = [*graded_items(course, suite).values()] if files[0].resolve() in suite.files else items
     # Late work runs the tests of its grading folder by name, also those that the course has left out since.
-    kept = [item for item in tests.checkpoints.get(scope, items) if not tests.is_left_out(item)]
+    kept = [item for item in tests.checkpoints.get(scope, items) if is_in_course(course, item)]
     items = [item for item in existing(target, items) if item.is_called(word) or item in kept]
     return [item.file for item in items] if word else files, items
 
@@ -103,6 +127,7 @@ def _files(course: Course, target: str, strict: bool) -> list[Path]:
     scope, _, word = target.partition("::")
     path = Path(scope)
     if scope.endswith(".py") and path.is_file():  # a student could hand in a file called lab1
+        refuse_foreign(course, path)
         return [path]
     try:
         suites: Iterable[Suite] = course.find_suites(scope)
@@ -127,7 +152,8 @@ def _in_folder(course: Course, folder: Path) -> list[Path]:
         raise BadUsage(f"{folder} is a folder. To test your code in it: {command()} test {labs} --submission {folder}")
     if (folder / MANIFEST).is_file() and all(folder.resolve() != lab.folder for lab in course.labs):
         return []
-    files = [*matching(folder, ["**/test_*.py"]).values()]
+    refuse_foreign(course, folder)
+    files = [file for file in matching(folder, ["**/test_*.py"]).values() if not why_foreign(course, file)]
     graded = [file for file in files if b"SUITE" in file.read_bytes()]
     if files and not graded:
         raise BadUsage(f"{folder} has no graded tests, which need a line SUITE = …. Run unit tests with pytest")

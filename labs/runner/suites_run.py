@@ -23,7 +23,7 @@ from labs.runner.display import Reporter, Simplify, Terminal
 from labs.runner.early_notice import EarlyNotice
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
-from labs.runner.selection import select
+from labs.runner.selection import default_labs, select
 from labs.runner.variants import blank_attempts
 from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, RunResult, TestResult, folder_name
@@ -220,8 +220,7 @@ def selected(options: TestOptions) -> list[GradedItem]:
     """Return the tests to run. Raises `BadUsage`, also if the submission cannot run them."""
     course, submission = options.course, options.submission
     offered = course.packages if submission is None else packages(course, submission)
-    labs = course.main_labs if submission is None else [lab for lab in course.labs if not lab.optional]
-    targets = options.targets or [lab.name for lab in labs if lab.package in offered]
+    targets = options.targets or [lab.name for lab in default_labs(course, submission)]
     if not targets:
         names = ", ".join(lab.name for lab in course.labs)
         raise BadUsage(f"no lab of this course is tested by default here. Name one of {names}")
