@@ -13,13 +13,9 @@ import pytest
 from common.main import new_event_loop
 from labs.cluster.grading import grade_of
 from labs.runner.order import long_first
-from labs.support.paths import editions
 from tests.editing import edit as edit
 from tests.quick import quick_tests
 from tests.simulating import run
-
-collect_ignore = [str(file.parent) for file in editions()]
-"""The tests of an edition need its rules and its solution, so `tests/editions` runs them."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -7,6 +7,7 @@
 * `programs`: The built servers of a submission. `build_ahead` builds them before the first test.
 * `variants`: The runs of a test in each world. `order` decides which tests begin.
 * `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
+* `pytest_options`, `pytest_selection`: The options of that plugin, and the tests that it lets plain `pytest` collect.
 * `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.
 * `graded_item`: A test, the commands that repeat it, and its result.
 * `one_test`: Runs one test, with `in_processes` and `process_run`, or with `in_simulation` and `more_seeds`.

@@ -18,33 +18,30 @@ import threading
 import time
 from collections.abc import Generator
 from contextlib import closing
-from dataclasses import replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
 from types import FrameType, ModuleType, TracebackType
-from typing import TYPE_CHECKING, Any, Final, TypeGuard, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
-import click
 import msgspec
 import psutil
 import pytest
 
 from labs.cluster.grading import grade_of
 from labs.cluster.playlist import PLAYED_FEW
-from labs.course import inherited_course
 from labs.course.loading import load_tests
-from labs.course.submission import packages, submission_around
 from labs.processes import leftovers, quota, system
 from labs.processes.interruption import hide_errors_of_abandoned_generators
 from labs.runner import early_notice, output
-from labs.runner.course_tests import course_tests, load_course
+from labs.runner.course_tests import load_course
 from labs.runner.discovery import tests_of
 from labs.runner.graded_item import GradedItem
 from labs.runner.one_test import Runner
-from labs.runner.options import OPTIONS, TestOptions
+from labs.runner.options import TestOptions
 from labs.runner.order import long_first
-from labs.runner.selection import called
+from labs.runner.pytest_options import add_options, asked_for
+from labs.runner.pytest_selection import Selection, graded_item, is_graded
 from labs.runner.variants import Variant, blank_attempt, variants
 from labs.scoring.results import Attempt, folder_name
 from labs.support.runfolders import Run, RunLock
@@ -53,14 +50,6 @@ from labs.support.usage import BadUsage, discard
 if TYPE_CHECKING:
     from labs.sandbox.confined_launcher import ConfinedLauncher
     from labs.sandbox.plan import Sandbox
-
-OWN_OPTIONS: Final = {
-    name: option
-    for name, option in OPTIONS.items()
-    if name not in ("keyword", "first", "workers", "json", "junit", "table")
-}
-"""The options of `lab test` that this plugin adds to pytest. The other options already exist in pytest, or are not
-needed there."""
 
 
 ASKED: Final = pytest.StashKey[TestOptions]()
@@ -74,50 +63,16 @@ ATTEMPT: Final = pytest.StashKey[Attempt]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the options of `lab test`. They are named after their fields, because pytest already has a `--trace`."""
-    group = parser.getgroup("labs", "graded tests of the distributed-systems labs")
-    for name, option in OWN_OPTIONS.items():
-        takes: dict[str, Any] = {"metavar": option.metavar, "choices": getattr(option.type, "choices", None)}
-        if option.default is False:
-            takes = {"action": "store_true"}
-        group.addoption(f"--{name.replace('_', '-')}", dest=f"lab_{name}", help=option.help, **takes)
-    group.addoption("--prompt-on", metavar="DEVICE", help="The terminal for breakpoint() in a simulated server.")
-    group.addoption(
-        "--sim-workers",
-        type=int,
-        default=1,
-        metavar="N",
-        help="Processes that share the seeds of a simulated test.  [default: 1]",
-    )
-
-
-def _asked_for(config: pytest.Config) -> TestOptions:
-    """Read the options of this session. Raises `BadUsage`."""
-    given: dict[str, Any] = {}
-    for name, option in OWN_OPTIONS.items():
-        if (value := config.getoption(f"lab_{name}")) is not None:
-            try:
-                given[name] = option.type(value, option)
-            except click.BadParameter as error:
-                raise BadUsage(error.format_message()) from None
-    given["show_output"] |= config.getoption("capture", "") == "no"
-    options = TestOptions(course=inherited_course(), **given)
-    options.check()
-    if options.submission is None:
-        return options
-    around = (
-        None if options.sandbox else submission_around(options.course, options.submission)
-    )  # a sandbox opens only what is named
-    submission = around or options.submission
-    packages(options.course, submission)
-    return replace(options, submission=submission.absolute())
+    """Add the options of `lab test`."""
+    add_options(parser)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Read the options, and make SIGTERM end a run in the same way as Ctrl-C."""
     try:
-        options = _asked_for(config)
+        options = asked_for(config)
         load_course(options.course)
+        config.pluginmanager.register(Selection(config, options))
         handed: dict[str, Any] | None = getattr(config, "workerinput", None)
         if handed:
             run = Run(handed["lab_run"], Path(handed["lab_folder"]), handed["lab_prunable"])
@@ -234,17 +189,6 @@ def pytest_collect_directory(path: Path, parent: pytest.Collector) -> pytest.Dir
     return pytest.Dir.from_parent(parent, path=path) if parent.config.getoption("noconftest") else None
 
 
-@pytest.hookimpl(tryfirst=True)
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """For plain pytest, select the tests of the course, of `--original` and of a name or title in `-k`."""
-    items[:] = [item for item in items if not _is_graded(item) or _is_wanted(config, _graded(item))]
-    graded: dict[pytest.Item, GradedItem] = {item: _graded(item) for item in items if _is_graded(item)}
-    if named := called(config.stash[ASKED].course, list(graded.values()), config.getoption("keyword")):
-        config.hook.pytest_deselected(items=[item for item in items if graded.get(item) not in named])
-        items[:] = [item for item in items if graded.get(item) in named]
-        config.option.keyword = ""
-
-
 @pytest.hookimpl(specname="pytest_collection_modifyitems", trylast=True)
 def pytest_start_long_tests_first(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Let each worker begin with essential tests and then long ones, unless the user waits for the first failure.
@@ -263,22 +207,9 @@ def _is_marked(item: pytest.Item, *marks: str) -> bool:
     return grade is not None and any(getattr(grade, mark) for mark in marks)
 
 
-def _is_graded(item: pytest.Item) -> TypeGuard[pytest.Function]:
-    return isinstance(item, pytest.Function) and grade_of(item.function) is not None
-
-
-def _is_wanted(config: pytest.Config, test: GradedItem) -> bool:
-    options = config.stash[ASKED]
-    if (options.original and not test.grade.is_original) or (test.episode and not test.grade.episodes):
-        return False
-    return not course_tests(options.course).is_left_out(test) or any(
-        target.endswith(f"{test.file.name}::{test.name}") for target in config.args
-    )
-
-
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Share the time for further seeds. Spare the garbage collector all that is loaded: pytest runs it often."""
-    tests = {item.nodeid.partition("[")[0] for item in session.items if _is_graded(item)}
+    tests = {item.nodeid.partition("[")[0] for item in session.items if is_graded(item) and not _is_skipped(item)}
     workers = getattr(session.config, "workerinput", {}).get("workercount", 1)
     session.config.stash[RUNNER].simulation.more_seconds /= max(1, len(tests) / min(workers, quota.cores()))
     gc.freeze()
@@ -309,10 +240,13 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
     items = {
         run.folder / folder_name(item.nodeid): item
         for item in session.items
-        if _is_graded(item) and not _may_be_skipped(item)
+        if is_graded(item) and not _may_be_skipped(item)
     }
-    if not 1 < len(items) == len(session.items):
+    skipped = [item for item in session.items if _is_skipped(item)]
+    if len(items) < 2 or len(items) + len(skipped) < len(session.items):
         return None
+    for item in skipped:
+        config.hook.pytest_runtest_protocol(item=item, nextitem=None)
     run.make_folder()
     tests = {folder: _graded(item) for folder, item in items.items()}
     with closing(config.stash[RUNNER].simulation.run_first_seeds(tests, config.stash[ASKED].seeds_from())) as finished:
@@ -324,22 +258,16 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
     return True
 
 
+def _is_skipped(item: pytest.Item) -> bool:
+    return item.get_closest_marker("skip") is not None
+
+
 def _may_be_skipped(item: pytest.Item) -> bool:
     return any(mark.name in ("skip", "skipif", "xfail") for mark in item.iter_markers())
 
 
 def _graded(item: pytest.Function) -> GradedItem:
-    grade = grade_of(item.function)
-    assert grade, "only graded tests are attempted"
-    try:
-        file = tests_of(item.config.stash[ASKED].course, item.module)
-    except BadUsage as error:
-        raise pytest.UsageError(str(error)) from None
-    options, name = item.config.stash[ASKED], item.originalname
-    if name in file.items:
-        return replace(file.items[name], episode=options.episode or "")
-    # Plain pytest also runs tests that cannot give points, such as those in a class.
-    return GradedItem(name, item.path, item.function, grade, file.suite, item.nodeid, episode=options.episode or "")
+    return graded_item(item.config.stash[ASKED], item)
 
 
 @pytest.hookimpl(tryfirst=True)

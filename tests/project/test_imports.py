@@ -147,7 +147,7 @@ def test_only_the_start_of_a_process_reads_the_course_from_the_environment() -> 
         "__init__",
         "cli",
         "options",
-        "pytest_plugin",
+        "pytest_options",
         "forkserver",
         "worker",
         "dask_cluster",

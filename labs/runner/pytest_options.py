@@ -1,0 +1,75 @@
+"""The options that our plugin adds to pytest. docs/students/testing.md lists where they differ from `lab test`."""
+
+import os
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+import click
+import pytest
+
+from labs.course import VARIABLE, Course, choose, editions, inherited_course
+from labs.course.submission import packages, submission_around
+from labs.runner.options import OPTIONS, TestOptions
+from labs.support.usage import BadUsage
+
+OWN_OPTIONS: Final = {
+    name: option
+    for name, option in OPTIONS.items()
+    if name not in ("keyword", "first", "workers", "json", "junit", "table")
+}
+"""The options of `lab test` that this plugin adds to pytest. The other options already exist in pytest, or are not
+needed there."""
+
+
+def add_options(parser: pytest.Parser) -> None:
+    """Add the options of `lab test`. They are named after their fields, because pytest already has a `--trace`."""
+    group = parser.getgroup("labs", "graded tests of the distributed-systems labs")
+    for name, option in OWN_OPTIONS.items():
+        takes: dict[str, Any] = {"metavar": option.metavar, "choices": getattr(option.type, "choices", None)}
+        if option.default is False:
+            takes = {"action": "store_true"}
+        group.addoption(f"--{name.replace('_', '-')}", dest=f"lab_{name}", help=option.help, **takes)
+    group.addoption("--course", dest="lab_course", metavar="PATH", help="A course.toml, or the folder of your own lab.")
+    group.addoption("--edition", dest="lab_edition", metavar="NAME", help="The rules and tests of this edition.")
+    group.addoption("--prompt-on", metavar="DEVICE", help="The terminal for breakpoint() in a simulated server.")
+    group.addoption(
+        "--sim-workers",
+        type=int,
+        default=1,
+        metavar="N",
+        help="Processes that share the seeds of a simulated test.  [default: 1]",
+    )
+
+
+def asked_for(config: pytest.Config) -> TestOptions:
+    """Read the options of this session. Raises `BadUsage`."""
+    course = _course(config)  # first, because the values of --reference depend on it
+    given: dict[str, Any] = {}
+    for name, option in OWN_OPTIONS.items():
+        if (value := config.getoption(f"lab_{name}")) is not None:
+            try:
+                given[name] = option.type(value, option)
+            except click.BadParameter as error:
+                raise BadUsage(error.format_message()) from None
+    given["show_output"] |= config.getoption("capture", "") == "no"
+    options = TestOptions(course=course, **given)
+    options.check()
+    if options.submission is None:
+        return options
+    # A sandbox opens only the folder that the user has named.
+    around = None if options.sandbox else submission_around(options.course, options.submission)
+    submission = around or options.submission
+    packages(options.course, submission)
+    return replace(options, submission=submission.absolute())
+
+
+def _course(config: pytest.Config) -> Course:
+    """Return the chosen course, and let workers and servers inherit it. Raises `BadUsage`."""
+    path, edition = config.getoption("lab_course"), config.getoption("lab_edition")
+    if path and edition:
+        raise BadUsage('choose either --course or --edition. Your course.toml can have a line edition = "NAME"')
+    if edition:
+        return choose(editions.file_of(edition))
+    path = path or os.environ.get(VARIABLE)
+    return choose(Path(path)) if path else inherited_course()

@@ -1,0 +1,135 @@
+"""Let plain pytest collect the same graded tests as `lab test`. `discovery` and `selection` decide which these are."""
+
+from dataclasses import replace
+from importlib.util import find_spec
+from pathlib import Path
+from typing import NamedTuple, TypeGuard
+
+import pytest
+
+from labs.cluster.grading import grade_of
+from labs.course import Course
+from labs.runner.discovery import replacements, tests_of, why_foreign
+from labs.runner.graded_item import GradedItem
+from labs.runner.options import TestOptions
+from labs.runner.selection import called, default_labs, is_in_course, refuse_foreign
+from labs.support.paths import command, short
+from labs.support.usage import BadUsage
+
+
+class _Target(NamedTuple):
+    """An argument of pytest."""
+
+    path: Path
+    test: str
+    """The name after `::`, without its world. It is empty for a whole file or folder."""
+
+
+class Selection:
+    """The hooks that apply the course to pytest's collection.
+
+    The arguments are checked at once, because an error in a worker of pytest-xdist would look like a crash.
+    Raises `BadUsage` if one of them names tests that are not for this course.
+    """
+
+    def __init__(self, config: pytest.Config, options: TestOptions) -> None:
+        self._options = options
+        self._course = options.course
+        if config.getoption("pyargs"):
+            config.args[:] = map(_with_path, config.args)
+        self._targets = {_target(config, argument) for argument in config.args}
+        for path in sorted({target.path for target in self._targets if target.path.exists()}):
+            refuse_foreign(self._course, path)
+        for target in self._targets:
+            _refuse_replaced(self._course, target)
+
+    def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
+        """In a folder, pass over the files of other editions and labs. They may not even be importable."""
+        return True if collection_path.match("test_*.py") and why_foreign(self._course, collection_path) else None
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
+        """Select the tests of the course, of `--original` and of a name or title in `-k`."""
+        found = {item: graded_item(self._options, item) for item in items if is_graded(item)}
+        tests: dict[pytest.Item, GradedItem] = {item: test for item, test in found.items() if self._is_wanted(test)}
+        kept = [item for item in items if item in tests or item not in found]
+        if named := called(self._course, list(tests.values()), config.getoption("keyword")):
+            kept = [item for item in kept if tests.get(item) in named]
+            config.option.keyword = ""
+        dropped = set(items) - set(kept)
+        config.hook.pytest_deselected(items=[item for item in items if item in dropped])
+        items[:] = kept
+        if self._targets == {_Target(config.rootpath.resolve(), "")}:
+            self._skip_other_labs(tests)
+
+    def _is_wanted(self, test: GradedItem) -> bool:
+        if (self._options.original and not test.grade.is_original) or (test.episode and not test.grade.episodes):
+            return False
+        return _Target(test.file.resolve(), test.name) in self._targets or is_in_course(self._course, test)
+
+    def _skip_other_labs(self, tests: dict[pytest.Item, GradedItem]) -> None:
+        """Skip the labs that `lab test` runs only if they are named. An editor still lists them, and can run them."""
+        submission = self._options.submission
+        if submission is None:
+            return
+        usual = {lab.name for lab in default_labs(self._course, submission)}
+        for item, test in tests.items():
+            lab = self._course.known[test.suite.lab]
+            if lab.name in usual or test.is_own():
+                continue
+            if lab.optional:
+                reason = f"{lab.name} is optional. To run it: pytest {short(lab.tests)}"
+            else:
+                reason = f"you have no {lab.name} yet. To begin: {command()} new {lab.name} {short(submission)}"
+            item.add_marker(pytest.mark.skip(reason=reason))
+
+
+def _with_path(argument: str) -> str:
+    """Replace the name of one of our installed modules by its path.
+
+    The folders of graded tests have no `__init__.py`, so `--pyargs` would not find them.
+    """
+    name, colons, test = argument.partition("::")
+    try:
+        spec = find_spec(name) if name.startswith("labs.") else None
+    except ImportError:
+        spec = None
+    if spec is None:
+        return argument  # pytest finds it, or reports the error
+    place = next(iter(spec.submodule_search_locations or ()), spec.origin)
+    return f"{place}{colons}{test}"
+
+
+def _target(config: pytest.Config, argument: str) -> _Target:
+    path, _, test = argument.partition("::")
+    return _Target((config.invocation_params.dir / path).resolve(), test.partition("[")[0])
+
+
+def _refuse_replaced(course: Course, target: _Target) -> None:
+    """Raise `BadUsage` if the target is a test that the course's edition replaces."""
+    if not (target.test and course.settings.edition):
+        return
+    for suite in course.suites:
+        new = replacements(course, suite, target.path).get(target.test)
+        if new and target.path in suite.files:
+            raise BadUsage(f"this course has its own version of {new.name}. Run {short(new.file)}::{new.name}")
+
+
+def is_graded(item: pytest.Item) -> TypeGuard[pytest.Function]:
+    """Whether pytest's item is a function with `@graded`."""
+    return isinstance(item, pytest.Function) and grade_of(item.function) is not None
+
+
+def graded_item(options: TestOptions, item: pytest.Function) -> GradedItem:
+    """Return the graded test for pytest's item."""
+    grade = grade_of(item.function)
+    assert grade, "only graded tests are attempted"
+    try:
+        file = tests_of(options.course, item.module)
+    except BadUsage as error:
+        raise pytest.UsageError(str(error)) from None
+    name, episode = item.originalname, options.episode or ""
+    if name in file.items:
+        return replace(file.items[name], episode=episode)
+    # Plain pytest also finds tests that cannot give points, such as those in a class and those that are replaced.
+    return GradedItem(name, item.path, item.function, grade, file.suite, item.nodeid, episode=episode)
