@@ -18,8 +18,6 @@ from typing import Final
 
 import pytest
 
-PACKAGES: Final = ("labs.graded", "labs.raft", "labs.transactions", "labs.tutorial")
-"""The installed packages with graded tests."""
 GRADED: Final = re.compile(
     rb"^(from|import) labs\.(testing|cluster\.grading|graded)\b|@(\w+\.)*graded\(\s*(part|points|within)\s*=",
     re.MULTILINE,
@@ -30,7 +28,7 @@ GRADED: Final = re.compile(
 def pytest_load_initial_conftests(early_config: pytest.Config, parser: pytest.Parser, args: list[str]) -> None:
     """Load the plugin if the command line leads to a graded test."""
     targets = _targets(early_config, parser, args)
-    is_named = early_config.known_args_namespace.pyargs and any(target.startswith(PACKAGES) for target in targets)
+    is_named = any(target.startswith(("labs.graded", "labs.tutorial")) for target in targets)  # with --pyargs
     if is_named or any(_is_graded(file) for target in targets for file in _test_files(target, early_config)):
         early_config.pluginmanager.import_plugin("labs.runner.pytest_plugin")
         # Pytest looks for conftest.py in these places, and has so far taken the `sim` of `--world sim` for one.
