@@ -1,7 +1,6 @@
 """Let plain pytest collect the same graded tests as `lab test`. `discovery` and `selection` decide which these are."""
 
 from dataclasses import replace
-from importlib.util import find_spec
 from pathlib import Path
 from typing import NamedTuple, TypeGuard
 
@@ -13,7 +12,7 @@ from labs.runner.discovery import replacements, tests_of, why_foreign
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import called, default_labs, is_in_course, refuse_foreign
-from labs.support.paths import command, short
+from labs.support.paths import LABS, command, is_checkout, root, short
 from labs.support.usage import BadUsage
 
 
@@ -85,19 +84,19 @@ class Selection:
 
 
 def _with_path(argument: str) -> str:
-    """Replace the name of one of our installed modules by its path.
+    """Replace the name of a package or module of ours, such as `labs.graded.lab1`, by its path.
 
-    The folders of graded tests have no `__init__.py`, so `--pyargs` would not find them.
+    `--pyargs` would not find the folders of graded tests, because they have no `__init__.py`.
     """
     name, colons, test = argument.partition("::")
-    try:
-        spec = find_spec(name) if name.startswith("labs.") else None
-    except ImportError:
-        spec = None
-    if spec is None:
-        return argument  # pytest finds it, or reports the error
-    place = next(iter(spec.submodule_search_locations or ()), spec.origin)
-    return f"{place}{colons}{test}"
+    package, *parts = name.split(".")
+    if package != "labs" or not parts:
+        return argument
+    top = root() / "tests" if is_checkout() and parts[0] == "graded" else LABS
+    for path in (top.joinpath(*parts), top.joinpath(*parts[:-1], f"{parts[-1]}.py")):
+        if path.exists():
+            return f"{path}{colons}{test}"
+    return argument  # pytest finds it, or reports the error
 
 
 def _target(config: pytest.Config, argument: str) -> _Target:

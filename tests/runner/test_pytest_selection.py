@@ -168,6 +168,11 @@ def test_the_guide_names_each_option_that_pytest_lacks():
             assert all(f"`{word}" in guide for word in (*option.opts, *option.secondary_opts)), option.opts
 
 
+@pytest.mark.parametrize("name", ["labs.graded.lab1", "labs.graded.lab1.test_viewservice::test_first_backup"])
+def test_a_lab_of_the_checkout_is_found_by_its_package(name):
+    assert "tests/graded/lab1/test_viewservice.py::test_first_backup" in collected("--pyargs", name)
+
+
 @pytest.mark.slow
 def test_an_installed_lab_is_found_by_its_package(tmp_path):
     pip = ("-m", "pip", "-q", "--disable-pip-version-check")
