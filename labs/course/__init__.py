@@ -183,12 +183,12 @@ class Course:
         helpers.install(self.helper_folders)
         return [lab.load(lab.messages) for lab in self.labs]
 
-    def dropped_rules(self, lab: Lab) -> set[str]:
+    def dropped_rules(self, lab: Lab) -> frozenset[str]:
         """Return the rules of a lab's assignment that the course does not have, such as "B12"."""
         names = [*self.settings.without_rules, *(self.edition.without_rules if lab.edition else ())]
         scopes = {*lab.names, lab.package} if lab == self.lab_of(lab.package) else lab.names
-        pairs = (name.partition("::") for name in names)
-        return {word.upper() for scope, _, word in pairs if scope in scopes and RULE.fullmatch(word.upper())}
+        words = (name.partition("::")[2].upper() for name in names if name.partition("::")[0] in scopes)
+        return frozenset(filter(RULE.fullmatch, words))
 
     def parameters(self, package: str, of_submission: Mapping[str, Any] | None = None) -> dict[str, Any]:
         """Return the parameters for the tests of a package. Those of a submission only replace defaults."""

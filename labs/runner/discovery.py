@@ -56,6 +56,7 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
     found = GradedFile(Path(str(module.__file__)), _suite_of(course, module))
     file = course.id_of_file(found.path)
     replaced = replacements(course, found.suite, found.path)
+    dropped = course.dropped_rules(course.known[found.suite.lab])
     for name, value in vars(module).items():
         if name in replaced:
             continue
@@ -71,7 +72,9 @@ def tests_of(course: Course, module: ModuleType) -> GradedFile:
         elif "parametrize" in marks:
             found.unusable[name] = "has parameters. Write one graded test for each case"
         else:
-            found.items[name] = GradedItem(name, found.path, value, grade, found.suite, f"{file}::{name}", marks)
+            found.items[name] = GradedItem(
+                name, found.path, value, grade, found.suite, f"{file}::{name}", marks, dropped_rules=dropped
+            )
     return found
 
 

@@ -80,7 +80,7 @@ def header_of(
         suite=item.suite.name,
         seed=seed,
         replay=replay,
-        catches=in_words_of(language, item.grade.hint),
+        catches=in_words_of(language, item.hint),
         complete=complete,
     )
 

@@ -41,6 +41,15 @@ class GradedItem:
     """The names of its marks for pytest."""
     episode: str = ""
     """If the test is a sweep, the name of the only episode to play."""
+    dropped_rules: frozenset[str] = frozenset()
+    """The rules of its lab that the course does not have."""
+
+    @property
+    def hint(self) -> str:
+        """The hint for a failure, with only those rules that the student's assignment has."""
+        return replace(
+            self.grade, rules=tuple(rule for rule in self.grade.rules if rule not in self.dropped_rules)
+        ).hint
 
     @property
     def key(self) -> str:

@@ -65,7 +65,7 @@ class Runner:
         if has_failed and course_tests(self.options.course).grade(item).essential:
             self._repeat(item, world, report, folder)
         if report.failure and report.status == "failed" and report.failure.cause not in ("no start", "not loaded"):
-            report.failure.catches = in_words_of(program.language, item.grade.hint)
+            report.failure.catches = in_words_of(program.language, item.hint)
         if (failure := report.failure) and (NO_PROMPT in failure.message or "bdb.BdbQuit" in failure.message):
             failure.replay = item.replay(
                 replace(self.options, sandbox=False, limits=None, reference=None), "sim", failure.seed

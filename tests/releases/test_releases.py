@@ -4,6 +4,7 @@
 """
 
 import json
+import shutil
 import subprocess
 import sys
 
@@ -154,6 +155,17 @@ def test_the_grading_folder_of_an_edition_can_be_regraded(newer_files, edition):
     output("regrade", grading, "--edition", edition, "--workers", 1)
     (new,) = results(grading)["solved"]["tests"]
     assert (new["id"], new["status"], new["before"]) == (old["id"], "passed", old["points"])
+
+
+def test_the_grading_folder_of_an_edition_keeps_its_points_until_it_is_regraded(newer_files):
+    """Its suites had no whole numbers of points, so each test has another share today."""
+    grading = newer_files / "editions/eecs491/grading"
+    before = points(grading)["solved"]
+    shutil.copytree(grading / "submissions/solved", newer_files / "more/late")
+    output("grade", newer_files / "more", "--out", grading, "--edition", "eecs491", "--workers", 1)
+    assert points(grading) == {"solved": before, "late": before}
+    output("regrade", grading, "--points", "--edition", "eecs491")
+    assert points(grading)["solved"] == points(grading)["late"] != before
 
 
 @pytest.mark.parametrize("edition", EDITIONS)
