@@ -103,7 +103,8 @@ async def replace_primary(cluster: Cluster) -> tuple[Service, Clerk, Clerk, floa
     Return the service, ck-old, ck-new, and the time of the cut.
     """
     service, ck_old, ck_new = await two_clerks(cluster, 2)
-    cluster.heal()  # ck-old must be able to find the new primary
+    for name in cluster.names:  # ck-old must be able to find the new primary
+        cluster.join("ck-old", name)
     return service, ck_old, ck_new, await cut_off_primary(service)
 
 

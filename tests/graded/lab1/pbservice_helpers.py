@@ -1,6 +1,7 @@
 """Code that the tests of the primary/backup service share: its starting state, waiting for views, and old primaries."""
 
 import asyncio
+import math
 from collections.abc import Callable
 from typing import Final
 
@@ -69,6 +70,8 @@ class Service(Asking):
                     await service.replace_backup(await service.clerk("probe-0"))
             view = service._settled = service.real(await service.view())
             await cluster.gather(*(service._until_pinged(name) for name in (view.primary, view.backup) if name))
+            if view.backup and not cluster.parameters.get("acknowledges_at_once", True):
+                await service._until_acknowledged(view)
         except NotInTime as error:
             raise NoStartInTime(str(error)) from None
         return service
@@ -172,6 +175,17 @@ class Service(Asking):
         """
         await self.cluster.until_sent(name, "vs", 3, VIEW_WITHIN)
 
+    async def _until_acknowledged(self, view: View) -> None:
+        """Wait until a primary that first sends its data has acknowledged the view. Give up after `VIEW_WITHIN`."""
+        cluster, end = self.cluster, self.cluster.now() + VIEW_WITHIN
+        pings = cluster.trap(view.primary, "vs", "Ping", count=math.inf, holds=False)
+        while cluster.now() < end and (ping := await pings.next(end - cluster.now())):
+            if ping.text().endswith(f", {view.viewnum}"):
+                break
+        pings.close()
+        cluster.untap("vs")
+        await cluster.sleep(PING_INTERVAL / 10)  # until this Ping has arrived
+
     async def settle(self) -> None:
         """Wait until primary and backup have acknowledged the current view, and the backup has the data.
 
@@ -225,22 +239,43 @@ class Service(Asking):
         )
 
     async def expect_no_answer_alone(self, ck: Clerk, seconds: float = A_WHILE) -> None:
-        """Check that a Put is answered only after a time in which primary and backup hear nothing from each other."""
-        view = await self.until_backup()
-        pair = [view.primary, view.backup]
+        """Check that the primary answers no Put while it and its backup hear nothing from each other.
+
+        Without rule B12, a primary that waits for its backup may stop pinging, and be replaced. The next primary may
+        then answer. In any case, the value must be there afterwards.
+        """
+        cluster = self.cluster
+        before = await self.until_backup()
+        pair = [before.primary, before.backup]
         for name in pair:
-            self.cluster.tap(name, sources=pair)
-        await self.cluster.sleep(PING_INTERVAL)  # until calls that do not pass these taps have ended
-        with self.cluster.silence(pair):
-            put = self.cluster.spawn(ck.put("alone", "1"))
-            answered = await self.cluster.finishes(put, seconds)
+            cluster.tap(name, sources=pair)
+        replies = cluster.trap(ck.name, pair, replies=True, count=math.inf, holds=False)
+        await cluster.sleep(PING_INTERVAL)  # until calls that do not pass these taps have ended
+        with cluster.silence(pair):
+            put = cluster.spawn(ck.put("alone", "1"))
+            answered = await cluster.finishes(put, seconds)
+            replies.close()
+            after = await self.view()
         for name in pair:
-            self.cluster.untap(name)
-        await self.finish(put, f'Put("alone", "1") by {ck.name}')
-        if answered:
+            cluster.untap(name)
+        what = f'Put("alone", "1") by {ck.name}'
+        await self.finish(put, what)
+        if not answered:
+            return
+        if not replies.caught:
+            raise AssertionError(f"{what} ended, although neither {before.primary} nor {before.backup} had replied")
+        server = replies.caught[-1].dst
+        if after == before and server == before.primary:
             raise AssertionError(
-                f"{view.primary}, the primary, answered a Put that its backup could not confirm: a timeout is no "
-                f"confirmation"
+                f"{server}, the primary, answered a Put that its backup could not confirm: a timeout is no confirmation"
+            )
+        if after == before:
+            raise AssertionError(f"{server}, the backup, answered {what}, but only the primary may answer clerks")
+        await self.check(ck, "alone", "1", f"{server} answered that Put while it could not reach the other server")
+        if cluster.parameters.get("timeouts", True):
+            raise AssertionError(
+                f"{server} answered {what}, and the view changed from {before} to {after}, although both servers could "
+                f"reach the view service: Pings must continue while an operation waits for the backup (rule B12)"
             )
 
     async def kill_primary(self, name: str = "", after_put: bool = True) -> View:
@@ -335,13 +370,16 @@ async def crash_and_restart(service: Service, over: asyncio.Event, at_once: bool
 async def two_clerks(cluster: Cluster, servers: int, second_backup: bool = False) -> tuple[Service, Clerk, Clerk]:
     """Start a service that holds a=1, and two clerks.
 
-    ck-old believes that pb-1 is primary, and can reach only pb-1. ck-new has not sent any request yet.
+    ck-old believes that pb-1 is primary, and can reach only pb-1. ck-new is for the time after pb-1 was replaced, and
+    cannot reach pb-1. It may have asked for the view when it was made, and without a timeout it would wait for pb-1
+    forever.
     """
     service = await Service.start(cluster, servers, second_backup)
     ck_old, ck_new = await service.clerk("ck-old"), await service.clerk("ck-new")
     await service.put(ck_old, "a", "1")
     await service.check(ck_old, "a", "1")
     service.corner(ck_old, "pb-1")
+    cluster.cut("ck-new", "pb-1")
     return service, ck_old, ck_new
 
 

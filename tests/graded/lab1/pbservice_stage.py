@@ -51,6 +51,8 @@ class Pair(StoreStage):
             await stage.finish_all()
             if backup:
                 await stage._until_pinged("pb-2", 1)  # it reports that it has the data
+                if not cluster.parameters.get("acknowledges_at_once", True):
+                    await stage._until_pinged("pb-1", 2)
         except NotInTime as error:
             raise NoStartInTime(str(error)) from None
         return stage
@@ -97,7 +99,9 @@ class Pair(StoreStage):
             self.primary_and_backup_swap_roles,
             self.primary_and_backup_swap_roles_twice,
         )
-        return [each for each in routines if self._has_copies or each not in need_a_copied_ping]
+        # After a swap, the two servers call each other. Without rule B12, they may then wait for each other forever.
+        may_swap = self._has_copies and self.cluster.parameters.get("timeouts", True)
+        return [each for each in routines if may_swap or each not in need_a_copied_ping]
 
     # --- actions -----------------------------------------------------------------------------------------------------
 
@@ -189,7 +193,9 @@ class Pair(StoreStage):
 
     async def the_primary_restarts(self) -> None:
         await self._retry()
-        await self._restart((await self._view()).primary)
+        view = await self._view()
+        if view.viewnum > 1 or self.cluster.parameters.get("restarts_in_view_1", True):
+            await self._restart(view.primary)
         await self._write_and_read()
 
     async def go_on(self) -> None:

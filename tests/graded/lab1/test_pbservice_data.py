@@ -256,7 +256,7 @@ async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B+", points=1, within=60.0, rules="B5 B11")
+@graded(part="B+", points=1, within=60.0, rules="B5 B11 B12")
 async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
     """A backup that becomes primary has all the data.
 
@@ -414,7 +414,8 @@ async def test_transfer_without_operations(cluster: Cluster) -> None:
     for key, value in values.items():
         await service.put(other, key, value)
     await service.add_server()
-    cluster.tap("pb-2", Faults(request_lost=0.2, reply_lost=0.3, duplicate=0.5), sources=["pb-1"])
+    duplicate = 0.5 if cluster.parameters.get("copies_between_servers", True) else 0.0
+    cluster.tap("pb-2", Faults(request_lost=0.2, reply_lost=0.3, duplicate=duplicate), sources=["pb-1"])
     await service.until_view("pb-1", "pb-2")
     await until_settled_by_itself(service)
     for link in (("pb-2", "vs"), ("pb-1", "pb-2")):
@@ -458,7 +459,7 @@ async def keep_writing(ck: Clerk) -> None:
         await ck.cluster.sleep(PING_INTERVAL)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3 B5 B9 B11")
+@graded(part="B+", points=1, within=90.0, rules="B3 B5 B9 B11 B12")
 async def test_transfer_begins_again(cluster: Cluster) -> None:
     """A backup that leaves the view or restarts during a transfer gets all data again.
 
@@ -549,8 +550,8 @@ async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     put = cluster.spawn(ck_later.put("a", "new"))
     await deliver_until(cluster, put, lambda number: number not in old)
     await cluster.kill("pb-2")
-    await cluster.restart("pb-2")
     cluster.join("pb-2", "vs")
+    await cluster.restart("pb-2")
     await cluster.sleep(2 * PING_INTERVAL)
     cluster.cut("pb-2", "vs")
     for link in BOTH_WAYS:
@@ -624,8 +625,8 @@ async def restart_primary(service: Service, view: View, after: float, backup_see
     await cluster.sleep((DEAD_PINGS + 2) * PING_INTERVAL)
     if await service.view() == view:  # on a busy machine, the view service may have removed the backup
         await cluster.kill(view.primary)
-        await cluster.restart(view.primary)
         cluster.join(view.primary, "vs")
+        await cluster.restart(view.primary)
         await cluster.sleep(3 * PING_INTERVAL)
     cluster.cancel(old_pings)
     if backup_seems_dead:

@@ -19,7 +19,7 @@ from pbservice_helpers import (
 )
 from viewservice_helpers import ATTEMPTS
 
-from common.protocol import DEAD_PINGS, PING_INTERVAL, View
+from common.protocol import DEAD_PINGS, PING_INTERVAL, GetView, View
 from labs.testing import (
     ANSWER_WITHIN,
     Asking,
@@ -142,8 +142,9 @@ async def test_lone_primary_restarts(cluster: Cluster) -> None:
 
     The only server is killed and started again before the view server can notice its silence. In a second service, it
     starts again only after the view server has given it up for dead. Its data is lost, so any answer would be wrong.
-    Catches: a server that becomes primary again because the view still names it; a view server that takes a server
-    which it has forgotten for a new one.
+    Catches: a view service that makes no new view after the restart, so that the server cannot tell it from its first
+    start; a view service that takes a server which it has forgotten for a new one; a server that answers in the new
+    view, although it has no data.
     """
 
     async def restart(prefix: str, after: float) -> None:
@@ -153,14 +154,20 @@ async def test_lone_primary_restarts(cluster: Cluster) -> None:
         ck = await cluster.clerk(f"{prefix}ck-1", viewserver=vs)
         await Asking(cluster).put(ck, f"{prefix}a", "1")
         await cluster.until_sent(pb, vs, 3, VIEW_WITHIN)  # it has acknowledged the view
+        before = await cluster.call(vs, GetView())
         await cluster.kill(pb)
         await cluster.sleep(after)
         await cluster.restart(pb)
         get = cluster.spawn(ck.get(f"{prefix}a"))
         if await cluster.finishes(get, A_WHILE):
+            view = await cluster.call(vs, GetView())
+            if view == before:
+                hint = f"{vs}, the view service, made no new view, so {pb} got {view} just as at its first start"
+            else:
+                hint = f"{vs} must reply to its first Ping(0) with a new view, in which {pb} must not answer"
             raise AssertionError(
                 f'Get("{prefix}a") by {ck.name} gave {get.result()!r}, expected no answer: {pb} lost its data when it '
-                f"restarted, so it must not continue as primary"
+                f"restarted. {hint}"
             )
         cluster.cancel(get)
 
@@ -442,26 +449,29 @@ async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     service = Service(cluster)
     await service.start_view_server()
     ck = await service.clerk("ck-1")
-    cluster.tap("vs", Faults(request_lost=1.0))
-    await service.add_server()
-    cluster.hold("pb-1", "vs")
     cluster.tap("vs")
+    pings = cluster.trap_if(lambda message: message.src == "pb-1" and not message.is_reply)
+    starting = cluster.spawn(service.add_server())  # the server may wait for the reply to a Ping before it serves
 
     async def has_primary() -> bool:
         if (await service.view()).primary:
             return True
-        for ping in cluster.held("pb-1", "vs")[-1:]:
-            cluster.deliver("pb-1", "vs", ping.number)
+        for ping in pings.held[-1:]:
+            ping.release()
         return False
 
+    await cluster.until(lambda: starting.done() or pings.held, math.inf, "pb-1 to start")
+    await cluster.finishes(starting, A_WHILE)
     await cluster.until(has_primary, VIEW_WITHIN, "pb-1 to send a Ping and become primary", PING_INTERVAL)
+    while not await cluster.finishes(starting, A_WHILE):  # it had stopped waiting for that reply
+        for ping in pings.held[-1:]:
+            ping.release()
     put = cluster.spawn(ck.put("a", "1"))
     answered = await cluster.finishes(put, A_WHILE)
     await cluster.kill("pb-1")
+    await cluster.sleep(PING_INTERVAL)  # until its last Ping has been caught
+    pings.drop()
     await cluster.restart("pb-1")
-    for held in cluster.held("pb-1", "vs"):
-        cluster.drop("pb-1", "vs", held.number)
-    cluster.release("pb-1", "vs")
     get = cluster.spawn((await service.clerk("ck-2")).get("a"))
     if await cluster.finishes(get, A_WHILE) and answered:
         expect_equal(
@@ -608,9 +618,9 @@ async def test_few_calls(cluster: Cluster) -> None:
     await cluster.kill("pb-2")
     await cluster.restart("pb-2")
     await cluster.kill("ck-1")
-    await cluster.restart("ck-1")
     cluster.join("ck-1", "vs")
     cluster.join("ck-1", "pb-2")
+    await cluster.restart("ck-1")
     get = cluster.spawn(ck.get("a"))
     await check("after pb-2, the only server with the data, had restarted")
     cluster.cancel(get)
@@ -767,6 +777,20 @@ async def lose_one_and_rage(service: Service, storm: Storm, view: View) -> None:
         await cluster.restart(victim[0])
 
 
+async def help_to_start(cluster: Cluster) -> None:
+    """Repair the link to the view service of each server or clerk that takes long to start. Never returns.
+
+    It may wait for a reply from there before it serves. An attack ends no fault while it waits for a start.
+    """
+    while True:
+        await cluster.sleep(A_WHILE)
+        for name, began in list(cluster.starting.items()):
+            if cluster.now() > began + A_WHILE:
+                cluster.join(name, "vs")
+                cluster.tap("vs", sources=[name])
+                cluster.release(name, "vs")
+
+
 @graded(part="B+", points=0.5, within=60.0, rules="B1 B5 B9 B11 B13")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer.
@@ -783,6 +807,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     names = [f"pb-{number + 1}" for number in range(random.choice([2, 2, 3]))]
     attack = Attack(cluster, names)
     cluster.tap("vs", attack.draw_odds())
+    helping = cluster.spawn(help_to_start(cluster))
     clerks = [await service.clerk(f"ck-{number}") for number in range(2)]
     await cluster.gather(*(service.add_server() for _ in names))
     over = asyncio.Event()
@@ -793,6 +818,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
             over.set()  # each clerk sends only one request
         seconds *= 10 ** random.uniform(-1.5, 0.0)
     await attack.rage(seconds)
+    cluster.cancel(helping)
     over.set()
     await cluster.sleep(10 * PING_INTERVAL)
     reader = await service.clerk("reader")

@@ -96,9 +96,9 @@ async def test_primary_dies_after_answering(cluster: Cluster) -> None:
 async def test_silent_backup(cluster: Cluster) -> None:
     """A silent backup confirms nothing.
 
-    For five seconds, primary and backup hear nothing from each other, but both keep pinging. A Put must be answered
-    only after that. Catches: a primary that takes a timeout for a confirmation, or that gives up a backup that is still
-    in the view.
+    For five seconds, primary and backup hear nothing from each other, but both can reach the view service. As long as
+    the view stays the same, a Put must not be answered. Catches: a primary that takes a timeout for a confirmation, or
+    that gives up a backup that is still in the view.
     """
     service = await Service.start(cluster, 2)
     ck = await service.clerk("ck-1")

@@ -173,9 +173,7 @@ async def test_restarted_primary_becomes_backup_at_once(cluster: Cluster) -> Non
 
     async def backup_is_late(players: Players) -> None:
         view = await players.reach({"ck1": NEWEST}, "ck1", "")
-        await players.ping("ck2", 0)
-        await players.wait(A_TICK)
-        before = await players.ping("ck1", view.viewnum)
+        before = await players.rounds({"ck2": 0, "ck1": view.viewnum}, differs(view))
         await players.ping("ck1", before.viewnum)
         await players.ping("ck1", 0)
         view = await players.rounds({"ck1": 0, "ck2": before.viewnum}, lambda view: view.primary == "ck2")
