@@ -67,3 +67,12 @@ def test_in_2015_no_sweep_restarts_the_first_primary_while_it_is_alone(tmp_path)
     sweep = "pbservice::test_sweep_of_a_new_backup"
     output(tmp_path / "ours", [IGNORED_RESTART], sweep, *episode, status=1)
     output(tmp_path / "2015", [IGNORED_RESTART], sweep, *episode, "--edition", "mit2015", status=0)
+
+
+def test_without_b12_two_servers_may_wait_for_each_other_in_a_sweep(tmp_path):
+    rows = [ROWS["a server holds its one lock during each call, and has no timeouts"]]
+    episode = "--episode", "pb-1:pb-2:Forward:request:1:held:primary_and_backup_swap_roles_twice"
+    sweep = "pbservice::test_sweep_of_an_append"
+    (tmp_path / "course.toml").write_text('without_rules = ["lab1::B12"]')
+    assert "a cycle" in output(tmp_path / "ours", rows, sweep, *episode, status=1)
+    output(tmp_path / "without", rows, sweep, *episode, "--course", tmp_path / "course.toml", status=0)

@@ -310,6 +310,7 @@ class Service(Asking):
             await self.cluster.restart(name)
         if at_once and name == before.backup:  # Other tests check that a new view announces this restart.
             await self._until_pinged(name)
+            await self.until_backup()  # without rule A11, a view without a backup may come first
         elif name in (before.primary, before.backup):
             part = "primary" if name == before.primary else "backup"
             await self.until_replaced(before, f"after {name}, the {part}, was killed{' and restarted' * at_once}")

@@ -1,5 +1,6 @@
 """The primary/backup service as the stage of a sweep, and all that can happen while a step is stopped."""
 
+import math
 from typing import Final, Self
 
 from pbservice_helpers import VIEW_WITHIN, Service
@@ -99,9 +100,7 @@ class Pair(StoreStage):
             self.primary_and_backup_swap_roles,
             self.primary_and_backup_swap_roles_twice,
         )
-        # After a swap, the two servers call each other. Without rule B12, they may then wait for each other forever.
-        may_swap = self._has_copies and self.cluster.parameters.get("timeouts", True)
-        return [each for each in routines if may_swap or each not in need_a_copied_ping]
+        return [each for each in routines if self._has_copies or each not in need_a_copied_ping]
 
     # --- actions -----------------------------------------------------------------------------------------------------
 
@@ -228,7 +227,9 @@ class Pair(StoreStage):
             await self.check()
             return
         await self.heal()
-        await self._read_all(may_stop=False)
+        if not await self._read_all(may_stop=False):
+            self.abandon()
+            return
         await self.cluster.sleep(TRANSFER_WITHIN * self.cluster.patience)
         self.repeat()
         if (view := await self._view()).backup:
@@ -239,6 +240,8 @@ class Pair(StoreStage):
         """Wait for all open operations, and read both keys. Return whether all was answered."""
         for key in KEY, OTHER_KEY, "":
             if not may_stop:
+                if await self._is_excused_deadlock():
+                    return False
                 await self.finish_all()
             for ck in self.ck, self.writer, self.reader:
                 if not await self.is_answered(ck.name, 2 * DEAD_WITHIN):
@@ -246,6 +249,24 @@ class Pair(StoreStage):
             if key:
                 await self.read(self.reader, key)
         return True
+
+    async def _is_excused_deadlock(self) -> bool:
+        """Whether an operation waits while two servers have stopped pinging, in a course without rule B12.
+
+        There, a server may do nothing else during a call, and needs no timeout. An old primary and the new one may
+        call each other at the same moment, and then both wait forever.
+        """
+        cluster = self.cluster
+        if cluster.parameters.get("timeouts", True):
+            return False
+        running = [name for name in self.service.servers if cluster.running(name)]
+        for ck in self.ck, self.writer, self.reader:
+            if not await self.is_answered(ck.name, TRANSFER_WITHIN):
+                pings = cluster.trap(running, "vs", count=math.inf, holds=False)
+                await cluster.sleep(DEAD_WITHIN)
+                pings.close()
+                return len(set(running) - {ping.src for ping in pings.caught}) >= 2
+        return False
 
     # --- steps -------------------------------------------------------------------------------------------------------
 

@@ -36,7 +36,7 @@ RECRUITS_IN_A_VIEW_OF_ITS_OWN = Edit(
     VIEWS,
     "if (primary, backup) != (self.view.primary, self.view.backup) or restarted in (primary, backup):",
     """
-    if self.view.backup and backup != self.view.backup:
+    if self.view.backup and (backup != self.view.backup or restarted == backup):
         backup = ""
     if (primary, backup) != (self.view.primary, self.view.backup) or restarted in (primary, backup):
     """,
@@ -162,7 +162,11 @@ LOCKS_DURING_A_PING = (
 # The lock is fair, so a Ping that waits for it goes out between two tries.
 LOCKS_DURING_A_FORWARD = (
     *LOCKS_DURING_A_PING,
-    Edit(SERVER, CALL_TO_BACKUP, f"async with self.lock:\n    {CALL_TO_BACKUP}"),
+    Edit(
+        SERVER,
+        CALL_TO_BACKUP,
+        f"async with self.lock:\n    if self.replica.view != view:\n        return False\n    {CALL_TO_BACKUP}",
+    ),
 )
 PRIMARY_HAS_NO_TIMEOUT = Edit(SERVER, "PEER_TIMEOUT: Final = 1.0", 'PEER_TIMEOUT: Final = float("inf")')
 HANDLERS_TAKE_THE_LOCK = (
