@@ -1,5 +1,6 @@
 """The primary/backup service as the stage of a sweep, and all that can happen while a step is stopped."""
 
+import math
 from typing import Final, Self
 
 from pbservice_helpers import VIEW_WITHIN, Service
@@ -51,6 +52,8 @@ class Pair(StoreStage):
             await stage.finish_all()
             if backup:
                 await stage._until_pinged("pb-2", 1)  # it reports that it has the data
+                if not cluster.parameters.get("acknowledges_at_once", True):
+                    await stage._until_pinged("pb-1", 2)
         except NotInTime as error:
             raise NoStartInTime(str(error)) from None
         return stage
@@ -189,7 +192,9 @@ class Pair(StoreStage):
 
     async def the_primary_restarts(self) -> None:
         await self._retry()
-        await self._restart((await self._view()).primary)
+        view = await self._view()
+        if view.viewnum > 1 or self.cluster.parameters.get("restarts_in_view_1", True):
+            await self._restart(view.primary)
         await self._write_and_read()
 
     async def go_on(self) -> None:
@@ -222,7 +227,9 @@ class Pair(StoreStage):
             await self.check()
             return
         await self.heal()
-        await self._read_all(may_stop=False)
+        if not await self._read_all(may_stop=False):
+            self.abandon()
+            return
         await self.cluster.sleep(TRANSFER_WITHIN * self.cluster.patience)
         self.repeat()
         if (view := await self._view()).backup:
@@ -233,6 +240,8 @@ class Pair(StoreStage):
         """Wait for all open operations, and read both keys. Return whether all was answered."""
         for key in KEY, OTHER_KEY, "":
             if not may_stop:
+                if await self._is_excused_deadlock():
+                    return False
                 await self.finish_all()
             for ck in self.ck, self.writer, self.reader:
                 if not await self.is_answered(ck.name, 2 * DEAD_WITHIN):
@@ -240,6 +249,24 @@ class Pair(StoreStage):
             if key:
                 await self.read(self.reader, key)
         return True
+
+    async def _is_excused_deadlock(self) -> bool:
+        """Whether an operation waits while two servers have stopped pinging, in a course without rule B12.
+
+        There, a server may do nothing else during a call, and needs no timeout. An old primary and the new one may
+        call each other at the same moment, and then both wait forever.
+        """
+        cluster = self.cluster
+        if cluster.parameters.get("timeouts", True):
+            return False
+        running = [name for name in self.service.servers if cluster.running(name)]
+        for ck in self.ck, self.writer, self.reader:
+            if not await self.is_answered(ck.name, TRANSFER_WITHIN):
+                pings = cluster.trap(running, "vs", count=math.inf, holds=False)
+                await cluster.sleep(DEAD_WITHIN)
+                pings.close()
+                return len(set(running) - {ping.src for ping in pings.caught}) >= 2
+        return False
 
     # --- steps -------------------------------------------------------------------------------------------------------
 
