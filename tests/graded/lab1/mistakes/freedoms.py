@@ -407,9 +407,9 @@ CLERKS = [
     ),
     Freedom(
         "the clerk sleeps for a ping interval before it tries the primary",
-        "B6, as both editions have it.",
+        "B6, as a course without B12 has it.",
         (Edit(CLERK, "if not self.primary:", "await self.host.sleep(PING_INTERVAL)\nif not self.primary:"),),
-        when='edition in ("mit2015", "eecs491")',
+        when="not B12",
         suites=PART_B,
         spends=("time of an operation",),
     ),
