@@ -79,6 +79,11 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     lost; a peer that runs an agreement again although it knows the result; a Status() that asks other peers; a Start()
     below Min() that opens the instance again.
     """
+    await check_silence(cluster, also_start_decided=True)
+
+
+async def check_silence(cluster: Cluster, also_start_decided: bool) -> None:
+    """Check that idle peers stay silent at Status(), and at Start() for forgotten and perhaps for decided instances."""
     peers = await Peers.start(cluster, 3)
     for seq in range(20):
         await peers.propose(0, seq, "first")
@@ -104,14 +109,15 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     for seq in (*range(20), *range(24, 44), 1000):
         for name in peers.names:
             await peers.status(name, seq)
-        if seq != 1000:
+        if seq < 20 or (also_start_decided and seq != 1000):
             await peers.propose_everywhere(seq, "second")
     await cluster.sleep(A_WHILE)
     calls, seconds = peers.calls - before, cluster.now() - began
     if calls > 2 * idle * seconds / A_WHILE + 20:
+        started = "decided or forgotten" if also_start_decided else "forgotten"
         raise AssertionError(
             f"three peers called each other {calls} times in {seconds:.1f} s, and {idle} times in {A_WHILE:g} s before:"
-            f" Status and Start were called only for instances that are decided or forgotten, which needs no messages"
+            f" they got only Status, and Start for instances that are {started}, which needs no messages"
         )
     for seq in (*range(20), *range(24, 44)):
         for name in peers.names:
@@ -320,8 +326,8 @@ async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
     if busy > 2 * idle + 10:
         raise AssertionError(
             f"the peers made {busy} calls in {2 * A_WHILE:g} s, and {idle} before px-2 proposed in instance 0. Now "
-            f"instances 0 to 3 are decided, so nobody should ask or propose any more: all that px-2 sends is lost, but "
-            f"the others can tell it what was decided"
+            f"instances 1 to 3 are decided, and Done(0) was called at all peers, so nobody should ask or propose any "
+            f"more: all that px-2 sends is lost, but the others can still call it"
         )
 
 
