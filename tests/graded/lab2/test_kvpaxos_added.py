@@ -201,9 +201,11 @@ async def test_server_that_slept(cluster: Cluster) -> None:
     old, new = await service.clerk("ck-old", 0), await service.clerk("ck-new", 1, 2)
     await service.put(old, "a", "1")
     await service.check(old, "a", "1")
-    cluster.pause("kv-0")
     for name in ("kv-1", "kv-2"):
         cluster.cut(name, "kv-0")  # so that their calls fail at once: other tests are about waiting for a paused server
+    if not cluster.parameters.get("timeouts", True):
+        await cluster.sleep(A_WHILE / 5)  # a call that is under way would hang for the whole pause
+    cluster.pause("kv-0")
     await service.put(new, "a", "2")
     await cluster.sleep(3 * A_WHILE)
     get = cluster.spawn(old.get("a"))
@@ -359,8 +361,8 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
 async def test_many_wait_at_one_server(cluster: Cluster) -> None:
     """Many clients wait at a server that is cut off, and all are answered when it is back.
 
-    kv-2 is cut off and misses forty operations, while ten clerks wait for its answers. Catches: a server that handles
-    one request at a time, or loses waiting requests while it catches up.
+    kv-2 is cut off and misses forty operations, while ten clerks wait for its answers. Catches: a server that loses
+    waiting requests while it catches up, or that catches up too slowly.
     """
     service = await Service.start(cluster, 3)
     ck = await service.clerk("ck-1", 0, 1)
