@@ -5,6 +5,7 @@ A clerk may know one server, some, or all. Partitions separate servers from each
 
 from typing import Final, Self
 
+from lab2_parameters import allow_for_long_pauses
 from majority_scenarios import Scenarios, store_scenarios
 
 from labs.testing import Asking, Clerk, Cluster, Faults, fixture
@@ -17,6 +18,7 @@ class Service(Asking):
 
     def __init__(self, cluster: Cluster, count: int) -> None:
         super().__init__(cluster)
+        allow_for_long_pauses(cluster)
         self.servers = [f"kv-{number}" for number in range(count)]
         self._at: list[Clerk] = []
 

@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Any, Final
 
+from lab2_parameters import allow_for_long_pauses
+
 from labs.testing import Asking, Clerk, Cluster
 
 HUNG: Final = 0.5
@@ -39,6 +41,9 @@ class Scenarios:
     names: Sequence[str]
     change: Change
     check: Check
+
+    def __post_init__(self) -> None:
+        allow_for_long_pauses(self.cluster)
 
     async def leader_is_cut_off(self) -> None:
         """Cut off the leader as soon as it has answered a change. The others must know this change, and go on."""

@@ -4,6 +4,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Coroutine, Sequence
 from typing import Any, Final
 
+from lab2_parameters import allow_for_long_pauses
+
 from labs.testing import Cluster, Episode, Routine, Stage, Step
 
 SOON: Final = 0.4
@@ -21,6 +23,7 @@ class Replicas(Stage, ABC):
 
     def __init__(self, cluster: Cluster, names: Sequence[str]) -> None:
         super().__init__(cluster)
+        allow_for_long_pauses(cluster)
         self.names = names
         self.swept_clerk = CLERK
         self.at = {name: f"ck-at-{name}" for name in names}

@@ -526,7 +526,7 @@ async def test_attack_on_replicas(cluster: Cluster) -> None:
     reliable = [name for name in replicas.names if name not in attack.killed]
     if len(reliable) > len(replicas.names) // 2:
         for name in reliable:
-            if not await cluster.finishes(busy[name], ANSWER_WITHIN * cluster.patience):
+            if not await cluster.finishes(busy[name], replicas.answer_within * cluster.patience):
                 raise NotInTime(f"{name} did not answer Submit, although it never died and all failures had ended")
         await replicas.flush(reliable)
     else:

@@ -365,11 +365,11 @@ OF_THE_EDITIONS = [
         spends=("growing pauses", "ballots that fail"),
     ),
     textbook(
-        "A clerk's pauses double up to ten seconds",
+        "A clerk's pauses triple up to ten seconds",
         "Without A15, pauses may grow to ten seconds.",
         (
             clerk("while True:", "pause = PAUSE\nwhile True:"),
-            clerk("await self.host.sleep(PAUSE)", "await self.host.sleep(pause)\npause = min(2 * pause, 10.0)"),
+            clerk("await self.host.sleep(PAUSE)", "await self.host.sleep(pause)\npause = min(3 * pause, 10.0)"),
         ),
         when="not A15",
         suites=STORE,
@@ -557,7 +557,7 @@ OF_PAXOS = [
         "Peers and clerks pause for 100 ms before a retry",
         "That is short enough for the three seconds of B9, and for the ten seconds of an operation.",
         (paxos("PAUSE: Final = 0.02", "PAUSE: Final = 0.1"), clerk("PAUSE: Final = 0.02", "PAUSE: Final = 0.1")),
-        spends=("clerk's pause", "growing pauses", "first try"),
+        spends=("clerk's pause",),
     ),
     textbook(
         "A peer waits 2.7 s for a reply, and a clerk 4.5 s",
