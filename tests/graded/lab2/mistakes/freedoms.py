@@ -292,7 +292,7 @@ OF_THE_EDITIONS = [
             ),
         ),
         when="not A13",
-        spends=("peer timeout",),
+        spends=("peer timeout", "ballots that fail"),
     ),
     textbook(
         "Neither peers nor clerks give up a call",
@@ -373,7 +373,7 @@ OF_THE_EDITIONS = [
         ),
         when="not A15",
         suites=STORE,
-        spends=("growing pauses", "clerk's pause"),
+        spends=("clerk's pause",),
     ),
     textbook(
         "A clerk asks the next server of the Paxos group without a pause",
@@ -533,7 +533,6 @@ OF_PAXOS = [
         "A proposer repeats no request, and begins a new ballot instead",
         "A5: a proposer that gets no majority tries again with a higher number.",
         (*ONE_TRY, *PAUSES, paxos("LAST_PAUSE = 0.5", "LAST_PAUSE = 0.1")),
-        spends=("ballots that fail",),
     ),
     textbook(
         "A proposer sleeps for a random time before its first ballot, too",
@@ -701,6 +700,7 @@ OF_PAXOS = [
                 """,
             ),
         ),
+        when="B6",
         spends=("restart", "ballots"),
     ),
     textbook(
@@ -712,6 +712,7 @@ OF_PAXOS = [
                 "if not self._restarted:\n    self._decide(request.seq, request.value)",
             ),
         ),
+        when="B6",
         spends=("restart",),
     ),
 ]
@@ -761,11 +762,17 @@ OF_THE_SERVICE = [
         spends=("choice of server", "clerk's timeout"),
     ),
     textbook(
-        "A clerk sleeps for 20 ms before each operation, and gives a server only 200 ms",
+        "A clerk sleeps for 20 ms before each operation, and gives the first server only 200 ms",
         "The service must work no matter how often a clerk asks.",
         (
-            clerk("self.number += 1", "await self.host.sleep(0.02)\nself.number += 1"),
-            clerk("TIMEOUT: Final = 1.0", "TIMEOUT: Final = 0.2"),
+            clerk("self.number += 1", "await self.host.sleep(0.02)\nself.number += 1\ntimeout = 0.2"),
+            clerk(
+                "return (await self.host.call(self.servers[self.server], request, TIMEOUT)).value",
+                """
+                seconds, timeout = timeout, min(2 * timeout, TIMEOUT)
+                return (await self.host.call(self.servers[self.server], request, seconds)).value
+                """,
+            ),
         ),
         suites=STORE,
     ),
