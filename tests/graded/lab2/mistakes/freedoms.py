@@ -373,7 +373,7 @@ OF_THE_EDITIONS = [
         ),
         when="not A15",
         suites=STORE,
-        spends=("clerk's pause",),
+        spends=("clerk's pause", "clerk's tries"),
     ),
     textbook(
         "A clerk asks the next server of the Paxos group without a pause",
@@ -791,6 +791,7 @@ OF_THE_SERVICE = [
             ),
         ),
         suites=STORE,
+        spends=("clerk's tries",),
     ),
     textbook(
         "A server keeps each client's last reply, and answers a retry from it",
