@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from labs.course import Course, inherited_course
 from labs.course.conditions import holds
@@ -21,9 +21,8 @@ from labs.course.manifest import Lab
 from labs.mistakes import measuring
 from labs.mistakes.measuring import World
 from labs.mistakes.trial import TrialRun
-from labs.processes import leftovers
+from labs.processes import leftovers, quota
 from labs.processes.interruption import held_back
-from labs.processes.quota import cores
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
 from labs.runner.selection import select, select_one
@@ -33,9 +32,6 @@ from labs.support.paths import short
 from labs.support.runfolders import Run
 from labs.support.text import counted
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED, BadUsage, interruptible
-
-TESTS_PER_CORE: Final = 4
-"""In real processes, tests mostly wait."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,7 +182,7 @@ def tests_for(freedom: Freedom, course: Course, lab: Lab) -> list[GradedItem]:
 def _run_all(options: FreedomsOptions, candidates: list[Candidate], folder: Path, kept: Run) -> None:
     """Run all tests inside `folder`. Print the result of each solution as soon as it is complete."""
     sandbox = Sandbox.prepare(options.course, Limits(), folder) if options.sandbox else None
-    workers = options.workers or max(1, int(cores() * (TESTS_PER_CORE if sandbox else 1)))
+    workers = options.workers or (quota.tests_at_once(quota.TESTS_PER_CORE) if sandbox else max(1, int(quota.cores())))
     with measuring.worker_pool(workers, folder, sandbox) as pool:
         pending: dict[Future[dict[str, TrialRun] | str], Candidate] = {}
         for candidate in candidates:

@@ -79,11 +79,7 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     lost; a peer that runs an agreement again although it knows the result; a Status() that asks other peers; a Start()
     below Min() that opens the instance again.
     """
-    await check_silence(cluster, also_start_decided=True)
-
-
-async def check_silence(cluster: Cluster, also_start_decided: bool) -> None:
-    """Check that idle peers stay silent at Status(), and at Start() for forgotten and perhaps for decided instances."""
+    also_start_decided = not cluster.parameters.get("start_may_agree_again", False)
     peers = await Peers.start(cluster, 3)
     for seq in range(20):
         await peers.propose(0, seq, "first")

@@ -7,8 +7,7 @@ from functools import partial
 from pathlib import Path
 from textwrap import dedent
 
-from labs.course.freedoms import Freedom
-from labs.course.mistakes import Edit
+from labs.testing import Edit, Freedom
 
 TEXTBOOK = Path(__file__).resolve().parents[4] / "examples" / "lab2-textbook"
 textbook = partial(Freedom, solutions=(TEXTBOOK,))
@@ -21,7 +20,6 @@ clerk = partial(Edit, "kvpaxos/clerk.py")
 PAXOS = ("paxos",)
 LOG = ("paxosrsm", "kvpaxos")
 STORE = ("kvpaxos",)
-IN_AN_EDITION = "edition != ''"
 
 
 # --- edits that change no behaviour, and prepare for others ----------------------------------------------------------
@@ -253,7 +251,7 @@ SLOW_POLLING = (*POLLING, rsm("LAST_SLEEP = 0.1", "LAST_SLEEP = 10.0"))
 
 OF_THE_EDITIONS = [
     textbook(
-        "A typical Paxos service of 2015",
+        "a typical Paxos service of 2015",
         "It has all the usual habits at once, and each of them needs only a rule that the editions drop.",
         each_once(
             *IN_TURN,
@@ -271,13 +269,13 @@ OF_THE_EDITIONS = [
         spends=("peer timeout", "growing pauses", "restart", "idle", "first try"),
     ),
     textbook(
-        "A proposer calls one peer after the other, and waits for each",
+        "a proposer calls one peer after the other, and waits for each",
         "Without A13, calls need no timeout, and a proposer may wait for all peers.",
         IN_TURN,
         when="not A13",
     ),
     textbook(
-        "A proposer calls all peers at once, and waits for every reply",
+        "a proposer calls all peers at once, and waits for every reply",
         "Without A13, calls need no timeout, and a proposer may wait for all peers.",
         (
             *ONE_TRY,
@@ -295,7 +293,7 @@ OF_THE_EDITIONS = [
         spends=("peer timeout", "ballots that fail"),
     ),
     textbook(
-        "Neither peers nor clerks give up a call",
+        "neither peers nor clerks give up a call",
         "Without A13, calls need no timeout. A restarted server sends its clerks on, so that they get answers (B6).",
         (
             *NO_PEER_TIMEOUT,
@@ -309,13 +307,13 @@ OF_THE_EDITIONS = [
         when="not A13",
     ),
     textbook(
-        "A decision is announced once, to one peer after the other",
+        "a decision is announced once, to one peer after the other",
         "Without A9, a peer that misses the announcement learns the value when it proposes.",
         ANNOUNCE_IN_TURN,
         when="not A9 and not A13",
     ),
     textbook(
-        "A decision is announced once, to all peers at the same time",
+        "a decision is announced once, to all peers at the same time",
         "Without A9, a peer that misses the announcement learns the value when it proposes.",
         (
             *CALLS,
@@ -331,27 +329,27 @@ OF_THE_EDITIONS = [
         when="not A9",
     ),
     textbook(
-        "Only announcements carry a Done value, that of their sender",
+        "only announcements carry a Done value, that of their sender",
         "Without A14, it is enough that a proposer sends its own Done value.",
         OWN_DONE_ONLY,
         when="not A14",
     ),
     textbook(
-        "A replica polls Status with sleeps that double up to ten seconds",
+        "a replica polls Status with sleeps that double up to ten seconds",
         "Without A15, pauses may grow to ten seconds. The assignment of 2015 shows this loop.",
         SLOW_POLLING,
         when="not A15",
         suites=LOG,
     ),
     textbook(
-        "A proposer's pauses double up to ten seconds",
+        "a proposer's pauses double up to ten seconds",
         "Without A15, pauses may grow to ten seconds.",
         (*PAUSES, paxos("LAST_PAUSE = 0.5", "LAST_PAUSE = 10.0")),
         when="not A15",
         spends=("growing pauses", "ballots that fail"),
     ),
     textbook(
-        "A proposer sleeps for about a second after a failed ballot, and its replica polls",
+        "a proposer sleeps for about a second after a failed ballot, and its replica polls",
         "Without A15, pauses may be long. These keep the three seconds of B9 in the test of 2015.",
         (
             *ONE_TRY,
@@ -365,7 +363,7 @@ OF_THE_EDITIONS = [
         spends=("growing pauses", "ballots that fail"),
     ),
     textbook(
-        "A clerk's pauses triple up to ten seconds",
+        "a clerk's pauses triple up to ten seconds",
         "Without A15, pauses may grow to ten seconds.",
         (
             clerk("while True:", "pause = PAUSE\nwhile True:"),
@@ -376,7 +374,7 @@ OF_THE_EDITIONS = [
         spends=("clerk's pause", "clerk's tries"),
     ),
     textbook(
-        "A clerk asks the next server of the Paxos group without a pause",
+        "a clerk asks the next server of the Paxos group without a pause",
         "Without A15, a retry needs no pause. Most public clerks have none.",
         (clerk("await self.host.sleep(PAUSE)", "pass"),),
         when="not A15",
@@ -384,7 +382,7 @@ OF_THE_EDITIONS = [
         spends=("clerk's pause",),
     ),
     textbook(
-        "A replica catches up only at a request, by proposing in each instance",
+        "a replica catches up only at a request, by proposing in each instance",
         "Without B4, a replica needs to apply its log only during a Submit.",
         (*POLLING, NO_CATCH_UP),
         when="not B4",
@@ -392,7 +390,7 @@ OF_THE_EDITIONS = [
         spends=("idle",),
     ),
     textbook(
-        "A Paxos peer never looks whether it has restarted",
+        "a Paxos peer never looks whether it has restarted",
         "Without B6, peers never restart.",
         (ALWAYS_VOTES,),
         when="not B6",
@@ -420,7 +418,7 @@ OF_THE_EDITIONS = [
                 """,
             ),
         ),
-        when=IN_AN_EDITION,
+        when="start_may_agree_again",
         suites=PAXOS,
         spends=("ballots that fail",),
     ),
@@ -440,7 +438,7 @@ OF_THE_EDITIONS = [
                 """,
             ),
         ),
-        when=IN_AN_EDITION,
+        when='edition != ""',
         spends=("calls",),
     ),
 ]
@@ -470,7 +468,7 @@ OF_PAXOS = [
         spends=("Max",),
     ),
     textbook(
-        "A second Start replaces the value that a peer proposes",
+        "a second Start replaces the value that a peer proposes",
         "A peer may ignore the new value, so it may also use it.",
         (
             paxos("proposing: bool = False", 'proposing: bool = False\nwanted: bytes = b""'),
@@ -490,20 +488,20 @@ OF_PAXOS = [
         suites=PAXOS,
     ),
     textbook(
-        "An acceptor refuses a Prepare that it has already promised",
+        "an acceptor refuses a Prepare that it has already promised",
         "A2 says only what an acceptor must refuse. The paper promises only higher ballots.",
         (STRICT_PREPARE,),
         suites=PAXOS,
     ),
     textbook(
-        "Ballots come from the clock",
+        "ballots come from the clock",
         "A1 asks only that ballots are unique and grow.",
         (CLOCK_BALLOTS,),
         suites=PAXOS,
         spends=("ballots",),
     ),
     textbook(
-        "Each instance counts its ballots from the start",
+        "each instance counts its ballots from the start",
         "Instances are independent (A10), so A1 applies to each of them.",
         (
             paxos("decision: bytes | None = None", "decision: bytes | None = None\nhighest_ballot: int = NO_BALLOT"),
@@ -530,12 +528,12 @@ OF_PAXOS = [
         spends=("ballots", "first try"),
     ),
     textbook(
-        "A proposer repeats no request, and begins a new ballot instead",
+        "a proposer repeats no request, and begins a new ballot instead",
         "A5: a proposer that gets no majority tries again with a higher number.",
         (*ONE_TRY, *PAUSES, paxos("LAST_PAUSE = 0.5", "LAST_PAUSE = 0.1")),
     ),
     textbook(
-        "A proposer sleeps for a random time before its first ballot, too",
+        "a proposer sleeps for a random time before its first ballot, too",
         "No rule asks for the first ballot at once.",
         (
             paxos(
@@ -547,19 +545,19 @@ OF_PAXOS = [
         spends=("first try",),
     ),
     textbook(
-        "Peers and clerks pause for only 5 ms before a retry",
+        "peers and clerks pause for only 5 ms before a retry",
         "A15 asks for a pause, and the assignment recommends milliseconds.",
         (paxos("PAUSE: Final = 0.02", "PAUSE: Final = 0.005"), clerk("PAUSE: Final = 0.02", "PAUSE: Final = 0.005")),
         spends=("clerk's pause",),
     ),
     textbook(
-        "Peers and clerks pause for 100 ms before a retry",
+        "peers and clerks pause for 100 ms before a retry",
         "That is short enough for the three seconds of B9, and for the ten seconds of an operation.",
         (paxos("PAUSE: Final = 0.02", "PAUSE: Final = 0.1"), clerk("PAUSE: Final = 0.02", "PAUSE: Final = 0.1")),
         spends=("clerk's pause",),
     ),
     textbook(
-        "A peer waits 2.7 s for a reply, and a clerk 4.5 s",
+        "a peer waits 2.7 s for a reply, and a clerk 4.5 s",
         "A13 names no timeout. These keep the three seconds of B9, and ten seconds with two servers that hang.",
         (
             *PAUSES,
@@ -569,7 +567,7 @@ OF_PAXOS = [
         spends=("peer timeout", "clerk's timeout"),
     ),
     textbook(
-        "The timeout for a peer begins at 50 ms, and doubles while calls fail",
+        "the timeout for a peer begins at 50 ms, and doubles while calls fail",
         "A13 names no timeout.",
         (
             *CALLS,
@@ -595,13 +593,13 @@ OF_PAXOS = [
         spends=("peer timeout",),
     ),
     textbook(
-        "Each decision is announced in a loop of its own",
+        "each decision is announced in a loop of its own",
         "A9 says to repeat the announcement, with pauses, until the peer has answered.",
         (paxos("self._unannounced[peer].put_nowait(seq)", "self.host.spawn(self._announce(peer, seq))"),),
         suites=PAXOS,
     ),
     textbook(
-        "An agreement takes nine calls, three of them to ask for the decision",
+        "an agreement takes nine calls, three of them to ask for the decision",
         "A7 allows nine calls, and a solution may use other messages.",
         (
             *CALLS,
@@ -645,7 +643,7 @@ OF_PAXOS = [
         spends=("calls",),
     ),
     textbook(
-        "Forgotten instances are freed only twice a second",
+        "forgotten instances are freed only twice a second",
         "A6 does not say that their memory must be freed at once.",
         (
             paxos(
@@ -668,7 +666,7 @@ OF_PAXOS = [
         spends=("memory",),
     ),
     textbook(
-        "A Paxos peer calls the others before it serves",
+        "a Paxos peer calls the others before it serves",
         "No rule says that `serve` comes first.",
         (
             *CALLS,
@@ -685,7 +683,7 @@ OF_PAXOS = [
         ),
     ),
     textbook(
-        "A restarted peer still proposes, without its own vote",
+        "a restarted peer still proposes, without its own vote",
         "B6 forbids only promises and votes. The ballots contain `Host.lives`, so none is used twice (A1).",
         (
             paxos(
@@ -704,7 +702,7 @@ OF_PAXOS = [
         spends=("restart", "ballots"),
     ),
     textbook(
-        "A restarted peer learns no decisions",
+        "a restarted peer learns no decisions",
         "B6 says that it may stay empty.",
         (
             paxos(
@@ -722,47 +720,47 @@ OF_PAXOS = [
 
 OF_THE_SERVICE = [
     textbook(
-        "A replica holds one lock over a whole agreement, and polls Status",
+        "a replica holds one lock over a whole agreement, and polls Status",
         "No rule asks for several operations at once, or for a callback from Paxos.",
         POLLING,
         suites=LOG,
     ),
     textbook(
-        "An idle replica looks for missed operations only every six seconds",
+        "an idle replica looks for missed operations only every six seconds",
         "B4 does not say how often idle replicas must ask.",
         (rsm("await self.host.sleep(self.host.random.uniform(IDLE, 2 * IDLE))", "await self.host.sleep(6.0)"),),
         suites=LOG,
         spends=("idle", "memory"),
     ),
     Freedom(
-        "Idle replicas ask each other every 10 ms",
+        "idle replicas ask each other every 10 ms",
         "B4 says that a pause of 10 ms is enough.",
         (rsm("CARE_INTERVAL: Final = 0.2", "CARE_INTERVAL: Final = 0.01"),),
         suites=("paxosrsm",),
     ),
     textbook(
-        "A replica keeps the last instance that it has applied",
+        "a replica keeps the last instance that it has applied",
         "B5 does not say that Done must name the newest instance.",
         (*APPLY_NEXT, rsm("self.paxos.done(self._next_seq)", "self.paxos.done(self._next_seq - 1)")),
         suites=LOG,
         spends=("memory",),
     ),
     textbook(
-        "A clerk begins each operation at the first server of its list",
+        "a clerk begins each operation at the first server of its list",
         "B11 does not say which server a clerk asks first.",
         (FIRST_SERVER,),
         suites=STORE,
         spends=("choice of server",),
     ),
     textbook(
-        "A clerk picks a random server of the Paxos group for each try",
+        "a clerk picks a random server of the Paxos group for each try",
         "The service must work no matter which servers a clerk asks.",
         (clerk("try:", "self.server = self.host.random.randrange(len(self.servers))\ntry:"),),
         suites=STORE,
         spends=("choice of server", "clerk's timeout"),
     ),
     textbook(
-        "A clerk sleeps for 20 ms before each operation, and gives the first server only 200 ms",
+        "a clerk sleeps for 20 ms before each operation, and gives the first server only 200 ms",
         "The service must work no matter how often a clerk asks.",
         (
             clerk("self.number += 1", "await self.host.sleep(0.02)\nself.number += 1\ntimeout = 0.2"),
@@ -777,7 +775,7 @@ OF_THE_SERVICE = [
         suites=STORE,
     ),
     textbook(
-        "A server tells its clerk to ask again when an agreement takes half a second",
+        "a server tells its clerk to ask again when an agreement takes half a second",
         "B9 forbids a result from a minority. A reply that only sends the clerk on is no result.",
         (
             *ASK_AGAIN,
@@ -794,7 +792,7 @@ OF_THE_SERVICE = [
         spends=("clerk's tries",),
     ),
     textbook(
-        "A server keeps each client's last reply, and answers a retry from it",
+        "a server keeps each client's last reply, and answers a retry from it",
         "B8 says that it is enough to remember one request for each client.",
         (
             server("self.newest: dict[int, int] = {}", "self.newest: dict[int, int] = {}\nself.replies = {}"),
