@@ -103,10 +103,10 @@ def test_a_course_without_essential_tests_does_not_threaten_with_them(tmp_path):
 
 
 def test_staff_learn_that_an_assignment_still_mentions_a_dropped_rule(tmp_path):
-    course_of(tmp_path, 'without_rules = ["viewservice::A5"]')
-    said = lab("new", "lab1", tmp_path / "mine", "--course", tmp_path, status=0).stderr
-    assert "still mentions rule A5" in said
-    assert "**A5.**" not in (tmp_path / "mine/lab1_pbservice/README.md").read_text()
+    course_of(tmp_path, 'without_rules = ["kvpaxos::B9"]')
+    said = lab("new", "lab2", tmp_path / "mine", "--course", tmp_path, status=0).stderr
+    assert "still mentions rule B9" in said
+    assert "**B9.**" not in (tmp_path / "mine/lab2_kvpaxos/README.md").read_text()
 
 
 def test_the_commands_of_an_assignment_name_the_edition_outside_of_a_handout(tmp_path):

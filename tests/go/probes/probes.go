@@ -4,6 +4,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto"
 	"encoding/gob"
 	"errors"
 	"fmt"
@@ -85,6 +86,7 @@ func main() {
 	clients("NewClient", func() *rpc.Client { return rpc.NewClient(struct{ io.ReadWriteCloser }{connect()}) })
 	connections()
 	habits()
+	show("hashes", crypto.MD5.Available(), crypto.SHA1.Available(), crypto.SHA256.Available(), crypto.SHA512.Available())
 	show("end")
 }
 

@@ -9,6 +9,12 @@ import (
 	"reflect"
 	"sync"
 
+	// net/rpc links these by way of net/http, so a solution can call crypto.MD5.New() without importing crypto/md5.
+	_ "crypto/md5"
+	_ "crypto/sha1"
+	_ "crypto/sha256"
+	_ "crypto/sha512"
+
 	"labs/kit/internal/wire"
 )
 
