@@ -19,7 +19,7 @@ def masters_push(parameters: Parameters) -> bool:
 
 
 def plain_changes(parameters: Parameters) -> bool:
-    """Whether random changes must do without the rules A7, A9, A16 and B14, because the course lacks some."""
+    """Whether random changes must do without the rules A7, A9, A16, B7 and B14, because the course lacks some."""
     return bool(parameters.get("plain_changes"))
 
 

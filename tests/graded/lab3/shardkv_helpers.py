@@ -34,6 +34,8 @@ from labs.testing import (
 
 SETTLE_WITHIN: Final = 15.0
 """If there are no faults, a new configuration must be carried out within this many seconds."""
+UNHURRIED_WITHIN: Final = 30.0
+"""In an unhurried test, `finish` waits for at least this many seconds by default."""
 A, B, C = 100, 101, 102
 """The numbers of the groups."""
 KEYS: Final = sorted("0123456789", key=lambda key: shard_of(key, DEFAULT_SHARDS))
@@ -135,6 +137,13 @@ class Service(Asking):
         """Kill one random master, and one random server of each group."""
         for group in (self.masters, *self.groups.values()):
             await self.cluster.kill(self.cluster.random.choice(group))
+
+    def limit(self, seconds: float) -> float | None:
+        """Return the `within` of `finish` for a request that may have to wait for many moves.
+
+        In an unhurried course, such a request gets at least as much time as any other.
+        """
+        return None if is_unhurried(self.cluster.parameters) and seconds <= UNHURRIED_WITHIN else seconds
 
     # --- configurations ----------------------------------------------------------------------------------------------
 
@@ -307,6 +316,17 @@ class Service(Asking):
         self._settled = config.shards
         return config
 
+    async def settle_after_faults(self, ck: Clerk, *away: str, within: float) -> None:
+        """Like `settle`, after the masters may have got copies of changes.
+
+        If they detect no duplicates, a late copy may still change the configuration. Then `ck` only reads each shard.
+        """
+        if not plain_changes(self.cluster.parameters):
+            await self.settle(*away, within=within)
+            return
+        for key in self.keys:
+            await self.answer(ck.get(key), f'Get("{key}") by {ck.name}', self.limit(within))
+
     async def _probe(self, gid: int, config: Config, away: Collection[str], within: float) -> None:
         """Read an unused key in each shard of a group, with a clerk that reaches no other group."""
         servers = [name for name in self._running(*away) if name in self.groups[gid]]
@@ -323,7 +343,7 @@ class Service(Asking):
         for shard, key in sorted(keys.items()):
             if config.shards[shard] == gid:
                 what = f'Get("{key}") at group {gid}, which has its shard {shard} in configuration {config.num},'
-                await self.answer(self.cluster.call(name, Get(key), timeout=None), what, within)
+                await self.answer(self.cluster.call(name, Get(key), timeout=None), what, self.limit(within))
         self.corner(probe, *self.masters, *self.servers())  # or reports about later failures would list its cut links
 
     async def give_time(self, seconds: float) -> None:
@@ -530,7 +550,7 @@ class Service(Asking):
             return await other.get(key) == "D"
 
         what = f'group {gid} to write "D" to "{key}" for {ck.name}, although the reply is lost'
-        await self.cluster.until(executed, ANSWER_WITHIN, what)
+        await self.cluster.until(executed, self.limit(ANSWER_WITHIN) or UNHURRIED_WITHIN, what)
         return task
 
     async def check_all(self, ck: Clerk, values: dict[str, str] | None = None, hint: str = "") -> None:

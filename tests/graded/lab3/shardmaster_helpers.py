@@ -8,12 +8,13 @@ configuration (rule A7). So a mistake in these rules does not fail the tests of 
 """
 
 import asyncio
+import math
 from collections.abc import Awaitable, Collection, Sequence
 from contextlib import suppress
 from itertools import count, pairwise
 from typing import Final, NamedTuple
 
-from lab3_parameters import is_unhurried, master_arguments, shard_count
+from lab3_parameters import calls_time_out, is_unhurried, master_arguments, plain_changes, shard_count
 from majority_scenarios import Scenarios
 
 from common.host import CallRefused
@@ -26,6 +27,7 @@ from labs.testing import (
     Cluster,
     Faults,
     NotInTime,
+    Trap,
     Waiting,
     expect_equal,
     fixture,
@@ -289,6 +291,8 @@ class Masters(Waiting):
         self.asked: list[Asked] = []
         self._at: list[Clerk] = []
         self._scenario_groups: list[int] = []
+        self._calls: dict[str, Trap] = {}
+        """The requests of each clerk that `corner` has to hang up."""
 
     @classmethod
     @fixture
@@ -325,12 +329,22 @@ class Masters(Waiting):
         self.cluster.partition(*([self.names[int(number)] for number in group] for group in groups))
 
     def corner(self, ck: Clerk, *numbers: int) -> None:
-        """From now on, let the clerk reach only the masters with these numbers."""
+        """From now on, let the clerk reach only the masters with these numbers.
+
+        In a course without timeouts, its open calls to the others fail, if they began after an earlier `corner`.
+        """
         for number, name in enumerate(self.names):
             if number in numbers:
                 self.cluster.join(ck.name, name)
             else:
                 self.cluster.cut(ck.name, name)
+        if calls_time_out(self.cluster.parameters):
+            return
+        if ck.name not in self._calls:
+            self._calls[ck.name] = self.cluster.trap(ck.name, self.names, count=math.inf, holds=False)
+        for call in self._calls[ck.name].caught:
+            if self.names.index(call.dst) not in numbers:
+                call.hang_up()
 
     async def restart_after_forgetting(self, number: int) -> None:
         """Restart a master when the others have forgotten the start of the log, and wait until it answers a Query.
@@ -575,6 +589,11 @@ class Turns:
     def __init__(self, masters: Masters) -> None:
         self.masters = masters
         self.gid = 0
+
+    async def prepare(self, ck: Clerk) -> None:
+        """Let a group join that stays, if the last group must not leave in this course."""
+        if plain_changes(self.masters.cluster.parameters):
+            await ck.join(1000)
 
     async def take(self, ck: Clerk, within: float | None = None) -> None:
         """Take one turn. It uses a new group, so that no two changes are the same."""

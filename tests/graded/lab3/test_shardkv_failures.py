@@ -76,6 +76,8 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     service.part([alone], [*service.masters, *service.servers(alone)])
     await service.move(shard, B)
     await service.settle(alone)
+    if not calls_time_out(cluster.parameters):  # ck-new may know the old configuration, and would wait there forever
+        cluster.cut(new.name, alone)
     await service.put(new, key, "2")
     get = cluster.spawn(old.get(key))
     hint = f"it reaches only {alone} and the masters, and {alone} reaches no other server"
@@ -238,7 +240,7 @@ async def test_receiver_without_one(cluster: Cluster) -> None:
     await move_without_one(cluster, B)
 
 
-@graded(part="B+", points=1, within=120.0, rules="B11")
+@graded(part="B+", points=1, within=120.0, rules="A13 B11")
 async def test_server_without_memory(cluster: Cluster) -> None:
     """A server that lost its memory gives no wrong answer.
 
@@ -381,7 +383,8 @@ async def test_master_cut_off(cluster: Cluster) -> None:
     new = await cluster.clerk("ck-2", masters=["sm-0", "sm-1", "sm-2"])
     await service.check_all(new)
     cluster.partition(service.masters)
-    await service.join(A)
+    if not plain_changes(cluster.parameters):  # the group joins again, while sm-0 may still have a copy of its Leave
+        await service.join(A)
     await service.settle()
     await service.check_all(ck)
 
@@ -524,10 +527,11 @@ async def test_pauses_between_questions(cluster: Cluster) -> None:
     for name in service.groups[A]:
         await cluster.kill(name)
     await expect_pauses(*between)
-    await service.leave(A, B)
-    new = await service.clerk("ck-new")
-    cluster.spawn(new.get(service.keys[shard]))
-    await expect_pauses((new.name, "sm-0"))
+    if not plain_changes(cluster.parameters):
+        await service.leave(A, B)
+        new = await service.clerk("ck-new")
+        cluster.spawn(new.get(service.keys[shard]))
+        await expect_pauses((new.name, "sm-0"))
     await retrying
 
 
@@ -780,12 +784,8 @@ async def share_keys(
     await during()
     over.set()
     for name, task in zip([*(ck.name for ck in clerks), *changing], busy, strict=True):
-        await service.finish(task, f"the last request of {name}", within=(1 + patience) * ANSWER_WITHIN)
-    if plain_changes(cluster.parameters):  # a late copy of a Move may still change the configuration
-        for key in service.keys:
-            await service.answer(clerks[0].get(key), f'Get("{key}") by ck-0', (1 + patience) * SETTLE_WITHIN)
-    else:
-        await service.settle(within=(1 + patience) * SETTLE_WITHIN)
+        await service.finish(task, f"the last request of {name}", service.limit((1 + patience) * ANSWER_WITHIN))
+    await service.settle_after_faults(clerks[0], within=(1 + patience) * SETTLE_WITHIN)
     return clerks
 
 
@@ -827,7 +827,7 @@ async def test_storm(cluster: Cluster) -> None:
         await service.check_same([*clerks[:2], await service.clerk(f"ck-after-{key}")], key)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B1 B8 B11")
+@graded(part="B+", points=0.5, within=120.0, rules="A11 A13 B1 B8 B11")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment leads to a wrong answer.
 
@@ -844,13 +844,15 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     attack = Attack(cluster, mortal)
     await service.master_clerk("mck-1")
     await service.join(A)
+    if plain_changes(cluster.parameters):  # then the random changes are only Moves
+        await service.join(B)
+    reader = await service.clerk("reader")  # it may need the masters to start, and they may not survive
     over = asyncio.Event()
     changing = [cluster.spawn(change_at_random(service, name, over)) for name in ("mck", "mck-1")]
     clerks = [await service.clerk(f"ck-{number}") for number in range(3)]
     busy = [cluster.spawn(use_shared_keys(ck, over, service.keys[:4])) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()
-    reader = await service.clerk("reader")
     if any(len(attack.killed & set(group)) > 1 for group in everybody):
         # Data may be lost, so the Get may stay unanswered. But any answer must be correct.
         get = cluster.spawn(reader.get(service.keys[0]))
@@ -859,8 +861,8 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
         return
     for task in (*changing, *busy):
         await service.finish(
-            task, "the last request of a clerk, after all failures had ended,", within=2 * ANSWER_WITHIN
+            task, "the last request of a clerk, after all failures had ended,", service.limit(2 * ANSWER_WITHIN)
         )
-    await service.settle(*attack.killed, within=2 * SETTLE_WITHIN)
+    await service.settle_after_faults(reader, *attack.killed, within=2 * SETTLE_WITHIN)
     for key in service.keys[:4]:
         await service.get(reader, key)

@@ -144,7 +144,7 @@ async def test_group_comes_back(cluster: Cluster) -> None:
             await service.check_all(ck, values)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B7")
+@graded(part="B+", points=1, within=90.0, rules="A16 B7")
 async def test_last_group_leaves(cluster: Cluster) -> None:
     """When the last group leaves, the data waits for the next group that joins.
 
@@ -155,7 +155,8 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
     service = await Service.start(cluster, 2, A)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
     await service.put_all(ck)
-    for leaving in (A, B):
+    turns = (A,) if plain_changes(cluster.parameters) else (A, B)
+    for leaving in turns:
         await service.leave(leaving)
         await service.until_leaving(0, leaving)
         get = cluster.spawn(ck.get("1"))
@@ -165,7 +166,7 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
         await service.finish(append, f'Append("2", "+") by ck-2, after group {B} had joined,')
         expect_equal('Get("1") by ck-1', await service.finish(get, 'Get("1") by ck-1'), "1")
         await service.settle()
-    await service.check_all(ck, {key: key if key != "2" else "2++" for key in service.keys})
+    await service.check_all(ck, {key: key if key != "2" else "2" + "+" * len(turns) for key in service.keys})
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="B4 B8 B14 B15 B16")
@@ -452,7 +453,7 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
         )
     over.set()
     for client, task in enumerate(busy):
-        await service.finish(task, f"the last Append by ck-{client}", within=2 * ANSWER_WITHIN)
+        await service.finish(task, f"the last Append by ck-{client}", service.limit(2 * ANSWER_WITHIN))
     await service.settle()
     for first, shard in enumerate((one, other)):
         value = await service.get(clerks[0], service.keys[shard])
@@ -489,7 +490,7 @@ async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
         await cluster.sleep(cluster.random.uniform(0.2, 0.7))
     over.set()
     for client, task in enumerate(busy):
-        await service.finish(task, f"the last request of ck-{client}", within=2 * ANSWER_WITHIN)
+        await service.finish(task, f"the last request of ck-{client}", service.limit(2 * ANSWER_WITHIN))
     await service.settle()
     check_appends(f'Get("{service.keys[shard]}") by ck-0', await service.get(clerks[0], service.keys[shard]), counts)
 
@@ -525,7 +526,7 @@ async def test_changes_without_a_pause(cluster: Cluster) -> None:
         await cluster.sleep(cluster.random.uniform(0.0, 0.15))
     over.set()
     for client, task in enumerate(busy):
-        await service.finish(task, f"the last Append by ck-{client}", within=3 * ANSWER_WITHIN)
+        await service.finish(task, f"the last Append by ck-{client}", service.limit(3 * ANSWER_WITHIN))
     await service.settle(within=2 * SETTLE_WITHIN)
     for client in range(4):
         value = await service.get(clerks[0], service.keys[client])

@@ -5,6 +5,7 @@ repeats one message, or stalls a server from that message on. Shards move meanwh
 answers must be linearizable. There is one master, and only the group whose steps are swept has three servers.
 """
 
+from lab3_parameters import calls_time_out, plain_changes
 from shardkv_helpers import A, B
 from shardkv_stage import Groups
 
@@ -45,7 +46,9 @@ async def test_sweep_of_giving_a_shard(cluster: Cluster) -> None:
     data that is lost when the last group leaves.
     """
     stage = await Groups.start(cluster, replicated=A)
-    meanwhiles = *stage.during_a_move, stage.the_last_group_leaves_and_one_joins
+    meanwhiles = stage.during_a_move
+    if not plain_changes(cluster.parameters):
+        meanwhiles.append(stage.the_last_group_leaves_and_one_joins)
     await stage.sweep(stage.move(), *meanwhiles, until=stage.until_moved)
     await stage.check()
 
@@ -59,7 +62,10 @@ async def test_sweep_of_receiving_a_shard(cluster: Cluster) -> None:
     its group does not have yet.
     """
     stage = await Groups.start(cluster, replicated=B, large=True)
-    await stage.sweep(stage.move(), *stage.during_a_move, stage.a_server_restarts, until=stage.until_moved)
+    meanwhiles = stage.during_a_move
+    if calls_time_out(cluster.parameters):  # a restarted server need not answer
+        meanwhiles.append(stage.a_server_restarts)
+    await stage.sweep(stage.move(), *meanwhiles, until=stage.until_moved)
     await stage.check()
 
 

@@ -84,7 +84,9 @@ async def test_repeated_join_and_leave(cluster: Cluster) -> None:
     ck = await masters.clerk("mck")
     changes: list[Change] = [Leave(1), Join(1, ["x"]), Join(1, ["x"]), Join(1, ["y", "z"]), Leave(2), Join(2, ["a"])]
     changes += [Move(shard, 2) for shard in range(4)]
-    changes += [Join(1, ["x"]), Join(2, ["b"]), Leave(3), Leave(NOBODY), Leave(1), Leave(1), Leave(2), Leave(2)]
+    changes += [Join(1, ["x"]), Join(2, ["b"]), Leave(3), Leave(NOBODY), Leave(1), Leave(1)]
+    if not plain_changes(cluster.parameters):  # the last group leaves
+        changes += [Leave(2), Leave(2)]
     for change in changes:
         await ck.change(change)
     expect_equal(
@@ -248,8 +250,7 @@ async def many_clerks(cluster: Cluster, masters: Masters) -> None:
     """Let five clerks take eight turns each, and then check the whole history."""
     turns = Turns(masters)
     clerks = await five_clerks(masters)
-    if plain_changes(cluster.parameters):
-        await clerks[0].join(1000)  # this group stays
+    await turns.prepare(clerks[0])
 
     async def take_turns(ck: Clerk) -> None:
         for _ in range(8):

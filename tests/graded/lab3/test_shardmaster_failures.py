@@ -2,7 +2,7 @@
 
 import asyncio
 
-from lab3_parameters import shard_count
+from lab3_parameters import is_unhurried, shard_count
 from paxos_helpers import small_slack
 from shardmaster_helpers import (
     BUSY_LOOP,
@@ -96,6 +96,7 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
     masters = await Masters.start(cluster)
     ck, other = await masters.clerk("mck-1"), await masters.clerk("mck-2", 1, 2)
     await other.join(1)
+    await other.join(3)  # this group stays
     requests: tuple[tuple[Change, Change], ...] = ((Join(2, ["a"]), Leave(2)), (Leave(1), Join(1, ["b"])))
     for asked, (request, opposite) in enumerate(requests, 1):
         masters.corner(ck, 0)
@@ -434,10 +435,16 @@ async def test_memory(cluster: Cluster) -> None:
             await cluster.call(ck.name, NEWEST, timeout=None)
             await cluster.call(ck.name, Join(1, [random_text(cluster, length)]), timeout=None)
 
-    await cluster.gather(*(ask(ck, 25) for ck in clerks))
+    async def ask_all(count: int) -> None:
+        await cluster.gather(*(ask(ck, count) for ck in clerks))
+        if is_unhurried(cluster.parameters):  # a master may catch up, and tell the others so, only during a request
+            for ck in 3 * clerks[:3]:
+                await cluster.call(ck.name, NEWEST, timeout=None)
+
+    await ask_all(25)
     await cluster.sleep(2 * A_WHILE)
     before = await live_memory(cluster, masters.names)
-    await cluster.gather(*(ask(ck, 75) for ck in clerks))
+    await ask_all(75)
     allowed = small_slack(cluster) if cluster.world == "sim" else 20 * MEGABYTE
     await until_freed(
         cluster,
@@ -464,6 +471,7 @@ async def test_masters_in_a_storm(cluster: Cluster) -> None:
     storm = Storm(cluster, masters.names, deaths=2)
     clerks = await five_clerks(masters)
     turns, over = Turns(masters), asyncio.Event()
+    await turns.prepare(clerks[0])
     busy = [cluster.spawn(turns.go_on(ck, over)) for ck in clerks]
     await storm.rage(6.0)
     over.set()
@@ -473,7 +481,7 @@ async def test_masters_in_a_storm(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A6 A9 A10 A11")
+@graded(part="A+", points=0.5, within=90.0, rules="A6 A9 A10 A11 A13")
 async def test_attack_without_rules(cluster: Cluster) -> None:
     """No failure at any moment makes two masters disagree about a configuration.
 
@@ -490,6 +498,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     clerks = (await five_clerks(masters))[:3]
     await clerks[0].query()  # after the failures, there may be no more answers
     turns, over = Turns(masters), asyncio.Event()
+    await turns.prepare(clerks[0])
     busy = [cluster.spawn(turns.go_on(ck, over)) for ck in clerks]
     await attack.rage(3.0 * 10 ** random.uniform(-1.0, 0.0))
     over.set()

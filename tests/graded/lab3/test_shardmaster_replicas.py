@@ -68,7 +68,7 @@ async def test_masters_hear_nothing(cluster: Cluster) -> None:
 async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
     """Min does not advance while a master is dead.
 
-    sm-2 dies, and ten groups join. Ten more Joins must not change Min() at sm-0. Catches: a Min() that ignores the
+    sm-2 dies, and ten groups join. Min() at sm-0 must not follow ten more Joins. Catches: a Min() that ignores the
     Done() values of other masters.
     """
     masters = await Masters.start(cluster)
@@ -82,7 +82,11 @@ async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
         await cluster.sleep(A_WHILE)
         found.append(await masters.lowest("sm-0"))
     expect_equal("the groups", sorted((await ck.query()).groups), [*range(1, 22)])
-    expect_equal("Min() at sm-0 after ten more Joins", found[1], found[0], "sm-2 is dead, and did not apply them")
+    if found[1] - found[0] >= 5:  # it may still pass the few instances that sm-2 had applied, because it may rise late
+        raise AssertionError(
+            f"Min() at sm-0 rose from {found[0]} to {found[1]} during ten more Joins, although sm-2 is dead and did "
+            f"not apply them"
+        )
 
 
 @graded(part="A+", points=1, within=90.0, rules="A9 A11")
@@ -96,12 +100,13 @@ async def test_retry_at_a_restarted_master(cluster: Cluster) -> None:
     masters = await Masters.start(cluster)
     ck, other = await masters.clerk("mck-1"), await masters.clerk("mck-2", 1)
     await other.join(1, "a")
+    await other.join(2)  # this group stays
     masters.corner(ck, 0)
     cluster.tap("sm-0", Faults(reply_lost=1.0), sources=[ck.name])
     leave = cluster.spawn(ck.ask(Leave(1)))
 
     async def executed() -> bool:
-        return not (await other.query()).groups
+        return 1 not in (await other.query()).groups
 
     await cluster.until(executed, ANSWER_WITHIN, "Leave(1) by mck-1 to be executed, although its reply is lost")
     masters.corner(ck)
@@ -109,6 +114,6 @@ async def test_retry_at_a_restarted_master(cluster: Cluster) -> None:
     await masters.restart_after_forgetting(2)
     masters.corner(ck, 2)
     await cluster.finishes(leave, 2 * A_WHILE)
-    masters.corner(ck, 1, 2)
+    masters.corner(ck, 1)
     await masters.finish(leave, "Leave(1) by mck-1, which could reach sm-1,")
     await masters.check_without(2, await masters.check_all(restarted=["sm-2"]))
