@@ -289,8 +289,17 @@ PLAIN_ROWS = [
     ),
     on_plain(
         "clerks and servers wait for a Query before each operation",
-        "Without rule B10, they may wait for the masters at any time.",
+        "Without rule B10, they may wait for the masters at any time. They keep to a master that answers, or else a "
+        "server would wait for a hanging master until its clerk gives up.",
         (
+            Edit(
+                "shardmaster/clerk.py",
+                "while (config := await ask_in_turn(self.host, self.servers, op)) is None:",
+                """
+                while (config := await ask_in_turn(self.host, self.servers[:1], op)) is None:
+                    self.servers = [*self.servers[1:], self.servers[0]]
+                """,
+            ),
             QUERY_EACH_TIME,
             Edit(
                 SERVER,
