@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labs.course import Course
-from labs.course.manifest import Lab
+from labs.course.manifest import Lab, manifest_path
 from labs.course.mistakes import Edit, read_table, tables
 from labs.support.files import copy_all, matching
 from labs.support.usage import BadUsage
@@ -26,8 +26,11 @@ class Freedom:
     """The suites whose servers the change affects. By default, all suites of the lab."""
     spends: tuple[str, ...] = ()
     """Names for the limits that the change uses up. Two freedoms that spend the same one never run together."""
-    solutions: tuple[Path, ...] = ()
-    """Folders with the packages of other correct solutions, to change these instead of the reference."""
+    solutions: tuple[str, ...] = ()
+    """Folders with the packages of other correct solutions, to change these instead of the reference.
+
+    As in the manifest, a path starts at the lab's folder, or at `{project}`.
+    """
 
 
 def load_all(course: Course, folder: Path | None = None) -> dict[str, list[Freedom]]:
@@ -48,6 +51,11 @@ def _load(table: Path) -> list[Freedom]:
     return list(freedoms)
 
 
+def solution_folders(freedom: Freedom, lab: Lab) -> list[Path]:
+    """Return the folders of a freedom's `solutions`."""
+    return [manifest_path(lab.folder, str(each)) for each in freedom.solutions]
+
+
 def write_solution(freedom: Freedom, course: Course, lab: Lab, folder: Path) -> None:
     """Write a submission with this freedom into `folder`. Raises `ValueError` if an edit does not fit."""
     files = _sources(freedom, course, lab)
@@ -63,7 +71,8 @@ def _sources(freedom: Freedom, course: Course, lab: Lab) -> dict[Path, Path]:
     files: dict[Path, Path] = {}
     for used in course.used_labs(lab.package):
         reference = used.solution / used.package
-        other = next((each / used.package for each in freedom.solutions if (each / used.package).is_dir()), None)
+        others = (folder / used.package for folder in solution_folders(freedom, lab))
+        other = next(filter(Path.is_dir, others), None)
         own = matching(reference, used.given) | matching(other) if other else matching(reference)
         files |= {used.package / name: file for name, file in own.items()}
     return files

@@ -169,13 +169,18 @@ def read_lab(file: Path) -> Lab:
     return lab
 
 
+def manifest_path(folder: Path, text: str) -> Path:
+    """Return a path that starts at the folder of a manifest, or at `{project}`."""
+    return (folder / text.replace("{project}", str(packages_folder()))).resolve()
+
+
 def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
     """Read a file whose keys are the fields of `kind`. Raises `BadUsage`."""
 
     def path(_: type, value: object) -> Path:
         if not isinstance(value, str):
             raise TypeError("Expected a path in quotes")
-        return (file.parent / value.replace("{project}", str(packages_folder()))).resolve()
+        return manifest_path(file.parent, value)
 
     try:
         content = tomllib.loads(file.read_text(encoding="utf-8-sig"))

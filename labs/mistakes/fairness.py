@@ -8,15 +8,17 @@ import sys
 from collections import Counter
 from collections.abc import Sequence
 from concurrent.futures import Future, as_completed
+from contextlib import redirect_stdout
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cache, partial
+from io import StringIO
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 from labs.course import Course, inherited_course
 from labs.course.conditions import holds
-from labs.course.freedoms import Freedom, combine, load_all, merged, write_solution
+from labs.course.freedoms import Freedom, combine, load_all, merged, solution_folders, write_solution
 from labs.course.manifest import Lab
 from labs.mistakes import measuring
 from labs.mistakes.measuring import World
@@ -117,7 +119,7 @@ def _candidates(options: FreedomsOptions) -> tuple[list[Candidate], Counter[str]
             else:
                 usable.append(freedom)
         groups = combine(usable, course, lab) if options.sandbox or options.together else [[each] for each in usable]
-        candidates += [Candidate(lab, group, tests_for(merged(group), course, lab)) for group in groups]
+        candidates += [Candidate(lab, group, affected_tests(merged(group), course, lab)) for group in groups]
     if not candidates:
         raise BadUsage(f"this names only freedoms {' or '.join(left_out)}")
     return candidates, left_out
@@ -125,9 +127,9 @@ def _candidates(options: FreedomsOptions) -> tuple[list[Candidate], Counter[str]
 
 def _obstacle(freedom: Freedom, course: Course, lab: Lab) -> str:
     """Return why a freedom cannot run, or "" if it can."""
-    if not is_allowed(freedom, course, lab) or not tests_for(freedom, course, lab):
+    if not is_allowed(freedom, course, lab) or not affected_tests(freedom, course, lab):
         return "for another --course or --edition"
-    for folder in freedom.solutions:
+    for folder in solution_folders(freedom, lab):
         if not folder.is_dir():  # an installed package has only the reference solutions
             return f"for the missing solution {short(folder)}"
     return ""
@@ -168,12 +170,17 @@ def is_allowed(freedom: Freedom, course: Course, lab: Lab) -> bool:
         raise BadUsage(f"the freedom {freedom.name!r}: {error}") from None
 
 
-def tests_for(freedom: Freedom, course: Course, lab: Lab) -> list[GradedItem]:
+def affected_tests(freedom: Freedom, course: Course, lab: Lab) -> list[GradedItem]:
     """Return the course's tests of the suites that a freedom affects. Raises `BadUsage`."""
     suites = [suite.name for suite in lab.suites]
     for name in sorted(set(freedom.suites).difference(suites)):
         raise BadUsage(f"the freedom {freedom.name!r}: {lab.name} has no suite {name!r}, only {', '.join(suites)}")
-    return [item for item in select(course, [lab.name]) if item.suite.name in _suites(freedom, lab)]
+    return [item for item in _tests(course, lab.name) if item.suite.name in _suites(freedom, lab)]
+
+
+@cache
+def _tests(course: Course, lab: str) -> list[GradedItem]:
+    return select(course, [lab])
 
 
 # --- running ---------------------------------------------------------------------------------------------------------
@@ -218,7 +225,7 @@ def do(job: FreedomJob) -> dict[str, TrialRun] | str:
     write = partial(write_solution, job.freedom, course, course.known[job.lab])
     not_passed = {}
     try:
-        with measuring.trial_in_worker(write, job.world) as solution:
+        with redirect_stdout(StringIO()), measuring.trial_in_worker(write, job.world) as solution:  # tests may print
             for test in job.tests:
                 for each in solution.run(select_one(course, test), job.seeds, until_failure=True, digests=False):
                     if each.status != "passed":

@@ -1,32 +1,67 @@
-"""Each freedom of labs 1 to 3 keeps all points, in the strictest course that allows it."""
+"""The freedoms of labs 1 to 3 keep all points, in our course and in both editions.
 
-import re
+To save time, those that fit together run as one solution. `each_freedom.py` runs each of them alone.
+"""
 
 import pytest
 
 from labs.course import editions, inherited_course, read_course
-from labs.course.freedoms import load_all
-from labs.mistakes.fairness import is_allowed
+from labs.course.freedoms import combine, write_solution
+from labs.mistakes.fairness import affected_tests, is_allowed
 from tests.commands import lab
+from tests.solutions.each_freedom import EDITIONS, FREEDOMS, check_alone, dropped_by
 
-EDITIONS = ["mit2015", "eecs491"]
-FREEDOMS = [(name, each) for name, table in load_all(inherited_course()).items() for each in table]
+LABS = ["lab1", "lab2", "lab3"]
 
 
-def strictest_course(name, freedom, folder):
-    """Return our course without only the rules that the freedom names. If that is not enough, return an edition."""
-    dropped = [f"{name}::{rule}" for rule in re.findall(r"not ([A-Z]\d+)", freedom.when)]
-    (folder / "course.toml").write_text(f"without_rules = {dropped}")
-    courses = (read_course(str(file)) for file in (folder, *map(editions.file_of, EDITIONS)))
-    return next(course for course in courses if is_allowed(freedom, course, course.known[name]))
+def course_named(name):
+    return read_course(str(editions.file_of(name))) if name else inherited_course()
+
+
+def allowed(course, name):
+    rows = (each for lab_name, each in FREEDOMS if lab_name == name and is_allowed(each, course, course.known[name]))
+    return [each for each in rows if affected_tests(each, course, course.known[name])]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("name", "freedom"), FREEDOMS, ids=[f"{name}-{each.name}" for name, each in FREEDOMS])
-def test_a_freedom_keeps_all_points(name, freedom, tmp_path):
-    course = strictest_course(name, freedom, tmp_path)
-    said = lab("freedoms", freedom.name, "--course", course.file, "-n", 1, status=0).stdout
-    assert "1 of 1 freedom kept all points" in said
+@pytest.mark.long
+@pytest.mark.parametrize("edition", ["", *EDITIONS], ids=lambda edition: edition or "ours")
+@pytest.mark.parametrize("name", LABS)
+def test_freedoms_keep_all_points_together(name, edition):
+    """An edition runs only the freedoms that our course lacks."""
+    course = course_named(edition)
+    ours = {each.name for each in allowed(inherited_course(), name)} if edition else set()
+    groups = combine([each for each in allowed(course, name) if each.name not in ours], course, course.known[name])
+    assert groups
+    for group in groups:
+        options = ("--edition", edition) if edition else ()
+        said = lab("freedoms", *(each.name for each in group), *options, "--together", "-n", 1, status=0).stdout
+        assert f"{len(group)} of {len(group)} freedom" in said
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "rule"), [("lab1", "B12"), ("lab1", "B13"), ("lab2", "A13")])
+def test_dropping_one_rule_is_enough(name, rule, tmp_path):
+    *_, last = (each for lab_name, each in FREEDOMS if lab_name == name and each.when == f"not {rule}")
+    check_alone(name, last, tmp_path)
+
+
+@pytest.mark.parametrize("edition", EDITIONS)
+@pytest.mark.parametrize("name", LABS)
+def test_each_rule_that_an_edition_drops_has_a_freedom(name, edition):
+    course = course_named(edition)
+    used = {rule for lab_name, each in FREEDOMS if lab_name == name for rule in dropped_by(each)}
+    assert course.dropped_rules(course.known[name]) - used == set()
+
+
+def test_each_freedom_fits_its_solution_in_some_course(tmp_path):
+    written = set()
+    for course in map(course_named, ["", *EDITIONS]):
+        for name in LABS:
+            for freedom in (each for each in allowed(course, name) if each.name not in written):
+                write_solution(freedom, course, course.known[name], tmp_path / str(len(written)))
+                written.add(freedom.name)
+    assert written == {each.name for _, each in FREEDOMS}
 
 
 def test_no_name_of_a_freedom_is_a_part_of_another():

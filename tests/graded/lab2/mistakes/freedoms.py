@@ -4,12 +4,11 @@ Most rows change the solution in `examples/lab2-textbook`, because it is close t
 """
 
 from functools import partial
-from pathlib import Path
 from textwrap import dedent
 
 from labs.testing import Edit, Freedom
 
-TEXTBOOK = Path(__file__).resolve().parents[4] / "examples" / "lab2-textbook"
+TEXTBOOK = "{project}/examples/lab2-textbook"
 textbook = partial(Freedom, solutions=(TEXTBOOK,))
 
 paxos = partial(Edit, "paxos/paxos.py")

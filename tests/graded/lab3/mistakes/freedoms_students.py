@@ -1,17 +1,16 @@
 """Solutions as students write them: on their own lab 2, without a leader, and with the habits of public solutions.
 
-The rows of `PLAIN_ROWS` change the solution in the folder `plain`. Those of `PUSH_ROWS` change the reference of
-EECS 491. Both can run on the textbook's Paxos, and share the edits that make it as slow as the editions allow.
+The rows of `PLAIN_ROWS` change the solution in `tests/solutions/plain_lab3`. Those of `PUSH_ROWS` change the
+reference of EECS 491. Both can run on the textbook's Paxos, and share the edits that make it as slow as the editions
+allow.
 """
 
 from functools import partial
-from pathlib import Path
 
-from labs.support.paths import root
 from labs.testing import Edit, Freedom
 
-TEXTBOOK = root() / "examples" / "lab2-textbook"
-PLAIN = Path(__file__).parent / "plain"
+TEXTBOOK = "{project}/examples/lab2-textbook"
+PLAIN = "{project}/tests/solutions/plain_lab3"
 
 ROLES = "roles.py"
 CALLS = "calls.py"
