@@ -224,12 +224,12 @@ async def test_restarted_lone_primary(cluster: Cluster) -> None:
         players.silence("ck1")
         await players.rounds({"ck2": 0}, count=QUIET_ROUNDS)
         await players.rounds({"ck1": 0, "ck2": 0}, count=QUIET_ROUNDS // 2)
-        stays_primary(players, "ck1", or_nobody=cluster.parameters.get("restart_may_empty_view", False))
+        stays_primary(players, "ck1")
 
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A6")
+@graded(part="A+", points=1, within=20.0, rules="A4 A6")
 async def test_dead_lone_primary(cluster: Cluster) -> None:
     """Nobody takes the place of a lone primary that dies.
 
@@ -246,11 +246,13 @@ async def test_dead_lone_primary(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-def stays_primary(players: Players, name: str, or_nobody: bool = False) -> None:
-    """Raise `AssertionError` unless this server was primary in every view. `or_nobody` allows views without one."""
+def stays_primary(players: Players, name: str) -> None:
+    """Raise `AssertionError` unless this server was primary in every view. A course may allow views without one."""
+    allowed = (name, "") if players.cluster.parameters.get("restart_may_empty_view", False) else (name,)
     for view in players.views:
-        if view.viewnum > 0 and view.primary != name and (view.primary or not or_nobody):
-            raise AssertionError(f"GetView() gave {view}, but only {name} ever had the data, so it must stay primary")
+        if view.viewnum > 0 and view.primary not in allowed:
+            rule = "no other server may be primary" if "" in allowed else "it must stay primary"
+            raise AssertionError(f"GetView() gave {view}, but only {name} ever had the data, so {rule}")
 
 
 @graded(part="A+", points=1, within=20.0, rules="A5")

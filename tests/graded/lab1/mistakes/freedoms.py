@@ -299,6 +299,21 @@ VIEW_SERVICE = [
         spends=("lone primary",),
     ),
     Freedom(
+        "the view is empty after a lone primary has died",
+        "A4, in a course that allows a view without a primary.",
+        (
+            after(
+                VIEWS,
+                "viewnum, primary, backup = self.view.viewnum, self.view.primary, self.view.backup",
+                "if primary and not backup and primary not in self._servers:\n"
+                '    self.view, self.acknowledged = View(viewnum + 1, "", ""), False\n'
+                "    return",
+            ),
+        ),
+        when="restart_may_empty_view",
+        spends=("lone primary",),
+    ),
+    Freedom(
         "the view service ignores the restart of a lone primary",
         "The course promises nothing once the only server has died.",
         (when_a_lone_primary_restarts("pass"),),
