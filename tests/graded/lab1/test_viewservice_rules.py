@@ -346,14 +346,19 @@ async def test_dead_idle_server_is_not_recruited(cluster: Cluster) -> None:
 async def test_died_together(cluster: Cluster) -> None:
     """An idle server that died with the backup does not take its place.
 
-    ck3, which is idle, stops pinging just before ck2 does. Catches: a view server that chooses the new backup before it
-    has checked all servers for deaths.
+    ck3, which is idle, stops pinging shortly before ck2 does. Rule A2 leaves some time for noticing a death. The gap is
+    one interval longer than this time, so the death of ck3 must be noticed first. Catches: a view server that notices
+    the death of an idle server too late, or never.
     """
+    earliest = cluster.parameters.get("earliest_death", DEAD_PINGS * PING_INTERVAL)
+    latest = (DEAD_PINGS + 1) * PING_INTERVAL
+    gap = round((latest - earliest) / PING_INTERVAL) + 1
 
     async def scenario(players: Players) -> None:
         before = await players.pair()
         await players.rounds({"ck1": before.viewnum, "ck2": before.viewnum, "ck3": 0}, count=3)
         await players.ping("ck3", before.viewnum)
+        await players.rounds({"ck1": before.viewnum, "ck2": before.viewnum}, count=gap)
         await players.ping("ck2", before.viewnum)
         players.silence("ck2", "ck3")
         view = await players.rounds({"ck1": before.viewnum}, differs(before))

@@ -26,6 +26,9 @@ def field(assignment: str) -> Edit:
 # --- edits of the view service ---------------------------------------------------------------------------------------
 
 DEAD_TICKS = "DEAD_TICKS = DEAD_PINGS * TICKS_PER_PING + 1"
+FORGETS_THE_DEAD = (
+    "self._servers = {name: each for name, each in self._servers.items() if each.silent_ticks < DEAD_TICKS}"
+)
 TICKS_ONCE_PER_INTERVAL = Edit(VIEWS, "TICKS_PER_PING = 4", "TICKS_PER_PING = 1")
 COUNTS_FIVE_TICKS = (TICKS_ONCE_PER_INTERVAL, Edit(VIEWS, DEAD_TICKS, "DEAD_TICKS = DEAD_PINGS"))
 REMEMBERS_THE_DEAD = (
@@ -221,6 +224,23 @@ VIEW_SERVICE = [
         "the view service notices a death late",
         "A2 allows up to 0.6 s. This one takes 0.55 to 0.575 s.",
         (Edit(VIEWS, DEAD_TICKS, "DEAD_TICKS = DEAD_PINGS * TICKS_PER_PING + 3"),),
+        spends=("death",),
+    ),
+    Freedom(
+        "the death of an idle server is noticed later than that of a backup",
+        "A2 allows 0.5 to 0.6 s for each server, and does not ask for the same time for all.",
+        (
+            Edit(
+                VIEWS,
+                FORGETS_THE_DEAD,
+                """
+                for name, each in list(self._servers.items()):
+                    extra = 0 if name in (self.view.primary, self.view.backup) else 2
+                    if each.silent_ticks >= DEAD_TICKS + extra:
+                        del self._servers[name]
+                """,
+            ),
+        ),
         spends=("death",),
     ),
     Freedom(

@@ -180,6 +180,22 @@ VIEW_SERVICE = [
         ("test_primary_dies_around_transfer",),
     ),
     Mistake(
+        "",
+        "an idle server is dead only after ten intervals",
+        "A dead server becomes backup, and operations wait for it.",
+        (
+            Edit(
+                VIEWS,
+                "server.silent_ticks += 1",
+                """
+                members = [self._servers.get(name) for name in (self.view.primary, self.view.backup)]
+                server.silent_ticks += 1 if any(server is member for member in members) else 0.5
+                """,
+            ),
+        ),
+        ("test_died_together",),
+    ),
+    Mistake(
         "VS6",
         "an idle server takes the place of a lone primary that died",
         "All data is lost, and clerks get empty values.",
