@@ -31,6 +31,7 @@ class Pair(StoreStage):
         """Whether the action leaves the view as it is."""
         self._has_copies = cluster.parameters.get("copies_between_servers", True)
         """Whether the course has rule B13."""
+        self._has_copied_requests = cluster.parameters.get("late_copies_of_requests", True)
         self._was_harmed = False
         self._settled: View | None = None
 
@@ -63,7 +64,7 @@ class Pair(StoreStage):
 
     def weight(self, episode: Episode, is_routine: bool) -> float:
         step = episode.step
-        if episode.trap == "copied" and step.caller != "ck-1" and not self._has_copies:
+        if episode.trap == "copied" and not self._may_copy(step.caller):
             return 0
         if step.callee == "vs":
             return 0.1 if self.is_steady else 0.3
@@ -74,8 +75,12 @@ class Pair(StoreStage):
         return 1.0 / step.number
 
     def repeat(self) -> None:
-        if self._has_copies or (self.caught and self.caught.src == "ck-1"):
+        if self.caught and self._may_copy(self.caught.src):
             super().repeat()
+
+    def _may_copy(self, caller: str) -> bool:
+        """Whether the course allows a late copy of a request by this server or clerk."""
+        return self._has_copied_requests if caller == "ck-1" else self._has_copies
 
     async def situation(self) -> str:
         return await self.service.situation()

@@ -752,8 +752,9 @@ async def test_late_duplicate(cluster: Cluster) -> None:
     A clerk sends two Appends and two Puts. The network delivers each request at once, and a copy of it some seconds
     later. Another clerk overwrites the value of the Puts. After that, the delayed copies arrive. Then pb-1 is
     killed, to see what pb-2 has. In the simulation, a hundred more clerks write before the copies arrive. That part
-    does not count for points. Catches: a server that recognises repeated requests only if they are the clerk's newest,
-    if they are Appends, or (in the simulation) if the clerk has written recently.
+    does not count for points. In a course without rule B13, only the clerk's last request is copied. Catches: a server
+    that recognises repeated requests only if they are the clerk's newest, if they are Appends, or (in the simulation)
+    if the clerk has written recently.
     """
     service = await Service.start(cluster, 2)
     ck, other = await service.clerk("ck-1"), await service.clerk("ck-2")
@@ -761,6 +762,9 @@ async def test_late_duplicate(cluster: Cluster) -> None:
     requests = cluster.trap("ck-1", "pb-1", count=math.inf, holds=False)
     for letter, value in (("A", "old"), ("B", "new")):
         await service.append(ck, "k", letter)
+        if not cluster.parameters.get("late_copies_of_requests", True):  # forget the requests so far
+            requests.close()
+            requests = cluster.trap("ck-1", "pb-1", count=math.inf, holds=False)
         await service.put(ck, "p", value)
     due = cluster.now() + (2.0 if cluster.world == "process" else 5.0)  # a server may forget clients after a while
     await service.put(other, "p", "newest")

@@ -661,6 +661,34 @@ SERVERS = [
         suites=PART_B,
     ),
     Freedom(
+        "the primary forgets an older request that was answered at its first try",
+        "Without B13, no copy of it arrives after the clerk's next request.",
+        (
+            after("pbservice/messages.py", "append: bool", "retried: int = 0"),
+            after(CLERK, "self._numbers = count(1)", "self.retried = 0"),
+            Edit(
+                CLERK,
+                "write = Write(self.client, next(self._numbers), key, value, append)",
+                "write = Write(self.client, next(self._numbers), key, value, append, self.retried)",
+            ),
+            after(CLERK, "except CallFailed:", '    self.retried = getattr(request, "seq", self.retried)'),
+            after(REPLICA, "self.pinged = 0", "self.retried = {}"),
+            Edit(
+                REPLICA,
+                "if write.seq <= abs(newest):  # a repeated request",
+                """
+                if write.seq > abs(newest):
+                    self.retried[write.client] = write.seq, write.retried
+                reported_in, retried = self.retried.get(write.client, (0, 0))
+                is_forgotten = self.is_primary and retried < write.seq < newest == reported_in
+                if write.seq <= abs(newest) and not is_forgotten:
+                """,
+            ),
+        ),
+        when="not late_copies_of_requests",
+        suites=PART_B,
+    ),
+    Freedom(
         "the primary answers before it has acknowledged its view",
         "Without B14, it need not wait for the view service.",
         (ANSWERS_BEFORE_ITS_ACKNOWLEDGEMENT, PINGS_ONCE_PER_INTERVAL),
