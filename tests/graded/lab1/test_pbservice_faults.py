@@ -182,7 +182,7 @@ async def heals(service: Service, get: "asyncio.Task[str]", expected: str) -> No
     """Repair all links, and check that the Get is then answered with the expected value."""
     service.cluster.heal()
     value = await service.finish(get, 'Get("a") by ck-old, whose links had been repaired,')
-    expect_equal('Get("a") by ck-old', value, expected, "that value was written before its last retry")
+    expect_equal('Get("a") by ck-old', value, expected, "that value was written before the Get reached a server")
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B3 B6")
