@@ -224,12 +224,12 @@ async def test_restarted_lone_primary(cluster: Cluster) -> None:
         players.silence("ck1")
         await players.rounds({"ck2": 0}, count=QUIET_ROUNDS)
         await players.rounds({"ck1": 0, "ck2": 0}, count=QUIET_ROUNDS // 2)
-        stays_primary(players, "ck1", or_nobody=cluster.parameters.get("restart_may_empty_view", False))
+        stays_primary(players, "ck1")
 
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A6")
+@graded(part="A+", points=1, within=20.0, rules="A4 A6")
 async def test_dead_lone_primary(cluster: Cluster) -> None:
     """Nobody takes the place of a lone primary that dies.
 
@@ -246,11 +246,13 @@ async def test_dead_lone_primary(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-def stays_primary(players: Players, name: str, or_nobody: bool = False) -> None:
-    """Raise `AssertionError` unless this server was primary in every view. `or_nobody` allows views without one."""
+def stays_primary(players: Players, name: str) -> None:
+    """Raise `AssertionError` unless this server was primary in every view. A course may allow views without one."""
+    allowed = (name, "") if players.cluster.parameters.get("restart_may_empty_view", False) else (name,)
     for view in players.views:
-        if view.viewnum > 0 and view.primary != name and (view.primary or not or_nobody):
-            raise AssertionError(f"GetView() gave {view}, but only {name} ever had the data, so it must stay primary")
+        if view.viewnum > 0 and view.primary not in allowed:
+            rule = "no other server may be primary" if "" in allowed else "it must stay primary"
+            raise AssertionError(f"GetView() gave {view}, but only {name} ever had the data, so {rule}")
 
 
 @graded(part="A+", points=1, within=20.0, rules="A5")
@@ -344,14 +346,19 @@ async def test_dead_idle_server_is_not_recruited(cluster: Cluster) -> None:
 async def test_died_together(cluster: Cluster) -> None:
     """An idle server that died with the backup does not take its place.
 
-    ck3, which is idle, stops pinging just before ck2 does. Catches: a view server that chooses the new backup before it
-    has checked all servers for deaths.
+    ck3, which is idle, stops pinging shortly before ck2 does. Rule A2 leaves some time for noticing a death. The gap is
+    one interval longer than this time, so the death of ck3 must be noticed first. Catches: a view server that notices
+    the death of an idle server too late, or never.
     """
+    earliest = cluster.parameters.get("earliest_death", DEAD_PINGS * PING_INTERVAL)
+    latest = (DEAD_PINGS + 1) * PING_INTERVAL
+    gap = round((latest - earliest) / PING_INTERVAL) + 1
 
     async def scenario(players: Players) -> None:
         before = await players.pair()
         await players.rounds({"ck1": before.viewnum, "ck2": before.viewnum, "ck3": 0}, count=3)
         await players.ping("ck3", before.viewnum)
+        await players.rounds({"ck1": before.viewnum, "ck2": before.viewnum}, count=gap)
         await players.ping("ck2", before.viewnum)
         players.silence("ck2", "ck3")
         view = await players.rounds({"ck1": before.viewnum}, differs(before))

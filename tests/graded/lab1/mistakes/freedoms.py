@@ -26,6 +26,9 @@ def field(assignment: str) -> Edit:
 # --- edits of the view service ---------------------------------------------------------------------------------------
 
 DEAD_TICKS = "DEAD_TICKS = DEAD_PINGS * TICKS_PER_PING + 1"
+FORGETS_THE_DEAD = (
+    "self._servers = {name: each for name, each in self._servers.items() if each.silent_ticks < DEAD_TICKS}"
+)
 TICKS_ONCE_PER_INTERVAL = Edit(VIEWS, "TICKS_PER_PING = 4", "TICKS_PER_PING = 1")
 COUNTS_FIVE_TICKS = (TICKS_ONCE_PER_INTERVAL, Edit(VIEWS, DEAD_TICKS, "DEAD_TICKS = DEAD_PINGS"))
 REMEMBERS_THE_DEAD = (
@@ -224,6 +227,23 @@ VIEW_SERVICE = [
         spends=("death",),
     ),
     Freedom(
+        "the death of an idle server is noticed later than that of a backup",
+        "A2 allows 0.5 to 0.6 s for each server, and does not ask for the same time for all.",
+        (
+            Edit(
+                VIEWS,
+                FORGETS_THE_DEAD,
+                """
+                for name, each in list(self._servers.items()):
+                    extra = 0 if name in (self.view.primary, self.view.backup) else 2
+                    if each.silent_ticks >= DEAD_TICKS + extra:
+                        del self._servers[name]
+                """,
+            ),
+        ),
+        spends=("death",),
+    ),
+    Freedom(
         "the view changes only at a tick, once per interval",
         "A2 and A10 each leave one interval. Only a lone primary that has restarted needs its new view at once (A4).",
         (
@@ -295,6 +315,21 @@ VIEW_SERVICE = [
         "the view is empty after a lone primary has restarted",
         "A4, in a course that allows a view without a primary.",
         (when_a_lone_primary_restarts('self.view, self.acknowledged = View(viewnum + 1, "", ""), False'),),
+        when="restart_may_empty_view",
+        spends=("lone primary",),
+    ),
+    Freedom(
+        "the view is empty after a lone primary has died",
+        "A4, in a course that allows a view without a primary.",
+        (
+            after(
+                VIEWS,
+                "viewnum, primary, backup = self.view.viewnum, self.view.primary, self.view.backup",
+                "if primary and not backup and primary not in self._servers:\n"
+                '    self.view, self.acknowledged = View(viewnum + 1, "", ""), False\n'
+                "    return",
+            ),
+        ),
         when="restart_may_empty_view",
         spends=("lone primary",),
     ),
@@ -623,6 +658,34 @@ SERVERS = [
             ),
         ),
         when="not B13",
+        suites=PART_B,
+    ),
+    Freedom(
+        "the primary forgets an older request that was answered at its first try",
+        "Without B13, no copy of it arrives after the clerk's next request.",
+        (
+            after("pbservice/messages.py", "append: bool", "retried: int = 0"),
+            after(CLERK, "self._numbers = count(1)", "self.retried = 0"),
+            Edit(
+                CLERK,
+                "write = Write(self.client, next(self._numbers), key, value, append)",
+                "write = Write(self.client, next(self._numbers), key, value, append, self.retried)",
+            ),
+            after(CLERK, "except CallFailed:", '    self.retried = getattr(request, "seq", self.retried)'),
+            after(REPLICA, "self.pinged = 0", "self.retried = {}"),
+            Edit(
+                REPLICA,
+                "if write.seq <= abs(newest):  # a repeated request",
+                """
+                if write.seq > abs(newest):
+                    self.retried[write.client] = write.seq, write.retried
+                reported_in, retried = self.retried.get(write.client, (0, 0))
+                is_forgotten = self.is_primary and retried < write.seq < newest == reported_in
+                if write.seq <= abs(newest) and not is_forgotten:
+                """,
+            ),
+        ),
+        when="not late_copies_of_requests",
         suites=PART_B,
     ),
     Freedom(
