@@ -107,7 +107,9 @@ async def two_accepted_values(peers: Peers, old: int, witness: int) -> None:
     await promise.next(SENT_WITHIN)
     await cluster.sleep(READ_WITHIN)
     later.release()
-    await peers.until_decided(0, among=peers.names[4:])
+    # Peer 4 need not succeed yet. It needs the vote of peer `old`, which is cut off and keeps raising its own ballot.
+    with suppress(NotInTime):
+        await peers.until_decided(0, among=peers.names[4:], within=2 * BALLOT_WITHIN)
     await agree_at_last(peers, 0)
 
 

@@ -363,6 +363,28 @@ OF_THE_EDITIONS = [
         spends=("growing pauses", "ballots that fail"),
     ),
     textbook(
+        "a refusal does not tell the proposer which ballot is higher",
+        "In the pseudocode of 2015, a refusal has no number. A ballot is higher than all that its peer has seen.",
+        (
+            *ONE_TRY,
+            paxos("self._highest_ballot = max(self._highest_ballot, reply.promised)", ""),
+            paxos(
+                "if await self._try_ballot(seq, self._next_ballot(), value):",
+                """
+                self._highest_ballot = max(self._highest_ballot, self._instances[seq].acceptor.promised)
+                if await self._try_ballot(seq, self._next_ballot(), value):
+                """,
+            ),
+            paxos(
+                "await self.host.sleep(self.host.random.uniform(0, longest_pause))",
+                "await self.host.sleep(self.host.random.uniform(0, PAUSE))",
+            ),
+        ),
+        when='edition != ""',
+        suites=PAXOS,
+        spends=("ballots", "growing pauses", "ballots that fail"),
+    ),
+    textbook(
         "a clerk's pauses triple up to ten seconds",
         "Without A15, pauses may grow to ten seconds.",
         (
