@@ -435,13 +435,15 @@ async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
     service = await Service.start(cluster, 3)
     clerks = [await service.clerk(f"ck-{client}", client % 3) for client in range(4)]
 
-    async def put(ck: Clerk, count: int) -> None:
-        for number in range(count):
-            await ck.put(ck.name, f"{number:5}")
-            await ck.get(ck.name)
+    async def put(ck: Clerk, number: int) -> None:
+        await ck.put(ck.name, f"{number:5}")
+        await ck.get(ck.name)
 
     async def work(count: int) -> None:
-        await cluster.gather(*(put(ck, count) for ck in clerks))
+        # The clerks keep in step, because a server whose clerks finish early may fall hundreds of instances behind.
+        # It may then catch up with a goroutine for each instance, and Go never frees their records. That is no leak.
+        for number in range(count):
+            await cluster.gather(*(put(ck, number) for ck in clerks))
         for ck in 2 * clerks:  # each server applies everything, and then tells the others that it is done
             await service.put(ck, "last", "")
         await cluster.sleep(A_WHILE)

@@ -412,6 +412,25 @@ OF_THE_EDITIONS = [
         spends=("idle",),
     ),
     textbook(
+        "a replica that was behind keeps the room that it needed to catch up",
+        "Without B4, an idle replica falls behind. Go keeps the record of each goroutine that it starts to catch up.",
+        (
+            *POLLING,
+            NO_CATCH_UP,
+            in_paxos_init('self._room = b""'),
+            paxos(
+                "return self._instances.setdefault(seq, Instance())",
+                """
+                self._room = self._room.ljust(400 * len(self._instances))
+                return self._instances.setdefault(seq, Instance())
+                """,
+            ),
+        ),
+        when="not B4",
+        suites=STORE,
+        spends=("idle", "memory"),
+    ),
+    textbook(
         "a Paxos peer never looks whether it has restarted",
         "Without B6, peers never restart.",
         (ALWAYS_VOTES,),
