@@ -5,6 +5,7 @@ repeats one message, or stalls a peer from that message on. Other things happen 
 At the end, every peer proposes. No two peers may ever report different values.
 """
 
+import asyncio
 import math
 from collections.abc import Sequence
 from functools import partial
@@ -29,6 +30,7 @@ class Agreement(Stage):
         super().__init__(peers.cluster)
         self.peers = peers
         self.names = peers.names
+        self._open_dones: list[asyncio.Task[None]] = []
 
     @classmethod
     @fixture
@@ -122,7 +124,7 @@ class Agreement(Stage):
         await self._propose(rival, SEQ)
         await self._hope_for(rival, SEQ)
         for name in await self.peers.knowing(SEQ):
-            await self.peers.finish(self.names.index(name), SEQ)
+            await self._finish(name, SEQ)
         for seq, name in enumerate(self.names, SEQ + 1):
             await self._propose(name, seq)
             await self._hope_for(name, seq, SOON / 5)
@@ -198,6 +200,18 @@ class Agreement(Stage):
     async def _propose(self, name: str, seq: int) -> None:
         await self.peers.propose(self.names.index(name), seq, f"{len(self.peers.proposed.get(seq, []))} by {name}")
 
+    async def _finish(self, name: str, seq: int) -> None:
+        """Call Done(seq). Without rule A13, it may wait for a stopped message, and has to return only in `check`."""
+        done = self.peers.finish(self.names.index(name), seq)
+        if self.cluster.parameters.get("timeouts", True):
+            await done
+            return
+        task = self.cluster.spawn(done)
+        self._open_dones.append(task)
+        end = self.cluster.now() + SOON / 5
+        while not task.done() and self.cluster.now() < end:
+            await self.cluster.sleep(0.001)
+
     async def _knows(self, name: str, seq: int) -> bool:
         return bool(await self.peers.knowing(seq, [name]))
 
@@ -215,6 +229,8 @@ class Agreement(Stage):
         for seq in peers.proposed:
             await peers.knowing(seq)
         await self.heal()
+        for task in self._open_dones:
+            await task
         self.repeat()
         voters = [name for name in self.names if name not in peers.killed]
         for name in voters if peers.killed else ():  # so a peer that has lost its memory is the first to reply

@@ -482,6 +482,27 @@ OF_THE_EDITIONS = [
         when='edition != ""',
         spends=("calls",),
     ),
+    textbook(
+        "Done calls one peer after the other, and waits for each",
+        "Both courses demand only of Start and Status that they return at once. Without A13, calls need no timeout.",
+        (
+            *CALLS,
+            *DONE_MESSAGE,
+            *NO_PEER_TIMEOUT,
+            paxos_method(
+                """
+                async def spread_done(self):
+                    for peer in self._others:
+                        await self._call_once(peer, Finished(self._done))
+                """
+            ),
+            Edit("paxos/server.py", "def done(request: DoneUpTo) -> Done:", "async def done(request):"),
+            Edit("paxos/server.py", "paxos.done(request.seq)", "paxos.done(request.seq)\nawait paxos.spread_done()"),
+        ),
+        when="not A13",
+        suites=PAXOS,
+        spends=("calls", "peer timeout"),
+    ),
 ]
 
 
