@@ -150,8 +150,9 @@ class Peers:
             self._knowing.add((name, seq))
         elif isinstance(status, Forgotten) and seq > min(self.done.values()):
             who = min(self.done, key=self.done.__getitem__)
+            hint = "" if knew else ". An instance from Min() on is Pending until the peer knows its decision"
             raise AssertionError(
-                f"{said} Forgotten, but {who} may still need that instance: nobody has called Done({seq}) there"
+                f"{said} Forgotten, but {who} may still need that instance: nobody has called Done({seq}) there{hint}"
             )
         elif isinstance(status, Pending) and knew and name not in self.killed:
             raise AssertionError(f"{said} Pending, but {name} had already given Decided({shown(self.decided[seq][0])})")
