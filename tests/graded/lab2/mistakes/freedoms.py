@@ -362,6 +362,28 @@ OF_THE_EDITIONS = [
         spends=("growing pauses", "ballots that fail"),
     ),
     textbook(
+        "a refusal does not tell the proposer which ballot is higher",
+        "In the pseudocode of 2015, a refusal has no number. A ballot is higher than all that its peer has seen.",
+        (
+            *ONE_TRY,
+            paxos("self._highest_ballot = max(self._highest_ballot, reply.promised)", ""),
+            paxos(
+                "if await self._try_ballot(seq, self._next_ballot(), value):",
+                """
+                self._highest_ballot = max(self._highest_ballot, self._instances[seq].acceptor.promised)
+                if await self._try_ballot(seq, self._next_ballot(), value):
+                """,
+            ),
+            paxos(
+                "await self.host.sleep(self.host.random.uniform(0, longest_pause))",
+                "await self.host.sleep(self.host.random.uniform(0, PAUSE))",
+            ),
+        ),
+        when='edition != ""',
+        suites=PAXOS,
+        spends=("ballots", "growing pauses", "ballots that fail"),
+    ),
+    textbook(
         "a clerk's pauses triple up to ten seconds",
         "Without A15, pauses may grow to ten seconds.",
         (
@@ -387,6 +409,25 @@ OF_THE_EDITIONS = [
         when="not B4",
         suites=LOG,
         spends=("idle",),
+    ),
+    textbook(
+        "a replica that was behind keeps the room that it needed to catch up",
+        "Without B4, an idle replica falls behind. Go keeps the record of each goroutine that it starts to catch up.",
+        (
+            *POLLING,
+            NO_CATCH_UP,
+            in_paxos_init('self._room = b""'),
+            paxos(
+                "return self._instances.setdefault(seq, Instance())",
+                """
+                self._room = self._room.ljust(400 * len(self._instances))
+                return self._instances.setdefault(seq, Instance())
+                """,
+            ),
+        ),
+        when="not B4",
+        suites=STORE,
+        spends=("idle", "memory"),
     ),
     textbook(
         "a Paxos peer never looks whether it has restarted",
@@ -439,6 +480,27 @@ OF_THE_EDITIONS = [
         ),
         when='edition != ""',
         spends=("calls",),
+    ),
+    textbook(
+        "Done calls one peer after the other, and waits for each",
+        "Both courses demand only of Start and Status that they return at once. Without A13, calls need no timeout.",
+        (
+            *CALLS,
+            *DONE_MESSAGE,
+            *NO_PEER_TIMEOUT,
+            paxos_method(
+                """
+                async def spread_done(self):
+                    for peer in self._others:
+                        await self._call_once(peer, Finished(self._done))
+                """
+            ),
+            Edit("paxos/server.py", "def done(request: DoneUpTo) -> Done:", "async def done(request):"),
+            Edit("paxos/server.py", "paxos.done(request.seq)", "paxos.done(request.seq)\nawait paxos.spread_done()"),
+        ),
+        when="not A13",
+        suites=PAXOS,
+        spends=("calls", "peer timeout"),
     ),
 ]
 
