@@ -149,11 +149,13 @@ class Peers:
                 raise AssertionError(f"{said} Decided({shown(value)}), which nobody had proposed")
             self._knowing.add((name, seq))
         elif isinstance(status, Forgotten) and seq > min(self.done.values()):
-            who = min(self.done, key=self.done.__getitem__)
-            hint = "" if knew else ". An instance from Min() on is Pending until the peer knows its decision"
-            raise AssertionError(
-                f"{said} Forgotten, but {who} may still need that instance: nobody has called Done({seq}) there{hint}"
-            )
+            # A peer may also say Forgotten for an instance that it has never heard of. That mistake loses no decision,
+            # so it fails only `test_not_forgotten_too_early`, and not every test that waits for a decision.
+            if knew or seq <= max(self.done.values()):
+                who = min(self.done, key=self.done.__getitem__)
+                raise AssertionError(
+                    f"{said} Forgotten, but {who} may still need that instance: nobody has called Done({seq}) there"
+                )
         elif isinstance(status, Pending) and knew and name not in self.killed:
             raise AssertionError(f"{said} Pending, but {name} had already given Decided({shown(self.decided[seq][0])})")
         return status

@@ -21,7 +21,7 @@ from paxos_helpers import (
     slack,
 )
 
-from common.protocol import Forgotten
+from common.protocol import Forgotten, Pending
 from labs.testing import (
     EVIL,
     UNRELIABLE,
@@ -212,11 +212,14 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
 
     px-2 is cut off while five instances are decided. The other two call Done() for them and continue. Then px-2
     proposes another value in each of these instances. Catches: a peer that forgets an instance as soon as its own
-    application has called Done() for it.
+    application has called Done() for it; a peer that reports an instance as Forgotten because it has never heard of it.
     """
     peers = await Peers.start(cluster, 3)
     part(cluster, "01", "2")
-    for seq in range(5):
+    for seq in (0, 1, 2, 4, 3):
+        for name in peers.names[:2]:
+            hint = "nobody has proposed there, and it is not below Min()"
+            expect_equal(f"Status({seq}) at {name}", await peers.status(name, seq), Pending(), hint)
         await peers.propose(seq % 2, seq, f"{seq}")
         await peers.until_decided(seq, count=2)
     for number in (0, 1):

@@ -659,6 +659,22 @@ FORGETTING = [
         ("test_forgetting", "test_not_forgotten_too_early"),
     ),
     Mistake(
+        "",
+        "an unknown instance below Max counts as forgotten",
+        "The application skips an instance that is still to be decided.",
+        (
+            Edit(
+                "paxos/paxos.py",
+                "if seq < self.core.minimum:\n    return Fate.FORGOTTEN, None",
+                """
+                if seq < self.core.minimum or (seq < self.core.highest and seq not in self.core.decided):
+                    return Fate.FORGOTTEN, None
+                """,
+            ),
+        ),
+        ("test_not_forgotten_too_early",),
+    ),
+    Mistake(
         "PX37",
         "a peer forgets what anybody is done with",
         "Other peers still need these instances.",
