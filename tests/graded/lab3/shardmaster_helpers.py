@@ -289,7 +289,7 @@ class Masters(Waiting):
         self.shards: int | None = None
         """The number of shards that each configuration must have. None if the test starts the masters itself."""
         self.asked: list[Asked] = []
-        self._at: list[Clerk] = []
+        self._at: dict[int, Clerk] = {}
         self._scenario_groups: list[int] = []
         self._calls: dict[str, Trap] = {}
         """The requests of each clerk that `corner` has to hang up."""
@@ -306,16 +306,30 @@ class Masters(Waiting):
         return masters
 
     async def clerk(self, name: str, *numbers: int) -> Clerk:
-        """Start a clerk that knows the masters with these numbers, in this order. By default it knows all."""
+        """Start a clerk that knows the masters with these numbers, in this order. By default it knows all.
+
+        A clerk may wait for the answer to a Query before it serves. So one of these masters must be able to answer.
+        """
         known = [self.names[number] for number in numbers] or self.names
         await self.cluster.start("masterclerk", name, servers=known)
         return Clerk(self, name)
 
+    async def clerk_at(self, number: int) -> Clerk:
+        """Return the clerk that knows only this master. The first call starts it."""
+        if number not in self._at:
+            self._at[number] = await self.clerk(f"mck-at-{self.names[number]}", number)
+        return self._at[number]
+
     async def clerk_each(self) -> list[Clerk]:
         """Return one clerk for each master. Each clerk knows only its own master."""
-        if not self._at:
-            self._at = [await self.clerk(f"mck-at-{name}", number) for number, name in enumerate(self.names)]
-        return self._at
+        return [await self.clerk_at(number) for number in range(len(self.names))]
+
+    async def _cornered_clerk(self, name: str, number: int) -> Clerk:
+        """Start a clerk that reaches only this master, which need not answer. While it starts, it reaches all."""
+        numbers = sorted(range(len(self.names)), key=lambda each: self.names[each] in self.cluster.restarted)
+        ck = await self.clerk(name, *numbers)
+        self.corner(ck, number)
+        return ck
 
     # --- faults ------------------------------------------------------------------------------------------------------
 
@@ -353,7 +367,7 @@ class Masters(Waiting):
         answer, so each wait ends after a few seconds.
         """
         cluster, name = self.cluster, self.names[number]
-        ck = await self.clerk(f"mck-until-{name}-is-back", number)
+        ck = await self._cornered_clerk(f"mck-until-{name}-is-back", number)
         with suppress(NotInTime, CallRefused):
             for other in self.names:
                 if other != name:
@@ -440,9 +454,8 @@ class Masters(Waiting):
 
         The masters in `restarted` have lost their memory, and need not answer.
         """
-        clerks = dict(zip(self.names, await self.clerk_each(), strict=True))
-        at = [ck for name, ck in clerks.items() if self.cluster.running(name) and name not in restarted]
-        configs = await self.agreed_by(at)
+        voters = [name for name in self.names if self.cluster.running(name) and name not in restarted]
+        configs = await self.agreed_by([await self.clerk_at(self.names.index(name)) for name in voters])
         for name in sorted(restarted):
             await self._check_restarted(name, configs)
         return configs
@@ -484,7 +497,7 @@ class Masters(Waiting):
 
         Masters may pass all Queries on to a leader. Another replica then answers only while the leader is away.
         """
-        away, ck = self.names[number], (await self.clerk_each())[(number + 1) % len(self.names)]
+        away, ck = self.names[number], await self.clerk_at((number + 1) % len(self.names))
         await self.cluster.cut_off(away, self.names)
         hint = f"that was the answer before {away} was cut off. Do all replicas break ties in the same way?"
         for config in configs:
@@ -493,7 +506,7 @@ class Masters(Waiting):
 
     async def _check_restarted(self, name: str, configs: Sequence[Config]) -> None:
         """Check that a restarted master returns these configurations, as long as it answers."""
-        ck = await self.clerk(f"mck-after-restart-{len(self.cluster.names)}", self.names.index(name))
+        ck = await self._cornered_clerk(f"mck-after-restart-{len(self.cluster.names)}", self.names.index(name))
         for num, config in [(-1, configs[-1]), *enumerate(configs)]:
             query = self.cluster.spawn(self.cluster.call(ck.name, Query(num), timeout=None))
             if not await self.cluster.finishes(query, 2 * A_WHILE):

@@ -4,11 +4,11 @@ from collections.abc import Sequence
 from itertools import count
 from typing import Self
 
-from replica_stage import CLERK, Operation, Replicas
+from replica_stage import CLERK, SOON, Operation, Replicas
 from shardmaster_helpers import Change, Clerk, Masters, check_order, said
 
 from common.protocol import Join, Query
-from labs.testing import Cluster, fixture
+from labs.testing import A_WHILE, Cluster, fixture
 
 
 class Configurations(Replicas):
@@ -45,6 +45,18 @@ class Configurations(Replicas):
         """Let `CLERK` send a request. The next change of another clerk is `undo`, so a second execution would show."""
         self._undo = [*undo]
         await self.attempt(CLERK, Clerk(self.masters, CLERK).ask(request), said(request))
+
+    async def the_clerk_restarts(self) -> None:
+        """Restart the clerk where it can reach the two other masters, because it may query them before it serves.
+
+        They may be waiting for the stopped step. The clerk then does nothing, and starts when the step goes on.
+        """
+        self.abandon(CLERK)
+        await self.cluster.kill(CLERK)
+        self.confine(CLERK, *self._cast[1:])
+        await self.attempt(CLERK, self.cluster.restart(CLERK), "the start", 3 * A_WHILE * self.cluster.patience)
+        await self.write(CLERK, SOON)
+        await self.others_write_and_read()
 
     async def check(self) -> None:
         """Check that each request was executed once, between its start and its answer."""

@@ -496,6 +496,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     few = random.sample(masters.names, len(masters.names) // 2)
     attack = Attack(cluster, masters.names if random.random() < 0.3 else few)
     clerks = (await five_clerks(masters))[:3]
+    reader = await masters.clerk("reader")  # it may need the masters to start, and they may not survive
     await clerks[0].query()  # after the failures, there may be no more answers
     turns, over = Turns(masters), asyncio.Event()
     await turns.prepare(clerks[0])
@@ -509,7 +510,6 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
             )
         await masters.check_all(restarted=attack.killed)
         return
-    reader = await masters.clerk("reader")
     query = cluster.spawn(reader.ask(NEWEST))
     await cluster.finishes(query, A_WHILE)
     cluster.cancel(query, *busy)
