@@ -430,13 +430,15 @@ async def test_memory(cluster: Cluster) -> None:
     # The memory of a real process varies, so a leak is visible only if the requests are long.
     length = 10_000 if cluster.world == "sim" else 100_000
 
-    async def ask(ck: Clerk, count: int) -> None:
-        for _ in range(count):
-            await cluster.call(ck.name, NEWEST, timeout=None)
-            await cluster.call(ck.name, Join(1, [random_text(cluster, length)]), timeout=None)
+    async def ask(ck: Clerk) -> None:
+        await cluster.call(ck.name, NEWEST, timeout=None)
+        await cluster.call(ck.name, Join(1, [random_text(cluster, length)]), timeout=None)
 
     async def ask_all(count: int) -> None:
-        await cluster.gather(*(ask(ck, count) for ck in clerks))
+        # The clerks keep in step, because a master whose clerks finish early may fall hundreds of instances behind.
+        # It may then catch up with a goroutine for each instance, and Go never frees their records. That is no leak.
+        for _ in range(count):
+            await cluster.gather(*map(ask, clerks))
         if is_unhurried(cluster.parameters):  # a master may catch up, and tell the others so, only during a request
             for ck in 3 * clerks[:3]:
                 await cluster.call(ck.name, NEWEST, timeout=None)
