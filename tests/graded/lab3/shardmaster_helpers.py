@@ -250,6 +250,7 @@ class Clerk:
         else:
             expect_equal(f"the newest configuration after {said(change)}", shown(after), shown(before), hint)
             expect_equal(f"the servers after {said(change)}", after.groups, before.groups, hint)
+        await self.masters.keep_up()
         return after
 
 
@@ -395,6 +396,15 @@ class Masters(Waiting):
         return await query
 
     # --- waiting -----------------------------------------------------------------------------------------------------
+
+    async def keep_up(self) -> None:
+        """Send a Query to each master, if the course lets a master catch up only when it gets a request.
+
+        Such a master may pause after each instance. Hundreds of instances at once would take longer than a test waits.
+        """
+        if is_unhurried(self.cluster.parameters):
+            for ck in await self.clerk_each():
+                await ck.query()
 
     async def until_forgotten(self, name: str, instances: int, why: str, within: float = ANSWER_WITHIN) -> None:
         """Wait until Min() at a master is above `instances`.

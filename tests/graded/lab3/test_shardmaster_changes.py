@@ -110,7 +110,7 @@ async def test_no_group_is_left(cluster: Cluster) -> None:
         expect_equal("the shards without any group", config.shards, [NOBODY] * shard_count(cluster.parameters))
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A3 A6")
+@graded(part="A+", points=0.5, within=150.0, rules="A3 A6")
 async def test_fewest_moves(cluster: Cluster) -> None:
     """Joins and Leaves divide the shards evenly, with the fewest moves.
 
@@ -133,7 +133,7 @@ async def test_fewest_moves(cluster: Cluster) -> None:
     await masters.agreed_without_each()
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A3 A4")
+@graded(part="A+", points=0.5, within=150.0, rules="A3 A4")
 async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
     """A Join or Leave after Moves makes the shares even again, with the fewest moves.
 
@@ -184,7 +184,7 @@ async def test_group_comes_again(cluster: Cluster) -> None:
     expect_equal("the servers of group 1 in configuration 1", (await ck.query(1)).groups, {1: ["a"]})
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A3")
+@graded(part="A+", points=0.5, within=150.0, rules="A3")
 async def test_more_groups_than_shards(cluster: Cluster) -> None:
     """With more groups than shards, a group without a shard gets the next free one.
 
