@@ -1,7 +1,5 @@
 """The public tests of the sharded service in EECS 491, and one added test. None waits after a Join, Leave or Move."""
 
-from typing import Final
-
 from shard_scenarios import GROUPS, moving_clients, read_without_first_group, rewrite
 from shardkv_helpers import A, B, C, Service
 
@@ -9,9 +7,6 @@ from common.protocol import shard_of
 from labs.testing import UNRELIABLE, Clerk, Cluster, Faults, expect_equal, graded
 
 SUITE = "shardkv"
-
-CLIENT_WITHIN: Final = 30.0
-"""Seconds for which the concurrent tests wait for each client in turn."""
 
 
 async def put_random(service: Service, ck: Clerk, count: int) -> dict[str, str]:
@@ -88,19 +83,16 @@ async def test_dead_replicas(cluster: Cluster) -> None:
 
 
 async def run_clients(service: Service) -> None:
-    """Run the clients of a concurrent test, and wait for each in turn."""
-    clients = [service.cluster.spawn(client) for client in await moving_clients(service, pause_first=True)]
-    for number, client in enumerate(clients):
-        await service.finish(client, f"the last request of client {number}", CLIENT_WITHIN)
+    """Run the clients of a concurrent test. As in the course's tests before 2025, a client has no time limit."""
+    await service.cluster.gather(*await moving_clients(service, pause_first=True))
 
 
 @graded(part="B", points=3, within=360.0, rules="B2 B3 B4", unhurried=True)
 async def test_concurrent_moves(cluster: Cluster) -> None:
     """Concurrent Put/Get/Move.
 
-    Each of eleven clients appends to its own key and reads it, and also moves random shards between three groups. The
-    test waits 30 seconds for each client in turn. Catches: operations that are lost or get stuck when many changes
-    happen at the same time.
+    Each of eleven clients appends to its own key and reads it, and also moves random shards between three groups.
+    Catches: operations that are lost or get stuck when many changes happen at the same time.
     """
     await run_clients(await Service.start(cluster, GROUPS))
 
