@@ -112,6 +112,15 @@ EARLY_QUERY = Edit(
     await serve_clerk(host, made)
     """,
 )
+EARLY_MASTER_CLERK = Edit(
+    ROLES,
+    "await serve_master_clerk(host, MasterClerk(host, servers))",
+    """
+    made = MasterClerk(host, servers)
+    await made.query()
+    await serve_master_clerk(host, made)
+    """,
+)
 QUERY_EACH_TIME = Edit(CLERK, "while True:", "self._config = await self._masters.query()\nwhile True:")
 SERVER_LOCK = (
     Edit(SERVER, "", "from asyncio import Lock"),
@@ -176,6 +185,48 @@ PLAIN_ROWS = [
         ),
         when=PULL,
         suites=PART_B,
+    ),
+    on_plain(
+        "a clerk of the masters queries when it is made",
+        "No rule says when it first asks. It serves only when it has an answer, and a restarted master gives none.",
+        (EARLY_MASTER_CLERK,),
+        when=PULL,
+    ),
+    on_plain(
+        "a group sends its whole database when a shard moves",
+        "No rule limits the size of a transfer. The new group takes only the shard that it waits for.",
+        (
+            Edit(
+                MESSAGES,
+                "class Fetch(Request[ShardData | NotYet]):",
+                """
+                class Database(Reply):
+                    shards: dict[int, ShardData]
+
+
+                class Fetch(Request[Database | NotYet]):
+                """,
+            ),
+            Edit(SERVER, "", "from lab3_shardkv.shardkv.messages import Database"),
+            Edit(
+                SERVER,
+                "return data",
+                """
+                if isinstance(data, NotYet):
+                    return data
+                leaving = {shard: kept for (_, shard), (_, kept) in self.group.leaving.items()}
+                return Database(leaving | self.group.data | {request.shard: data})
+                """,
+            ),
+            Edit(
+                SERVER,
+                "await self.rsm.submit(Install(num, shard, data))",
+                "await self.rsm.submit(Install(num, shard, data.shards[shard]))",
+            ),
+        ),
+        when=PULL,
+        suites=PART_B,
+        spends=("the reply to a fetch",),
     ),
     on_plain(
         "a group asks for the next configuration every 0.9 s",
@@ -260,6 +311,27 @@ PLAIN_ROWS = [
         when=f"not A14 and {PULL}",
     ),
     on_plain(
+        "a master pauses after each instance that it catches up on",
+        "Without rule A14, nothing says how fast it catches up. Its pauses grow to an eighth of a second.",
+        (
+            *MASTERS_POLL,
+            Edit(POLLING_RSM.file, "async with self._lock:", "delay = 0.001\nasync with self._lock:"),
+            Edit(
+                POLLING_RSM.file,
+                "if value == mine:\n    return result",
+                """
+                if value == mine:
+                    return result
+                await self.host.sleep(delay)
+                delay = min(2 * delay, 0.128)
+                """,
+            ),
+        ),
+        when=f"not A14 and {PULL}",
+        suites=("shardmaster",),
+        spends=("the masters' time",),
+    ),
+    on_plain(
         "a group keeps the shards that have moved",
         "Without rule B6, a shard may stay at its old group.",
         (KEEPS_OLD_DATA,),
@@ -322,7 +394,7 @@ PLAIN_ROWS = [
         "Without rule B15, shards may wait for each other. Without rule B9, nobody sees that they are arriving.",
         (*FETCHES_FIRST, NO_GET_SHARDS),
         when=f"not B9 and not B15 and {PULL}",
-        spends=("the time after a Leave",),
+        spends=("the time after a Leave", "the reply to a fetch"),
         suites=PART_B,
     ),
     on_plain(
@@ -360,7 +432,7 @@ PLAIN_ROWS = [
             Edit(MASTER_CORE, "if (shards, groups) != (current.shards, current.groups):", "if True:"),
         ),
         when=MIT,
-        spends=("the ticks of a group", "the masters' time"),
+        spends=("the ticks of a group", "the masters' time", "the reply to a fetch"),
     ),
 ]
 
@@ -456,6 +528,13 @@ PUSH_ROWS = [
         suites=PART_B,
     ),
     Freedom(
+        "a clerk of the pushing masters queries when it is made",
+        "No rule says when it first asks. It serves only when it has an answer, and none of its calls times out.",
+        (EARLY_MASTER_CLERK, WAITS_FOREVER),
+        when=EECS,
+        suites=("shardmaster",),
+    ),
+    Freedom(
         "each round of calls to a group or to the pushing masters begins with the first server",
         "No rule fixes the order. The course's given clerks do this.",
         (FIRST_SERVER_FIRST,),
@@ -486,6 +565,27 @@ PUSH_ROWS = [
         "The course has no rule B16. By rule B8, everything may wait while majorities cannot reach each other.",
         MASTER_LOCK,
         when="not B16 and masters_push",
+        suites=PART_B,
+    ),
+    Freedom(
+        "pushing masters need one and a half seconds for each Move",
+        "No rule limits the time of a move. A proposer that pauses for up to a second after a lost message is as slow.",
+        (
+            Edit(MASTER, "", "from lab3_shardkv.shardmaster.messages import MoveShard"),
+            Edit(MASTER, "self.alone = alone", "self.alone = alone\nself._moving = asyncio.Lock()"),
+            Edit(
+                MASTER,
+                "await self.rsm.submit(request.op)",
+                """
+                if isinstance(request.op.change, MoveShard) and not self.alone:
+                    async with self._moving:
+                        await self.host.sleep(1.5)
+                await self.rsm.submit(request.op)
+                """,
+            ),
+            WAITS_FOREVER,
+        ),
+        when=EECS,
         suites=PART_B,
     ),
     Freedom(
