@@ -326,8 +326,14 @@ class Masters(Waiting):
         return [await self.clerk_at(number) for number in range(len(self.names))]
 
     async def _cornered_clerk(self, name: str, number: int) -> Clerk:
-        """Start a clerk that reaches only this master, which need not answer. While it starts, it reaches all."""
+        """Start a clerk that reaches only this master, which need not answer. While it starts, it reaches all.
+
+        It asks this master first, so that the request arrives before a restarted master has found a leader to pass it
+        on to. But without timeouts, the clerk might then never start.
+        """
         numbers = sorted(range(len(self.names)), key=lambda each: self.names[each] in self.cluster.restarted)
+        if calls_time_out(self.cluster.parameters):
+            numbers.sort(key=lambda each: each != number)
         ck = await self.clerk(name, *numbers)
         self.corner(ck, number)
         return ck
