@@ -430,13 +430,15 @@ async def test_memory(cluster: Cluster) -> None:
     # The memory of a real process varies, so a leak is visible only if the requests are long.
     length = 10_000 if cluster.world == "sim" else 100_000
 
-    async def ask(ck: Clerk, count: int) -> None:
-        for _ in range(count):
-            await cluster.call(ck.name, NEWEST, timeout=None)
-            await cluster.call(ck.name, Join(1, [random_text(cluster, length)]), timeout=None)
+    async def ask(ck: Clerk) -> None:
+        await cluster.call(ck.name, NEWEST, timeout=None)
+        await cluster.call(ck.name, Join(1, [random_text(cluster, length)]), timeout=None)
 
     async def ask_all(count: int) -> None:
-        await cluster.gather(*(ask(ck, count) for ck in clerks))
+        # The clerks keep in step, because a master whose clerks finish early may fall hundreds of instances behind.
+        # It may then catch up with a goroutine for each instance, and Go never frees their records. That is no leak.
+        for _ in range(count):
+            await cluster.gather(*map(ask, clerks))
         if is_unhurried(cluster.parameters):  # a master may catch up, and tell the others so, only during a request
             for ck in 3 * clerks[:3]:
                 await cluster.call(ck.name, NEWEST, timeout=None)
@@ -496,6 +498,7 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     few = random.sample(masters.names, len(masters.names) // 2)
     attack = Attack(cluster, masters.names if random.random() < 0.3 else few)
     clerks = (await five_clerks(masters))[:3]
+    reader = await masters.clerk("reader")  # it may need the masters to start, and they may not survive
     await clerks[0].query()  # after the failures, there may be no more answers
     turns, over = Turns(masters), asyncio.Event()
     await turns.prepare(clerks[0])
@@ -509,7 +512,6 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
             )
         await masters.check_all(restarted=attack.killed)
         return
-    reader = await masters.clerk("reader")
     query = cluster.spawn(reader.ask(NEWEST))
     await cluster.finishes(query, A_WHILE)
     cluster.cancel(query, *busy)
