@@ -80,7 +80,7 @@ class Pair(StoreStage):
 
     def _may_copy(self, caller: str) -> bool:
         """Whether the course allows a late copy of a request by this server or clerk."""
-        return self._has_copied_requests if caller == "ck-1" else self._has_copies
+        return bool(self._has_copied_requests if caller == "ck-1" else self._has_copies)
 
     async def situation(self) -> str:
         return await self.service.situation()
