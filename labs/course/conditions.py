@@ -25,7 +25,9 @@ def holds(condition: str, course: Course, lab: Lab, more: Mapping[str, Any] | No
     known |= {name: name not in dropped for name in code.co_names if RULE.fullmatch(name)}
     for name in code.co_names:
         if name not in known:
-            raise ValueError(f"{name!r} is no rule and no parameter of {lab.name}. {suggestion(name, known)}")
-    return bool(
-        eval(code, {"__builtins__": {}}, known)
-    )  # staff write conditions, and they never come from a submission
+            advice = suggestion(name, [*known, "True", "False"])
+            raise ValueError(f"{name!r} is no rule and no parameter of {lab.name}. {advice}")
+    try:
+        return bool(eval(code, {"__builtins__": {}}, known))  # conditions never come from a submission
+    except Exception as error:  # it is Python code, so any error is possible
+        raise ValueError(f"the condition {condition!r} fails: {error}") from None

@@ -115,10 +115,15 @@ class CourseTests:
 
     def _needing(self, rule: str) -> list[GradedItem]:
         """Return the tests that need a rule. It is dropped for the whole lab, even if its name has only one suite."""
-        items, word = self._named(rule), rule.partition("::")[2]
-        if not items or not RULE.fullmatch(word.upper()):
+        scope, _, word = rule.partition("::")
+        labs = [lab for lab in self._course.labs if scope in (*lab.names, lab.package)]
+        if not labs or not RULE.fullmatch(word.upper()):
+            return self._named(rule)
+        lab = min(labs, key=lambda lab: lab.optional)
+        items = [item for item in self._named(lab.name) if word.upper() in item.grade.rules]
+        if items or any(word.upper() in parameter.rules for parameter in lab.parameters):
             return items
-        return [*items, *self._named(f"{items[0].suite.lab}::{word}")]
+        return self._named(rule)  # this reports a misspelt rule
 
     def _stays(self, item: GradedItem) -> bool:
         """Whether a test stays although it names a dropped rule: it is an original one, and checks other rules, too."""

@@ -70,7 +70,7 @@ def copy_for(course: Course, files: dict[Path, Path], folder: Path, command: str
                 _adapt(course, lab, name, folder / target, command)
         except BadUsage:
             raise
-        except ValueError as error:  # from a condition
+        except ValueError as error:  # from a condition or a new text
             raise BadUsage(f"{short(lab.folder / PASSAGES)}: {error}") from None
 
 
@@ -128,19 +128,27 @@ def _changes(text: str, chosen: list[Passage], dropped: list[str], course: Cours
     changes: list[passages.Change] = []
     instead: dict[str, str] = {}
     for passage in chosen:
-        new = Template(passage.new).safe_substitute(course.parameters(lab.package))
-        if passage.rule:
+        new = _filled(passage.new, course.parameters(lab.package))
+        if passage.rule and f"**{passage.rule}.**" in text:
             instead.setdefault(passage.rule, new.strip())
-        elif found := passages.find(text, passage.old or passage.after):
+        elif not passage.rule and (found := passages.find(text, passage.old or passage.after)):
             changes.append(found._replace(new=new) if passage.old else passages.Change(found.end, found.end, new))
         else:  # staff may have edited the assignment, and must still be able to hand it out
             remark(
                 f"The assignment of {lab.name} may not fit your course: {short(lab.folder / PASSAGES)} expects these"
-                f" words exactly once: {passage.old or passage.after!r}"
+                f" words exactly once: {passage.old or passage.after or f'**{passage.rule}.**'!r}"
             )
     for rule in dropped:
         changes += passages.without_rule(text, rule, instead.get(rule, ""))
     return changes
+
+
+def _filled(text: str, parameters: dict[str, Any]) -> str:
+    """Replace each `$name` by its value. Raises `ValueError`."""
+    try:
+        return Template(text).substitute(parameters)
+    except (KeyError, ValueError):
+        raise ValueError(f"a $ in {text!r} names no parameter. Correct it, or write $$ for a dollar sign.") from None
 
 
 def _left_out_titles(course: Course, labs: list[Lab]) -> set[str]:

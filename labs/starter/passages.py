@@ -13,8 +13,9 @@ WIDTH: Final = 130
 _CHANGED: Final = "\0"
 """Marks the place of a change until its paragraph is wrapped."""
 _BULLET: Final = r" *(?:[-*]|\d+\.) "
-_PARAGRAPH: Final = re.compile(rf"^({_BULLET}| *)(\S.*(?:\n(?!{_BULLET}| *[|#]| *```) *\S.*)*)", re.MULTILINE)
+_PARAGRAPH: Final = re.compile(rf"^({_BULLET}| *)(\S.*(?:\n(?!{_BULLET}| *[|#]) *\S.*)*)", re.MULTILINE)
 """A paragraph, an item of a list or a row of a table: its bullet or indentation, and its text."""
+_CODE: Final = re.compile(r"(^ *```.*?^ *```)", re.MULTILINE | re.DOTALL)
 
 
 class Change(NamedTuple):
@@ -68,7 +69,9 @@ def apply(text: str, changes: Iterable[Change]) -> str:
         return text
     changed = "".join(parts) + text[position:]
     changed = re.sub(rf"^[ {_CHANGED}]*{_CHANGED}[ {_CHANGED}]*(\n|\Z)", "", changed, flags=re.MULTILINE)
-    return re.sub(r"\n{3,}(?=\S)", "\n\n", _PARAGRAPH.sub(_wrapped, changed))
+    pieces = _CODE.split(changed)  # text and code in turn
+    pieces[::2] = [re.sub(r"\n{3,}(?=\S|\Z)", "\n\n", _PARAGRAPH.sub(_wrapped, text)) for text in pieces[::2]]
+    return "".join(pieces).replace(_CHANGED, "")
 
 
 def _marked(new: str) -> str:

@@ -9,7 +9,7 @@ from labs.course import inherited_course, read_course
 from labs.course.conditions import holds
 from labs.course.parameters import warnings
 from labs.runner.selection import catalogue, select
-from tests.commands import ROOT, lab
+from tests.commands import ROOT, lab, refused
 
 
 @pytest.fixture
@@ -88,6 +88,30 @@ def test_a_condition_sees_rules_parameters_and_the_edition(course):
     assert not holds("timeouts", chosen, lab3)
     with pytest.raises(ValueError, match="Did you mean 'shards'"):
         holds("A13 and shard == 16", chosen, lab3)
+    with pytest.raises(ValueError, match="fails: '>' not supported"):
+        holds('shards > "3"', chosen, lab3)
+
+
+def test_an_own_lab_can_drop_a_rule_that_only_a_parameter_names(tmp_path):
+    """This uses the examples of docs/authors/assignment.md."""
+    parameters, passages = re.findall(
+        r"```toml\n(.*?)```", (ROOT / "docs/authors/assignment.md").read_text(), re.DOTALL
+    )
+    lab("new-lab", "lock", folder=tmp_path, status=0)
+    for name, text in {
+        "lock/manifest.toml": parameters,
+        "lock/passages.toml": passages,
+        "lock/README.md": "- **B12.** Calls time out.\n\nGive up a call after a second.\n",
+        "course.toml": 'labs = ["lock"]\nwithout_rules = ["lock::B12"]',
+    }.items():
+        with (tmp_path / name).open("a") as file:
+            file.write(f"\n{text}")
+    assert not lab("new", "lock", "mine", "--course", ".", folder=tmp_path, status=0).stderr
+    page = (tmp_path / "mine/lock_service/README.md").read_text()
+    assert page.endswith("- Calls need no timeout.\n\nYou may wait forever.\n")
+    assert read_course(str(tmp_path)).parameters("lock_service") == {"timeouts": False}
+    (tmp_path / "lock/passages.toml").write_text(passages.replace("forever", "$second"))
+    assert "names no parameter" in refused("new", "lock", "other", "--course", ".", folder=tmp_path)
 
 
 @pytest.mark.parametrize(

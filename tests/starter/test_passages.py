@@ -41,6 +41,11 @@ def test_only_a_changed_paragraph_is_wrapped_again():
     assert changed == f"short\nlines\n\n- an{' word' * 25}\n {' word' * 5} of a list\n- short\n  lines\n"
 
 
+def test_code_is_never_wrapped():
+    text = "Run:\n\n```sh\n./lab test   # now\n./lab pack\n```\n"
+    assert apply(text, [find(text, "now")._replace(new="later")]) == text.replace("now", "later")
+
+
 def test_a_test_is_removed_only_where_its_title_stands_alone():
     text = '| Forgetting | a hint |\n| Forgetting less | Forgetting |\n\n- Part A: "Forgetting"\n- Forgetting is hard\n'
     kept = "| Forgetting less | Forgetting |\n\n- Forgetting is hard\n"
