@@ -243,7 +243,7 @@ def test_texts_for_students_name_only_commands_and_options_that_exist(repository
         for name, words in COMMAND_LINE.findall(text):
             wrong += [f"{folder}: lab {name}"] if name not in known else []
             wrong += [f"{folder}: lab {name} {word}" for word in OPTION.findall(words) if word not in known[name]]
-        every = set().union(*known.values())
+        every = set().union(*known.values(), {"--junit-xml", "--record"})  # these two are options of pytest
         wrong += [f"{folder}: {option}" for option in re.findall(r"`(--[a-z-]+)", text) if option not in every]
     assert not wrong
 

@@ -258,6 +258,8 @@ async def many_clerks(cluster: Cluster, masters: Masters) -> None:
                 await masters.answer(turns.take(ck), f"a request by {ck.name}")
             else:
                 await turns.take(ck, within=ANSWER_WITHIN * cluster.patience)
+            if ck is clerks[0]:
+                await masters.keep_up()
 
     await cluster.gather(*map(take_turns, clerks))
     for name in masters.names:

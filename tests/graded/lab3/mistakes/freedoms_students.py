@@ -303,6 +303,7 @@ PLAIN_ROWS = [
         "Without rule A13, calls need no timeout, and a proposer may call one peer after the other.",
         (*NO_TIMEOUTS, EARLY_QUERY),
         when=f"not A13 and {PULL}",
+        spends=("the wait for one master",),
     ),
     on_plain(
         "a master applies its log only during a request",
@@ -328,8 +329,7 @@ PLAIN_ROWS = [
             ),
         ),
         when=f"not A14 and {PULL}",
-        suites=("shardmaster",),
-        spends=("the masters' time",),
+        spends=("the masters' time", "the wait for one master"),
     ),
     on_plain(
         "a group keeps the shards that have moved",
