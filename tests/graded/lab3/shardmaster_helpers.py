@@ -9,7 +9,7 @@ configuration (rule A7). So a mistake in these rules does not fail the tests of 
 
 import asyncio
 import math
-from collections.abc import Awaitable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from contextlib import suppress
 from itertools import count, pairwise
 from typing import Final, NamedTuple
@@ -411,6 +411,18 @@ class Masters(Waiting):
         if is_unhurried(self.cluster.parameters):
             for ck in await self.clerk_each():
                 await ck.query()
+
+    async def until_executed(self, is_executed: Callable[[], Awaitable[bool]], what: str) -> None:
+        """Wait until a change whose reply is lost has been executed. `is_executed` sends a Query to another master.
+
+        Each Query may add an instance to the log. If they came too often, a master that catches up slowly would never
+        reach the end of the log, where it can propose the change.
+        """
+        what = f"{what} to be executed, although its reply is lost"
+        if is_unhurried(self.cluster.parameters):
+            await self.cluster.until(is_executed, 3 * ANSWER_WITHIN, what, every=A_WHILE / 2)
+        else:
+            await self.cluster.until(is_executed, ANSWER_WITHIN, what)
 
     async def until_forgotten(self, name: str, instances: int, why: str, within: float = ANSWER_WITHIN) -> None:
         """Wait until Min() at a master is above `instances`.

@@ -67,7 +67,7 @@ async def test_late_retry_of_a_move(cluster: Cluster) -> None:
     async def executed() -> bool:
         return (await other.query()).shards[0] == 2
 
-    await cluster.until(executed, ANSWER_WITHIN, "Move(0, 2) by mck-1 to be executed, although its reply is lost")
+    await masters.until_executed(executed, "Move(0, 2) by mck-1")
     masters.corner(ck)
     await other.move(0, 1)
     await other.join(3)
@@ -108,7 +108,7 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
             return (await other.query()).num > before.num
 
         what = f"{said(request)} by mck-1"
-        await cluster.until(executed, ANSWER_WITHIN, f"{what} to be executed, although its reply is lost")
+        await masters.until_executed(executed, what)
         masters.corner(ck)
         await other.do(opposite)
         before = await other.query()

@@ -3,7 +3,7 @@
 from shardmaster_helpers import Masters
 
 from common.protocol import Leave
-from labs.testing import A_WHILE, ANSWER_WITHIN, Cluster, Faults, expect_equal, graded
+from labs.testing import A_WHILE, Cluster, Faults, expect_equal, graded
 
 SUITE = "shardmaster"
 
@@ -108,7 +108,7 @@ async def test_retry_at_a_restarted_master(cluster: Cluster) -> None:
     async def executed() -> bool:
         return 1 not in (await other.query()).groups
 
-    await cluster.until(executed, ANSWER_WITHIN, "Leave(1) by mck-1 to be executed, although its reply is lost")
+    await masters.until_executed(executed, "Leave(1) by mck-1")
     masters.corner(ck)
     await other.join(1, "b")
     await masters.restart_after_forgetting(2)
