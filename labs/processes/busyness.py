@@ -8,7 +8,9 @@ make the loop wait on an idle machine, for example by keeping its own folder loc
 
 In these labs, a server that is silent for half a second is considered dead. The limit for the delay,
 `MOST_LAG`, is well below that. Correct solutions tolerate shorter delays, so on a machine that is only a little busy,
-failures still count.
+failures still count. But if every delay is long, each message is slow, and a correct solution can miss a time limit
+that it keeps easily on a calm machine. So the average has a limit, too. `crowding` sees to it that tests which run side
+by side seldom reach this limit.
 
 Linux also reports "steal": processor time that the hypervisor gave to other virtual machines. If too much time is
 stolen, the machine counts as busy, too. The same holds if tasks wait for the disk most of the time: then servers can be
@@ -41,6 +43,13 @@ STEPS: Final = 4
 """A new window begins this many times in each `WINDOW`, so that the end of a window cannot cut a delay in two."""
 MOST_LAG: Final = 0.15
 """The longest acceptable delay, in seconds."""
+MOST_MEAN_LAG: Final = 0.01
+"""The highest acceptable average of the delays before a failure, in seconds.
+
+A slow solution from the table of freedoms begins to fail at about twice as much.
+"""
+LAST_TICKS: Final = 200
+"""The average is that of this many measurements, about ten seconds. The time before a test counts as calm."""
 MOST_STEAL: Final = 0.2
 """The highest acceptable share of processor time that other virtual machines take, measured over one second."""
 MOST_STALL: Final = 0.5
@@ -134,6 +143,8 @@ class Watch:
         servers caused `own_lag`. The others are parts of the time, from 0 (never) to 1 (always): `stall` is that in
         which some task waited for the disk.
         """
+        self._lags = deque[float](maxlen=LAST_TICKS)
+        """The latest delays. Those that other programs did not cause are 0."""
         self.used = used
         self.traffic = traffic
         self._ignores_disk = ignores_disk
@@ -183,9 +194,11 @@ class Watch:
         """
         lag = took - TICK
         if own > MOST_OWN * (cores() * took - ours):
-            self.own_lag = max(self.own_lag, lag)
-        elif ours <= MOST_WORK:
-            self.lag = max(self.lag, lag)
+            self.own_lag, lag = max(self.own_lag, lag), 0.0
+        elif ours > MOST_WORK:
+            lag = 0.0
+        self.lag = max(self.lag, lag)
+        self._lags.append(lag)
 
     def _counted(self, before: Counters, now: Counters) -> None:
         seconds = now.clock - before.clock
@@ -210,6 +223,11 @@ class Watch:
         said = []
         if self.lag > MOST_LAG:
             said.append(f"the harness had to wait {self.lag:.2f} s until it could run (normal is up to {MOST_LAG:g} s)")
+        elif (mean := sum(self._lags) / LAST_TICKS) > MOST_MEAN_LAG:
+            said.append(
+                f"on average, the harness had to wait {mean * 1000:.0f} ms until it could run "
+                f"(normal is up to {MOST_MEAN_LAG * 1000:g} ms)"
+            )
         if self.steal > MOST_STEAL:
             said.append(f"for a second, {self.steal:.0%} of the processors' time went to other virtual machines")
         if self.stall > MOST_STALL and self.traffic().read <= MOST_READ and not self._ignores_disk:

@@ -12,6 +12,7 @@ from common.main import STAMP_OUTPUT
 from labs.cluster import playlist
 from labs.course.submission import module_path
 from labs.processes.busyness import wait_for_ports
+from labs.processes.crowding import wait_for_room
 from labs.processes.interruption import run
 from labs.processes.launcher import Launcher
 from labs.runner import output
@@ -140,6 +141,7 @@ class ProcessRunner:
                     status: Status = "inconclusive"
                     failure.message = "the test was not started, because the machine had no free ports."
                 else:
+                    wait_for_room()
                     status = self._once(item, seed, place, failure, self._records_all(item))
             tried += 1
             if status == "passed":

@@ -106,6 +106,24 @@ def test_a_long_delay_is_reported() -> None:
     assert re.search(r"had to wait \d+\.\d\d s", seen.complaint())
 
 
+@pytest.mark.parametrize(
+    ("delays", "own", "is_excused"),
+    [
+        ([0.02] * 200, 0.1, True),
+        ([0.0] * 2000 + [0.02] * 150, 0.1, True),
+        ([0.008] * 200, 0.1, False),
+        ([0.02] * 20, 0.1, False),  # the test has failed at once
+        ([0.02] * 200 + [0.0] * 150, 0.1, False),  # the servers had time to catch up
+        ([0.02] * 200, 0.9, False),
+    ],
+)
+def test_many_short_delays_before_a_failure_are_reported(delays, own, is_excused):
+    seen = Watch()
+    for took in (busyness.TICK + delay for delay in delays):
+        seen._ticked(took, ours=0.0, own=own * took * cores())
+    assert seen.complaint().startswith("on average, the harness had to wait") == is_excused
+
+
 def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 2)
     seen = Watch()

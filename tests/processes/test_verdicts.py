@@ -65,6 +65,7 @@ class Bench:
 def bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Bench:
     bench = Bench(tmp_path, [])
     monkeypatch.setattr(in_processes, "PAUSE", 0.0)
+    monkeypatch.setattr(in_processes, "wait_for_room", lambda: None)
     monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", 60.0)
     monkeypatch.setattr(
         Watch, "complaint", lambda _: "somebody else is busy" if bench.busy and bench.busy.pop(0) else ""
@@ -204,6 +205,17 @@ def test_a_killed_server_is_excused_if_the_machine_may_be_the_cause(
     bench.busy = [busy]
     assert bench.run(loses_a_server_once).status == status
     assert not signals
+
+
+def test_a_test_waits_for_room_on_the_processors_before_it_starts(bench, monkeypatch):
+    done = []
+
+    async def starts(cluster):
+        done.append("started")
+
+    monkeypatch.setattr(in_processes, "wait_for_room", lambda: done.append("waited"))
+    assert bench.run(starts).status == "passed"
+    assert done == ["waited", "started"]
 
 
 def test_a_failure_on_a_calm_machine_counts(bench: Bench) -> None:
