@@ -32,6 +32,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
+from common import platforms
 from labs.processes import tcp_table
 from labs.processes.quota import cores
 
@@ -46,7 +47,8 @@ MOST_LAG: Final = 0.15
 MOST_MEAN_LAG: Final = 0.01
 """The highest acceptable average of the delays before a failure, in seconds.
 
-A slow solution from the table of freedoms begins to fail at about twice as much.
+A slow solution from the table of freedoms begins to fail at about twice as much. This limit holds only on Linux,
+because macOS may wake a thread that late to save energy.
 """
 LAST_TICKS: Final = 200
 """The average is that of this many measurements, about ten seconds. The time before a test counts as calm."""
@@ -223,9 +225,9 @@ class Watch:
         said = []
         if self.lag > MOST_LAG:
             said.append(f"the harness had to wait {self.lag:.2f} s until it could run (normal is up to {MOST_LAG:g} s)")
-        elif (mean := sum(self._lags) / LAST_TICKS) > MOST_MEAN_LAG:
+        elif platforms.LINUX and (mean := sum(self._lags) / LAST_TICKS) > MOST_MEAN_LAG:
             said.append(
-                f"on average, the harness had to wait {mean * 1000:.0f} ms until it could run "
+                f"on average, the harness had to wait {mean * 1000:.1f} ms until it could run "
                 f"(normal is up to {MOST_MEAN_LAG * 1000:g} ms)"
             )
         if self.steal > MOST_STEAL:

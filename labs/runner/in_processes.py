@@ -12,7 +12,7 @@ from common.main import STAMP_OUTPUT
 from labs.cluster import playlist
 from labs.course.submission import module_path
 from labs.processes.busyness import wait_for_ports
-from labs.processes.crowding import wait_for_room
+from labs.processes.crowding import WaitingRoom
 from labs.processes.interruption import run
 from labs.processes.launcher import Launcher
 from labs.runner import output
@@ -56,6 +56,7 @@ class ProcessRunner:
         self._room = launcher.most_kept
         """How many more bytes of files this runner may keep."""
         self._turns = turns
+        self._waiting_room = WaitingRoom()
         self._launcher = launcher
         self._programs = programs
         self._learned: list[str] = []
@@ -141,7 +142,7 @@ class ProcessRunner:
                     status: Status = "inconclusive"
                     failure.message = "the test was not started, because the machine had no free ports."
                 else:
-                    wait_for_room()
+                    self._waiting_room.wait()
                     status = self._once(item, seed, place, failure, self._records_all(item))
             tried += 1
             if status == "passed":

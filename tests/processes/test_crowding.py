@@ -7,6 +7,7 @@ import psutil
 import pytest
 
 from labs.processes import crowding
+from labs.processes.crowding import LONGEST_WAIT, WaitingRoom
 
 
 @pytest.mark.parametrize(
@@ -28,10 +29,38 @@ def test_a_machine_is_crowded_if_many_tasks_wait_for_its_busy_processors(monkeyp
     assert crowding.is_crowded() == is_crowded
 
 
-@pytest.mark.parametrize(("crowded_for", "waits"), [(0, 0), (3, 3), (1000, crowding.LONGEST_WAIT)])
-def test_the_wait_ends_with_the_crowding_or_after_a_while(monkeypatch, crowded_for, waits):
-    pauses = []
-    monkeypatch.setattr(crowding, "time", SimpleNamespace(monotonic=lambda: sum(pauses), sleep=pauses.append))
-    monkeypatch.setattr(crowding, "is_crowded", lambda: sum(pauses) < crowded_for)
-    crowding.wait_for_room()
-    assert waits <= sum(pauses) <= waits + 0.5
+@pytest.fixture
+def machine(monkeypatch):
+    """Make a machine with a virtual clock, which is crowded until `calm_from`."""
+    machine = SimpleNamespace(now=0.0, calm_from=0.0)
+
+    def sleep(seconds):
+        machine.now += seconds
+
+    monkeypatch.setattr(crowding, "time", SimpleNamespace(monotonic=lambda: machine.now, sleep=sleep))
+    monkeypatch.setattr(crowding, "random", SimpleNamespace(uniform=lambda least, most: most))
+    monkeypatch.setattr(crowding, "is_crowded", lambda: sleep(0.1) or machine.now < machine.calm_from)
+    return machine
+
+
+@pytest.mark.parametrize(("calm_from", "ends"), [(0, 0), (3, 3), (1000, LONGEST_WAIT)])
+def test_the_wait_ends_with_the_crowding_or_after_a_while(machine, calm_from, ends):
+    machine.calm_from = calm_from
+    WaitingRoom().wait()
+    assert ends <= machine.now <= ends + 0.6
+
+
+def test_a_machine_that_stays_crowded_costs_little_time(machine):
+    machine.calm_from = 10_000
+    room = WaitingRoom()
+    for _ in range(200):
+        room.wait()
+    assert machine.now < 2 * LONGEST_WAIT + 200 * 0.1 + 5
+
+
+def test_after_a_calm_moment_the_whole_wait_is_allowed_again(machine):
+    room = WaitingRoom()
+    for crowded_for in (100, 100, 100, 0, 9):
+        machine.calm_from = machine.now + crowded_for
+        room.wait()
+    assert machine.now >= machine.calm_from

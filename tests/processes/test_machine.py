@@ -14,6 +14,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from common import platforms
 from labs.processes import busyness, tcp_table
 from labs.processes.busyness import MOST_LAG, MOST_READ, MOST_TRAFFIC, Counters, Traffic, Watch
 from labs.processes.quota import cores
@@ -117,11 +118,13 @@ def test_a_long_delay_is_reported() -> None:
         ([0.02] * 200, 0.9, False),
     ],
 )
-def test_many_short_delays_before_a_failure_are_reported(delays, own, is_excused):
+@pytest.mark.parametrize("is_linux", [True, False])
+def test_many_short_delays_before_a_failure_are_reported(monkeypatch, is_linux, delays, own, is_excused):
+    monkeypatch.setattr(platforms, "LINUX", is_linux)
     seen = Watch()
     for took in (busyness.TICK + delay for delay in delays):
         seen._ticked(took, ours=0.0, own=own * took * cores())
-    assert seen.complaint().startswith("on average, the harness had to wait") == is_excused
+    assert seen.complaint().startswith("on average, the harness had to wait") == (is_excused and is_linux)
 
 
 def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -19,6 +19,7 @@ from labs.course import inherited_course
 from labs.course.manifest import Suite
 from labs.processes import busyness, process_cluster, snapshots
 from labs.processes.busyness import Watch
+from labs.processes.crowding import WaitingRoom
 from labs.processes.launcher import Launcher
 from labs.runner import in_processes, options, process_run
 from labs.runner.graded_item import GradedItem, WorldReport
@@ -65,7 +66,7 @@ class Bench:
 def bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Bench:
     bench = Bench(tmp_path, [])
     monkeypatch.setattr(in_processes, "PAUSE", 0.0)
-    monkeypatch.setattr(in_processes, "wait_for_room", lambda: None)
+    monkeypatch.setattr(WaitingRoom, "wait", lambda _: None)
     monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", 60.0)
     monkeypatch.setattr(
         Watch, "complaint", lambda _: "somebody else is busy" if bench.busy and bench.busy.pop(0) else ""
@@ -213,7 +214,7 @@ def test_a_test_waits_for_room_on_the_processors_before_it_starts(bench, monkeyp
     async def starts(cluster):
         done.append("started")
 
-    monkeypatch.setattr(in_processes, "wait_for_room", lambda: done.append("waited"))
+    monkeypatch.setattr(WaitingRoom, "wait", lambda _: done.append("waited"))
     assert bench.run(starts).status == "passed"
     assert done == ["waited", "started"]
 
