@@ -7,7 +7,7 @@ from labs.grade.ledger.grades import Grade
 from labs.processes.quota import TESTS_PER_CORE, tests_at_once
 
 SUBMISSIONS_PER_CORE: Final = 6
-"""Grade this many submissions at the same time on each core. Each runs one test at a time."""
+"""Grade up to this many submissions at the same time on each core. Each runs one test at a time."""
 BUSY: Final = 0.85
 """If the processors were busy for at least this share of the time, they were the bottleneck."""
 IDLE_SLOTS: Final = 0.7
