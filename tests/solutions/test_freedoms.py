@@ -40,7 +40,7 @@ def test_freedoms_keep_all_points_together(name, edition):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("name", "rule"), [("lab1", "B12"), ("lab1", "B13"), ("lab2", "A13")])
+@pytest.mark.parametrize(("name", "rule"), [("lab1", "B12"), ("lab1", "B13"), ("lab2", "A13"), ("lab2", "A14")])
 def test_dropping_one_rule_is_enough(name, rule, tmp_path):
     *_, last = (each for lab_name, each in FREEDOMS if lab_name == name and each.when == f"not {rule}")
     check_alone(name, last, tmp_path)

@@ -291,6 +291,10 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     await peers.finish(2, last)
     await peers.propose(2, last + 4, "z")
     await peers.until_decided(last + 4)
+    if min([await peers.min(number) for number in range(3)]) <= last:
+        # Without rule A14, a peer may learn Done values only when it proposes. Do this only if it is needed: px-1 may
+        # promise a new ballot for all instances, and then it refuses the late Accepts anyway.
+        await peers.spread_done(last + 5)
     await peers.until_min(last + 1)
     messages.release()
     await cluster.sleep(A_WHILE)
