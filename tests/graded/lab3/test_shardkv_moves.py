@@ -66,7 +66,7 @@ async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
     await service.check_all(ck, values, f"group {B} had all shards before group {A} was shut down")
 
 
-@graded(part="B+", points=0.5, within=150.0, rules="B6", long=True)
+@graded(part="B+", points=0.5, within=150.0, rules="A14 B6", long=True)
 async def test_memory_of_moved_shards(cluster: Cluster) -> None:
     """Memory does not grow with the number of moves.
 

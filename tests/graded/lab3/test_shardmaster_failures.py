@@ -1,9 +1,11 @@
 """The shard master: requests that arrive twice or late, and masters that are cut off, paused or dead."""
 
 import asyncio
+from contextlib import suppress
 
-from lab3_parameters import is_unhurried, shard_count
+from lab3_parameters import shard_count
 from paxos_helpers import small_slack
+from paxosrsm_helpers import CATCH_UP_WITHIN
 from shardmaster_helpers import (
     BUSY_LOOP,
     MEGABYTE,
@@ -311,13 +313,13 @@ async def test_master_that_slept(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A8 A14")
+@graded(part="A+", points=0.5, within=90.0, rules="A8 A14")
 async def test_lagging_master_catches_up(cluster: Cluster) -> None:
     """A master that was cut off catches up without any requests.
 
-    sm-2 misses many changes, which the others must keep for it. Then it is connected again, and no clerk sends a
-    request. sm-2 must still catch up soon, so that the others can forget the changes. Catches: a master that catches up
-    only when it gets a request.
+    sm-2 misses many changes, which the others must keep for it. Then it is connected again, and no clerk sends it a
+    request. sm-2 must still catch up, so that the others can forget the changes. If they have not done so after 15
+    seconds, each of them makes one more change. Catches: a master that catches up only when it gets a request.
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck", 0, 1)
@@ -331,6 +333,12 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
         await ck.join(100 + turn)
         await ck.leave(100 + turn)
     masters.part("012")
+    with suppress(NotInTime):
+        for name in ("sm-0", "sm-1"):
+            await masters.until_forgotten(name, before + 30, "", within=CATCH_UP_WITHIN)
+        return
+    for number in (0, 1):  # Min needs to grow only while there are new agreements
+        await (await masters.clerk_at(number)).join(3 + number)
     for name in ("sm-0", "sm-1"):
         await masters.until_forgotten(name, before + 30, "sm-2 is connected again, and has to catch up by itself")
 
@@ -439,9 +447,9 @@ async def test_memory(cluster: Cluster) -> None:
         # It may then catch up with a goroutine for each instance, and Go never frees their records. That is no leak.
         for _ in range(count):
             await cluster.gather(*map(ask, clerks))
-        if is_unhurried(cluster.parameters):  # a master may catch up, and tell the others so, only during a request
-            for ck in 3 * clerks[:3]:
-                await cluster.call(ck.name, NEWEST, timeout=None)
+        for ck in 3 * clerks[:3]:  # each master applies everything, and new agreements tell the others that it is done
+            await cluster.call(ck.name, NEWEST, timeout=None)
+            await cluster.call(ck.name, Join(1, ["x"]), timeout=None)
 
     await ask_all(25)
     await cluster.sleep(2 * A_WHILE)

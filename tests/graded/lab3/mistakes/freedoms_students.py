@@ -22,6 +22,7 @@ MESSAGES = "shardkv/messages.py"
 MASTER = "shardmaster/server.py"
 MASTER_CORE = "shardmaster/core.py"
 PAXOS = "../lab2_kvpaxos/paxos/paxos.py"
+RSM = "../lab2_kvpaxos/paxosrsm/rsm.py"
 
 PULL = "not masters_push"
 MIT = 'edition == "mit2015"'
@@ -299,6 +300,13 @@ PLAIN_ROWS = [
         suites=("shardmaster",),
     ),
     on_plain(
+        "an idle master or server proposes an empty operation only every six seconds",
+        "Rule A14 gives it 15 seconds to catch up. Min needs to grow only while there are new agreements.",
+        (Edit(RSM, "await self.host.sleep(self.host.random.uniform(IDLE, 2 * IDLE))", "await self.host.sleep(6.0)"),),
+        when=PULL,
+        spends=("idle",),
+    ),
+    on_plain(
         "no call of a plain solution times out, and new clerks know the configuration",
         "Without rule A13, calls need no timeout, and a proposer may call one peer after the other.",
         (*NO_TIMEOUTS, EARLY_QUERY),
@@ -333,6 +341,13 @@ PLAIN_ROWS = [
         ),
         when=f"not A14 and {PULL}",
         spends=("the masters' time", "the wait for one master"),
+    ),
+    on_plain(
+        "an idle server of a group does not catch up",
+        "Without rule A14, a server may catch up only when it gets a request. GetShards then shows fewer keys.",
+        (POLLING_RSM, Edit(SERVER, EAGER, POLLING)),
+        when=f"not A14 and {PULL}",
+        suites=PART_B,
     ),
     on_plain(
         "a group keeps the shards that have moved",
