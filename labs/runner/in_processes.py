@@ -45,6 +45,8 @@ LARGE_TRACE: Final = 1024**2
 """If a test passes in real processes, a trace with more bytes than this is deleted, unless the user asked for it."""
 RECORDED_AGAIN: Final = 5
 """How many failed tests a process runs again to record all messages. If more fail, the first few traces are enough."""
+WAITING_ROOM: Final = WaitingRoom()
+"""All runners of a process share it, because `lab mistakes` makes a new runner for each job."""
 
 
 class ProcessRunner:
@@ -56,7 +58,6 @@ class ProcessRunner:
         self._room = launcher.most_kept
         """How many more bytes of files this runner may keep."""
         self._turns = turns
-        self._waiting_room = WaitingRoom()
         self._launcher = launcher
         self._programs = programs
         self._learned: list[str] = []
@@ -142,7 +143,7 @@ class ProcessRunner:
                     status: Status = "inconclusive"
                     failure.message = "the test was not started, because the machine had no free ports."
                 else:
-                    self._waiting_room.wait()
+                    WAITING_ROOM.wait()
                     status = self._once(item, seed, place, failure, self._records_all(item))
             tried += 1
             if status == "passed":

@@ -219,6 +219,18 @@ def test_a_test_waits_for_room_on_the_processors_before_it_starts(bench, monkeyp
     assert done == ["waited", "started"]
 
 
+def test_a_new_runner_remembers_that_waiting_was_in_vain(bench, monkeypatch):
+    rooms = []
+
+    async def passes(cluster):
+        pass
+
+    monkeypatch.setattr(WaitingRoom, "wait", lambda room: rooms.append(room))
+    bench.run(passes)
+    bench.run(passes)
+    assert rooms[0] is rooms[1]
+
+
 def test_a_failure_on_a_calm_machine_counts(bench: Bench) -> None:
     report = bench.run(fails)
     assert (report.status, report.runs, report.failed_seeds, report.starved) == ("failed", 1, [1], 0)

@@ -18,6 +18,10 @@ def course_named(name):
     return read_course(str(editions.file_of(name))) if name else inherited_course()
 
 
+def freedom_named(name):
+    return next(each for _, each in FREEDOMS if each.name == name)
+
+
 def allowed(course, name):
     rows = (each for lab_name, each in FREEDOMS if lab_name == name and is_allowed(each, course, course.known[name]))
     return [each for each in rows if affected_tests(each, course, course.known[name])]
@@ -44,6 +48,21 @@ def test_freedoms_keep_all_points_together(name, edition):
 def test_dropping_one_rule_is_enough(name, rule, tmp_path):
     *_, last = (each for lab_name, each in FREEDOMS if lab_name == name and each.when == f"not {rule}")
     check_alone(name, last, tmp_path)
+
+
+@pytest.mark.slow
+def test_an_idle_server_may_fall_behind_in_a_course_that_still_demands_the_deletion_of_shards(tmp_path):
+    check_alone("lab3", freedom_named("an idle server of a group does not catch up"), tmp_path)
+
+
+@pytest.mark.slow
+def test_an_idle_master_must_catch_up_in_our_course(tmp_path):
+    course = inherited_course()
+    lazy = freedom_named("a master applies its log only during a request")
+    write_solution(lazy, course, course.known["lab3"], tmp_path)
+    options = ("--submission", tmp_path, "--world", "sim", "--seed", 1)
+    said = lab("test", "shardmaster::test_lagging_master_catches_up", *options, status=1).stdout
+    assert "Min() at sm-0 to be above" in said
 
 
 @pytest.mark.parametrize("edition", EDITIONS)

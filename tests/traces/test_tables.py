@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from common.protocol import Status
 from labs.course import read_course
 from labs.traces.events import Event, Header, Kind, LastAnswer, RunVerdict
 from labs.traces.state_table import Cell, StateTable
@@ -41,6 +42,13 @@ def test_a_view_counts_when_its_reply_has_arrived() -> None:
 )
 def test_only_a_clear_yes_shows_an_accepted_value(reply: Any, shown: list[str]) -> None:
     assert rows("lab2_kvpaxos", *call("Paxos.Accept", [{"Seq": 0, "V": "x"}], reply)) == shown
+
+
+def test_a_peer_whose_max_has_fallen_is_still_asked_about_its_forgotten_instances():
+    history = follow(Header(world="sim", package="lab2_kvpaxos"), [Event(0, "start", "a", text="paxos")], COURSE)
+    for question, seq in (("Max", -1), ("Min", 3)):
+        history.feed.hear(LastAnswer("a", {"class": question}, {"seq": seq}))
+    assert list(history.feed.questions("a"))[2:] == [Status(0), Status(1), Status(2)]
 
 
 def test_a_follower_shows_only_the_entries_that_it_has_acknowledged() -> None:
