@@ -21,7 +21,12 @@ BELOW_LAB_3 = [
     if name == "lab2" and any(edit.file.startswith(("paxos/paxos", "paxosrsm/")) for edit in each.edits)
 ]
 """The freedoms of lab 2 that change what lab 3 builds on."""
-PAIRS = {"lab2::A13": ["lab3::A13"], "lab2::B4": ["lab3::A14"], "lab2::B6": ["lab3::A11", "lab3::B11"]}
+PAIRS = {
+    "lab2::A13": ["lab3::A13"],
+    "lab2::A14": ["lab3::A14"],
+    "lab2::B4": ["lab3::A14"],
+    "lab2::B6": ["lab3::A11", "lab3::B11"],
+}
 """The rules of lab 3 that a course drops with a rule of lab 2. See docs/staff/course.md."""
 
 

@@ -3,23 +3,53 @@
 To save time, those that fit together run as one solution. `each_freedom.py` runs each of them alone.
 """
 
+from dataclasses import replace
+from functools import partial
+
 import pytest
 
 from labs.course import editions, inherited_course, read_course
 from labs.course.freedoms import combine, write_solution
 from labs.mistakes.fairness import affected_tests, is_allowed
+from labs.testing import Edit
 from tests.commands import lab
-from tests.solutions.each_freedom import EDITIONS, FREEDOMS, check_alone, dropped_by
+from tests.solutions.each_freedom import (
+    EDITIONS,
+    FREEDOMS,
+    check_alone,
+    check_below_lab_3,
+    dropped_by,
+    strictest_course,
+)
 
 LABS = ["lab1", "lab2", "lab3"]
+paxos = partial(Edit, "../lab2_kvpaxos/paxos/paxos.py")
+rsm = partial(Edit, "../lab2_kvpaxos/paxosrsm/rsm.py")
+WAITS_FOR_NEWS = (
+    paxos("self._unannounced[peer].put_nowait(seq)", "self.host.spawn(self._announce(peer, seq))"),
+    paxos(
+        "await self._call(peer, Decided(seq, value, self._done), needed=lambda: seq >= self.min())",
+        "await self._call(peer, Decided(seq, value, self._done), needed=iter([True, False]).__next__)",
+    ),
+    rsm("host.spawn(self._catch_up())", ""),
+    rsm(
+        "if value is None:",
+        """
+        if value is None and not self._waiting and self.paxos.max() > self._next_seq:
+            self._enqueue(None)
+        if value is None:
+        """,
+    ),
+)
+"""A mistake: each decision is announced once, and a replica fills its holes only when it hears of a later instance."""
 
 
 def course_named(name):
     return read_course(str(editions.file_of(name))) if name else inherited_course()
 
 
-def freedom_named(name):
-    return next(each for _, each in FREEDOMS if each.name == name)
+def freedom_named(beginning):
+    return next(each for _, each in FREEDOMS if each.name.startswith(beginning))
 
 
 def allowed(course, name):
@@ -51,18 +81,26 @@ def test_dropping_one_rule_is_enough(name, rule, tmp_path):
 
 
 @pytest.mark.slow
-def test_an_idle_server_may_fall_behind_in_a_course_that_still_demands_the_deletion_of_shards(tmp_path):
+def test_without_rule_a14_an_idle_server_of_a_group_may_fall_behind(tmp_path):
     check_alone("lab3", freedom_named("an idle server of a group does not catch up"), tmp_path)
 
 
 @pytest.mark.slow
-def test_an_idle_master_must_catch_up_in_our_course(tmp_path):
+def test_lab_3_accepts_a_lab_2_that_makes_no_agreements_while_it_is_idle(tmp_path):
+    freedom = freedom_named("an idle replica asks for decided values")
+    check_below_lab_3(freedom, strictest_course("lab2", freedom, tmp_path), tmp_path / "solution")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "test", ["kvpaxos::test_lagging_server_catches_up", "shardmaster::test_lagging_master_catches_up"]
+)
+def test_it_is_not_enough_to_catch_up_at_the_next_agreement(test, tmp_path):
     course = inherited_course()
-    lazy = freedom_named("a master applies its log only during a request")
+    lazy = replace(freedom_named("groups without a leader"), edits=WAITS_FOR_NEWS)
     write_solution(lazy, course, course.known["lab3"], tmp_path)
-    options = ("--submission", tmp_path, "--world", "sim", "--seed", 1)
-    said = lab("test", "shardmaster::test_lagging_master_catches_up", *options, status=1).stdout
-    assert "Min() at sm-0 to be above" in said
+    said = lab("test", test, "--submission", tmp_path, "--world", "sim", "--seed", 1, status=1).stdout
+    assert "-2 was connected again" in said
 
 
 @pytest.mark.parametrize("edition", EDITIONS)

@@ -3,6 +3,7 @@
 import asyncio
 import math
 
+from catching_up import catches_up
 from kvpaxos_helpers import MEGABYTE, Service, slack
 from paxos_helpers import leak_limits, small_slack
 
@@ -377,12 +378,12 @@ async def test_many_wait_at_one_server(cluster: Cluster) -> None:
     check_appends('Get("k") by ck-1', await service.get(ck, "k"), [1] * 10 + [40])
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B4 B5")
+@graded(part="B+", points=0.5, within=120.0, rules="A14 B4 B5")
 async def test_lagging_server_catches_up(cluster: Cluster) -> None:
     """A server that was cut off catches up without any requests.
 
     kv-2 is cut off and misses ten or more Puts of a megabyte, which the other two servers must keep for it. Then it is
-    connected again, and no clerk sends a request. kv-2 must still catch up soon, so that the others can forget the
+    connected again, and no clerk sends it a request. kv-2 must still catch up soon, so that the others can forget the
     Puts. In real processes, that counts only for Python on Linux. In the end, a clerk reads the last value at kv-2.
     Catches: a server that catches up only when it gets a request; servers that never forget.
     """
@@ -399,26 +400,29 @@ async def test_lagging_server_catches_up(cluster: Cluster) -> None:
         await service.put(ck, "a", last)
     service.part("012")
 
-    async def caught_up() -> bool:
+    async def is_freed() -> bool:
         await cluster.collect_garbage("kv-0")
         return growth(before, cluster.memory("kv-0")) <= allowed
 
-    try:
-        await cluster.until(caught_up, 15.0, "less memory", every=0.2)
-    except NotInTime:
+    async def put_at(*numbers: int) -> None:
+        at = await service.clerk_each()
+        for number in 2 * numbers:
+            await service.put(at[number], "b", "")
+
+    if not await catches_up(cluster, "kv-2", ["kv-0", "kv-1"], is_freed, lambda: put_at(0, 1)):
         grown = growth(before, cluster.memory("kv-0"))
-        for clerk in 2 * await service.clerk_each():  # to see which of the two rules is broken
-            await service.put(clerk, "b", "")
+        await put_at(0, 1, 2)  # to see which of the rules is broken
         await cluster.sleep(A_WHILE)
         cause = (
-            "It freed them only after kv-2 had got requests, but kv-2 has to catch up by itself (rule B4)"
-            if await caught_up()
+            "It freed them only after kv-2 had got requests. But kv-2 has to catch up by itself (rule B4), and its "
+            "replies have to carry its Done value (rule A14)"
+            if await is_freed()
             else "Even after requests to all servers, the old Puts are not forgotten (rule B5)"
         )
         raise NotInTime(
             f"long after kv-2 was connected again, kv-0 used {grown:,} bytes more than before the partition, expected "
             f"{allowed:,} more at most. {cause}."
-        ) from None
+        )
     await service.check(await service.clerk("ck-2", 2), "a", last, "that was put last")
 
 

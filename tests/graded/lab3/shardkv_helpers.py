@@ -422,11 +422,7 @@ class Service(Asking):
                 raise AssertionError(f"{name} reports that shard {shard} is gone, although {hint}")
 
     async def expect_keys(self, counts: list[int]) -> None:
-        """Wait until the servers report that shard i has `counts[i]` keys at its group, and is gone from all others.
-
-        If the course lets a server catch up only when it gets a request, then a server may also report fewer keys.
-        """
-        may_lag = is_unhurried(self.cluster.parameters)
+        """Wait until the servers report that shard i has `counts[i]` keys at its group, and is gone from all others."""
         config = await self.settle()
         what = f"old copies to be deleted, and gone from GetShards. Configuration {config.num} has {owners(config)}"
         await self.until(partial(self._are_settled, config), what)
@@ -434,12 +430,12 @@ class Service(Asking):
         wrong: list[str] = []
 
         def as_expected(said: Reports) -> bool:
-            wrong.clear()
-            for name, shards in said.items():
-                for has in shards.shards:
-                    count = expected.get((self.group_of(name), has.shard), 0)
-                    if has.keys > count or (has.keys < count and not may_lag):
-                        wrong.append(f"{name} reports {has.keys} keys in shard {has.shard}, expected {count}")
+            wrong[:] = [
+                f"{name} reports {has.keys} keys in shard {has.shard}, expected {count}"
+                for name, shards in said.items()
+                for has in shards.shards
+                if has.keys != (count := expected.get((self.group_of(name), has.shard), 0))
+            ]
             return not wrong
 
         if not await self.hope_for(as_expected, SETTLE_WITHIN):

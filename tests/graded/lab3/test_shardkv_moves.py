@@ -1,8 +1,10 @@
 """The sharded key/value service: shards that move together with their data and their duplicate tables."""
 
 import asyncio
+from contextlib import suppress
 
 from lab3_parameters import plain_changes
+from paxosrsm_helpers import CATCH_UP_WITHIN
 from shardkv_helpers import MEGABYTE, SETTLE_WITHIN, A, B, C, Service, shards_of
 
 from common.protocol import Join, Move, Shards, shard_of
@@ -43,7 +45,7 @@ async def test_nobody_serves_at_first(cluster: Cluster) -> None:
     await service.check(ck, "a", "1")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B6 B9")
+@graded(part="B+", points=0.5, within=90.0, rules="A14 B6 B9")
 async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
     """A shard that has moved is deleted from its old group.
 
@@ -80,8 +82,8 @@ async def test_memory_of_moved_shards(cluster: Cluster) -> None:
     keys = [f"{service.keys[shard]}-{number}" for number in range(8)]
     for key in keys:
         await service.put(ck, key, random_text(cluster, MEGABYTE // 4))
-    # The memory of a real process varies, so a leak is visible only after more moves.
-    turns, allowed = (4, 3 * MEGABYTE) if cluster.world == "sim" else (12, 20 * MEGABYTE)
+    # A server may still hold its last few transfers. The memory of a real process varies, so it needs more moves.
+    turns, allowed = (6, 7 * MEGABYTE) if cluster.world == "sim" else (12, 20 * MEGABYTE)
 
     async def there_and_back() -> None:
         for gid in (B, A):
@@ -95,7 +97,15 @@ async def test_memory_of_moved_shards(cluster: Cluster) -> None:
     for _ in range(turns):
         await there_and_back()
     since = f"{2 * turns} moves of shard {shard}, which has two megabytes"
-    await until_freed(cluster, before, allowed, since, "a group has to delete what it has handed over")
+    hint = "a group has to delete what it has handed over"
+    with suppress(AssertionError):
+        await until_freed(cluster, before, allowed, since, hint)
+        return
+    # An idle server has some time to catch up, and Min needs to grow only while there are new agreements.
+    await cluster.sleep(CATCH_UP_WITHIN)
+    for key in 2 * service.keys:
+        await service.put(ck, key, "")
+    await until_freed(cluster, before, allowed, since, hint)
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B13")

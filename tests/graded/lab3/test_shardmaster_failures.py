@@ -1,11 +1,10 @@
 """The shard master: requests that arrive twice or late, and masters that are cut off, paused or dead."""
 
 import asyncio
-from contextlib import suppress
 
+from catching_up import catches_up
 from lab3_parameters import shard_count
 from paxos_helpers import small_slack
-from paxosrsm_helpers import CATCH_UP_WITHIN
 from shardmaster_helpers import (
     BUSY_LOOP,
     MEGABYTE,
@@ -313,13 +312,13 @@ async def test_master_that_slept(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A8 A14")
+@graded(part="A+", points=0.5, within=120.0, rules="A8 A14")
 async def test_lagging_master_catches_up(cluster: Cluster) -> None:
     """A master that was cut off catches up without any requests.
 
     sm-2 misses many changes, which the others must keep for it. Then it is connected again, and no clerk sends it a
-    request. sm-2 must still catch up, so that the others can forget the changes. If they have not done so after 15
-    seconds, each of them makes one more change. Catches: a master that catches up only when it gets a request.
+    request. sm-2 must still catch up, so that the others can forget the changes. Catches: a master that catches up only
+    when it gets a request, or hears of a new change.
     """
     masters = await Masters.start(cluster)
     ck = await masters.clerk("mck", 0, 1)
@@ -333,14 +332,22 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
         await ck.join(100 + turn)
         await ck.leave(100 + turn)
     masters.part("012")
-    with suppress(NotInTime):
-        for name in ("sm-0", "sm-1"):
-            await masters.until_forgotten(name, before + 30, "", within=CATCH_UP_WITHIN)
-        return
-    for number in (0, 1):  # Min needs to grow only while there are new agreements
-        await (await masters.clerk_at(number)).join(3 + number)
-    for name in ("sm-0", "sm-1"):
-        await masters.until_forgotten(name, before + 30, "sm-2 is connected again, and has to catch up by itself")
+    others = ["sm-0", "sm-1"]
+    lowest: list[int] = []
+
+    async def have_forgotten() -> bool:
+        lowest[:] = [await masters.lowest(name) for name in others]
+        return min(lowest) > before + 30
+
+    async def join_more() -> None:
+        for gid in range(4, 8):
+            await (await masters.clerk_at(gid % 2)).join(gid)
+
+    if not await catches_up(cluster, "sm-2", others, have_forgotten, join_more):
+        raise NotInTime(
+            f"long after sm-2 was connected again, Min() was {lowest[0]} at sm-0 and {lowest[1]} at sm-1, expected "
+            f"more than {before + 30}: sm-2 has to catch up by itself, so that the others can forget what it missed"
+        )
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A10 A13")
@@ -435,8 +442,9 @@ async def test_memory(cluster: Cluster) -> None:
     masters = await Masters.start(cluster)
     clerks = [await masters.clerk(f"mck-{number}", number % 3) for number in range(4)]
     await clerks[0].join(1)
-    # The memory of a real process varies, so a leak is visible only if the requests are long.
-    length = 10_000 if cluster.world == "sim" else 100_000
+    allowed = small_slack(cluster) if cluster.world == "sim" else 20 * MEGABYTE
+    # A master may still hold its last few requests. But the three hundred Joins together must be far above the limit.
+    length = allowed // 20 if cluster.world == "sim" else 100_000
 
     async def ask(ck: Clerk) -> None:
         await cluster.call(ck.name, NEWEST, timeout=None)
@@ -455,7 +463,6 @@ async def test_memory(cluster: Cluster) -> None:
     await cluster.sleep(2 * A_WHILE)
     before = await live_memory(cluster, masters.names)
     await ask_all(75)
-    allowed = small_slack(cluster) if cluster.world == "sim" else 20 * MEGABYTE
     await until_freed(
         cluster,
         before,

@@ -832,6 +832,74 @@ OF_THE_SERVICE = [
         suites=LOG,
         spends=("idle", "memory"),
     ),
+    textbook(
+        "an idle replica asks for decided values, proposes nothing, and applies its log every five seconds",
+        "B4 lets idle replicas ask each other. A6 says that Min needs to grow only while there are new agreements.",
+        (
+            rsm("from common.host import Handlers, Host", "from common.host import CallFailed, Handlers, Host"),
+            rsm("from common.wire import Record, encode", "from common.wire import Record, Request, encode"),
+            rsm(
+                "class Submission(NamedTuple):",
+                """
+                class Values(Record):
+                    values: list[bytes]
+
+
+                class Missed(Request[Values]):
+                    seq: int
+
+
+                class Submission(NamedTuple):
+                """,
+            ),
+            rsm(
+                "self.paxos = Paxos(host, peers, on_decided=self._apply_decided)",
+                "self.paxos = Paxos(host, peers, on_decided=lambda: self._waiting and self._apply_decided())",
+            ),
+            rsm("self._propose_oldest()\nreturn result", "self._apply_decided()\nreturn result"),
+            rsm(
+                "host.spawn(self._catch_up())",
+                """
+                self.handlers[Missed] = self._missed
+                host.spawn(self._apply_now_and_then())
+                for peer in self.paxos._others:
+                    host.spawn(self._keep_asking(peer))
+                """,
+            ),
+            rsm(
+                "async def _catch_up(self) -> None:",
+                """
+                def _missed(self, request):
+                    values = []
+                    while sum(map(len, values)) < 10**6 and (value := self.paxos.status(request.seq + len(values))[1]):
+                        values.append(value)
+                    return Values(values)
+
+                async def _ask(self, peer, first):
+                    reply = await self.host.call(peer, Missed(first), 1.0)
+                    for seq, value in enumerate(reply.values, first):
+                        self.paxos._decide(seq, value)
+
+                async def _keep_asking(self, peer):
+                    while True:
+                        await self.host.sleep(0.5)
+                        try:
+                            await self._ask(peer, self._next_seq)
+                        except CallFailed:
+                            pass
+
+                async def _apply_now_and_then(self):
+                    while True:
+                        await self.host.sleep(5.0)
+                        self._apply_decided()
+
+                async def _catch_up(self) -> None:
+                """,
+            ),
+        ),
+        suites=LOG,
+        spends=("idle", "memory"),
+    ),
     Freedom(
         "idle replicas ask each other every 10 ms",
         "B4 says that a pause of 10 ms is enough.",

@@ -344,7 +344,7 @@ PLAIN_ROWS = [
     ),
     on_plain(
         "an idle server of a group does not catch up",
-        "Without rule A14, a server may catch up only when it gets a request. GetShards then shows fewer keys.",
+        "Without rule A14, a server may catch up only when it gets a request.",
         (POLLING_RSM, Edit(SERVER, EAGER, POLLING)),
         when=f"not A14 and {PULL}",
         suites=PART_B,
