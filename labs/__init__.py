@@ -12,6 +12,7 @@ Labs import only `testing` and `layout`. These are the packages. Each one import
 * `sandbox`: Confines the servers of a submission for grading. A student's `lab test` does not import it.
 * `simulation`: The simulated world: servers as coroutines, virtual time, one seed.
 * `scoring`: The points of a test, and how certain its result is. `grade` adds up the points for a class.
+* `story`: Explains a failed run: the events about its subject, and the state table at the failure.
 * `report`: The page that shows a run, with a picture of each failure.
 * `runner`: `lab test` finds graded tests, runs them and shows the results.
 * `prompt`: The prompt of `lab debug` and `lab up`: its commands, completion and help.

@@ -43,6 +43,7 @@ from labs.cluster.operations import (
     use_shared_keys,
 )
 from labs.cluster.storm import Storm, expect_dead
+from labs.cluster.subjects import about
 from labs.cluster.sweep import Routine, Stage, StoreStage
 from labs.cluster.traps import Message, Trap
 from labs.course.freedoms import Freedom
@@ -57,6 +58,7 @@ __all__ = [  # noqa: RUF022  # the reference page has this order, and these head
     "reuse",
     "fixture",
     "expect_equal",
+    "about",
     "shown",
     # The cluster
     "Cluster",

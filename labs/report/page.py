@@ -18,9 +18,10 @@ import msgspec
 from labs.course import Course
 from labs.report.columns import columns, meanings
 from labs.report.gathering import FailedTest, ReportedRun
+from labs.story import telling as story
 from labs.support.html import render
 from labs.support.paths import LABS, command, short
-from labs.traces import events, story, tables
+from labs.traces import events, tables
 from labs.traces.events import Event, Header
 from labs.traces.naming import named_run
 

@@ -41,11 +41,13 @@ from labs.scoring.results import (
     remarks,
     summarise,
 )
+from labs.story import table_text
+from labs.story import telling as story
 from labs.support import jsonlines
 from labs.support.paths import command, runs_folder, short
 from labs.support.text import counted
 from labs.support.usage import BadUsage, discard
-from labs.traces import events, story, table_text
+from labs.traces import events
 
 Simplify = Callable[[str, Failure, Callable[[str], object]], Failure | None]
 """Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.

@@ -67,6 +67,23 @@ class LastAnswer(msgspec.Struct):
     reply: Any
 
 
+class Subject(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What a failure is about. Tests state it with `labs.testing.about`. An empty field is unknown."""
+
+    asked: str = ""
+    """The clerk or server whose latest answer to the test is wrong or missing."""
+    request: str = ""
+    """The name of the test's request to it. Empty for a Get, Put or Append of a clerk."""
+    key: str = ""
+    shard: int | None = None
+    instance: int | None = None
+    view: int | None = None
+    servers: tuple[str, ...] = ()
+    """Other servers that the failure names."""
+    values: tuple[str, ...] = ()
+    """The texts in dispute."""
+
+
 class RunVerdict(msgspec.Struct, omit_defaults=True):
     """How a run ended. This is the body of the last event."""
 
@@ -80,6 +97,8 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     """A random delay or fault without which the run passes. Empty if there is none, or if none was looked for."""
     answers: list[LastAnswer] = []
     """What the servers have said about their state after the test."""
+    subject: Subject | None = None
+    """What the failure is about. None if the test has not said so, as in the traces of earlier releases."""
 
 
 class Event(msgspec.Struct, omit_defaults=True):

@@ -8,9 +8,9 @@ import pytest
 
 from common.protocol import Status
 from labs.course import read_course
+from labs.story.table_text import at_the_end, at_the_failure
 from labs.traces.events import Event, Header, Kind, LastAnswer, RunVerdict
 from labs.traces.state_table import Cell, StateTable
-from labs.traces.table_text import at_the_end, at_the_failure
 from labs.traces.tables import TableFeed, follow
 
 COURSE = read_course("")

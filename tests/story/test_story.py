@@ -6,11 +6,11 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from labs.traces import story
+from labs.story import telling as story
+from labs.story.lines import WIDTH
+from labs.story.shortening import shortened
 from labs.traces.events import HARNESS, Event, Header
-from labs.traces.lines import WIDTH
 from labs.traces.shapes import Shape
-from labs.traces.shortening import shortened
 from labs.traces.wording import NamedMessage
 
 HEADER = Header(world="sim", package="lab1_pbservice")

@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
+from labs.story.exchanges import LATE, Exchange
+from labs.story.shortening import is_count, is_id, parts_of
 from labs.traces.events import HARNESS
-from labs.traces.exchanges import LATE, Exchange
-from labs.traces.shortening import is_count, is_id, parts_of
 from labs.traces.wording import NamedMessage, content, is_below
 
 MOST_FALLS: Final = 3

@@ -11,12 +11,12 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from labs.traces.circumstances import answering_server, servers_of
+from labs.story.circumstances import answering_server, servers_of
+from labs.story.exchanges import LATE, Call, Exchange, exchanges_of
+from labs.story.setbacks import setbacks
+from labs.story.shortening import is_count, is_telling, parts_of
+from labs.story.subject import LONG_WAIT, Subject, carried, has_key
 from labs.traces.events import HARNESS, Event
-from labs.traces.exchanges import LATE, Call, Exchange, exchanges_of
-from labs.traces.setbacks import setbacks
-from labs.traces.shortening import is_count, is_telling, parts_of
-from labs.traces.subject import LONG_WAIT, Subject, carried, has_key
 from labs.traces.tables import TableHistory
 from labs.traces.wording import NamedMessage, content, is_below, said
 

@@ -5,12 +5,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from labs.course.tracebacks import ERROR
+from labs.story.exchanges import TOGETHER
+from labs.story.lines import Line
+from labs.story.shortening import shortened
+from labs.story.subject import Subject
 from labs.traces.events import Event
-from labs.traces.exchanges import TOGETHER
-from labs.traces.lines import Line
 from labs.traces.recorder import LEFT_OUT
-from labs.traces.shortening import shortened
-from labs.traces.subject import Subject
 from labs.traces.tables import Role
 from labs.traces.wording import content, is_below, said, scalars
 

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from labs.story.shortening import parts_of
 from labs.traces.events import BEGINS, HARNESS, Event
-from labs.traces.shortening import parts_of
 from labs.traces.wording import content
 
 LATE: Final = 0.05

@@ -2,14 +2,14 @@
 
 import textwrap
 from collections.abc import Container, Iterator, Sequence
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
+from labs.story.exchanges import TOGETHER, Call, Exchange
+from labs.story.setbacks import Setback
+from labs.story.shortening import OMITTED, parts_of, shortened
+from labs.story.subject import Subject, carried
 from labs.support.text import visible
 from labs.traces.events import HARNESS, Event
-from labs.traces.exchanges import TOGETHER, Call, Exchange
-from labs.traces.setbacks import Setback
-from labs.traces.shortening import OMITTED, parts_of, shortened
-from labs.traces.subject import Subject, carried
 from labs.traces.wording import NamedMessage, content, said
 
 WIDTH: Final = 84
@@ -18,6 +18,12 @@ MANY: Final = 4
 """A list that is the same in more messages than this is shown only once."""
 SIZES: Final = ((170, 90), (108, 56), (90, 50), (68, 44))
 """The characters for a request and for a reply. A line has the largest size that costs no extra row."""
+
+
+LineKind = Literal["message", "operation", "fault", "death", "note", "failure"]
+"""A `message` has an arrow, and so has an `operation` or the `failure` if the trace shows who answered."""
+Fate = Literal["", "lost", "held", "late", "reply lost"]
+"""What became of a message. `held` is the sending of one that arrives later, and `late` is this arrival."""
 
 
 class Line(NamedTuple):
@@ -29,6 +35,16 @@ class Line(NamedTuple):
     text: str
     calls: tuple[int, ...] = ()
     """The ids of the calls that the line describes."""
+    kind: LineKind = "note"
+    event: int = -1
+    """The index of the event in the trace that the line repeats."""
+    src: str = ""
+    """Where the arrow begins: a server, a clerk or `HARNESS`. Empty if the line has no arrow."""
+    dst: tuple[str, ...] = ()
+    """Where the arrow ends. Without an arrow, the servers that the line is about, if any."""
+    label: str = ""
+    """The text beside the arrow, without the names that the arrow shows. If it is empty, use `text`."""
+    fate: Fate = ""
 
     def rows(self) -> list[str]:
         """Return the time and the wrapped text."""
@@ -71,7 +87,19 @@ class Narrator:
             text = f"{_callees(exchange.calls)}: {what} → {next(iter(ends))}"
         else:
             text = f"{what} → {'; '.join(f'{_callees(calls)}: {end}' for end, calls in ends.items())}"
-        return Line(request.t, 0, f"{_caller(request)} → {text}", _ids(exchange.calls))
+        callees = tuple(call.request.dst for call in exchange.calls)
+        label = f"{what} → {'; '.join(ends)}"
+        return Line(
+            request.t,
+            0,
+            f"{_caller(request)} → {text}",
+            _ids(exchange.calls),
+            "message",
+            -1,
+            request.src,
+            callees,
+            label,
+        )
 
     def _is_apart(self, call: Call) -> bool:
         """Whether the late arrival needs a line of its own."""

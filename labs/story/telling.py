@@ -14,14 +14,15 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from labs.course import Course
+from labs.story.circumstances import circumstances, last_line, roles
+from labs.story.exchanges import Exchange
+from labs.story.lines import Line, Narrator
+from labs.story.relevance import Relevance
+from labs.story.subject import Subject, subject_of
 from labs.support.text import visible
-from labs.traces.circumstances import circumstances, last_line, roles
+from labs.traces import events as events_
 from labs.traces.events import Event, Header
-from labs.traces.exchanges import Exchange
-from labs.traces.lines import Line, Narrator
 from labs.traces.naming import named_run
-from labs.traces.relevance import Relevance
-from labs.traces.subject import Subject, subject_of
 from labs.traces.tables import follow
 from labs.traces.wording import is_below
 
@@ -45,6 +46,10 @@ class Story(NamedTuple):
     end: float
     """The time of the failure."""
     lines: Sequence[Line] = ()
+    subject: events_.Subject = events_.Subject()
+    """What the story is about."""
+    servers: frozenset[str] = frozenset()
+    """The servers and clerks that take part in it. All others are bystanders."""
 
 
 def tell(header: Header, events: Sequence[Event], course: Course | None = None) -> list[str]:

@@ -1,0 +1,47 @@
+"""Attach a `Subject` to the error that ends a test, so that nobody has to find it in the message."""
+
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+
+from msgspec.structs import asdict, replace
+
+from labs.traces.events import Subject
+
+
+@contextmanager
+def about(
+    *,
+    asked: str = "",
+    request: str = "",
+    key: str = "",
+    shard: int | None = None,
+    instance: int | None = None,
+    view: int | None = None,
+    servers: Iterable[str] = (),
+    values: Iterable[str] = (),
+) -> Iterator[None]:
+    """Say what a failure inside this `with` block is about. The story and the table keep to this subject.
+
+    `asked` is the clerk or server whose latest answer is checked, and `request` the name of the test's request to it,
+    such as "Status". For a clerk's Get, Put or Append, `asked` and `key` are enough. `servers` are other servers that
+    the message names, and `values` the texts in dispute. If blocks are nested, the inner one wins for each field.
+
+    `expect_equal` supplies its values itself, and so does an operation that is not answered in time.
+    """
+    try:
+        yield
+    except Exception as error:
+        attach(error, Subject(asked, request, key, shard, instance, view, tuple(servers), tuple(values)))
+        raise
+
+
+def attach(error: Exception, subject: Subject) -> None:
+    """Give an error those fields of the subject that it does not have yet."""
+    known = {name: value for name, value in asdict(subject_of(error)).items() if value not in ("", None, ())}
+    vars(error)["lab_subject"] = replace(subject, **known)
+
+
+def subject_of(error: BaseException) -> Subject:
+    """Return what an error is about, as far as the test has said so."""
+    subject: Subject = vars(error).get("lab_subject", Subject())
+    return subject
