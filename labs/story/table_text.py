@@ -6,17 +6,24 @@ from itertools import pairwise
 from typing import Final
 
 from labs.course import Course
-from labs.traces.events import Event, Header
+from labs.traces.events import Event, Header, Subject
 from labs.traces.state_table import Cell, cut
 from labs.traces.tables import Grid, TableFeed, follow
 
 MOST_NUMBERS: Final = 16
 MOST_ROWS: Final = 12
 LONGEST_NAMES: Final = 27
+NO_SUBJECT: Final = Subject()
 
 
 def at_the_failure(
-    header: Header, events: Sequence[Event], time: float, course: Course | None, width: int
+    header: Header,
+    events: Sequence[Event],
+    time: float,
+    course: Course | None,
+    width: int,
+    subject: Subject = NO_SUBJECT,
+    servers: frozenset[str] = frozenset(),
 ) -> list[str]:
     """Return the table at this time. The servers' answers after the test count if it has not changed in between."""
     history, when = follow(header, events, course), ""
