@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from kvpaxos_helpers import Service
 
-from labs.testing import Asking, Attack, Clerk, Cluster, DiskFaults, Remains
+from labs.testing import Asking, Attack, Clerk, Cluster, DiskFaults, Remains, about
 
 RECOVERY: Final = 2.0
 """Seconds that a server which lost its disk has to recover, if the other servers still have their disks."""
@@ -66,11 +66,12 @@ class DurableService(Service):
 
         A server needs more space while it replaces a file, so a test should allow at least a moment.
         """
-        await self.cluster.until(
-            lambda: self.space <= most,
-            within,
-            lambda: f"at most {most:,} bytes on all disks together {when} (now {self.space:,})",
-        )
+        with about(servers=self.servers):
+            await self.cluster.until(
+                lambda: self.space <= most,
+                within,
+                lambda: f"at most {most:,} bytes on all disks together {when} (now {self.space:,})",
+            )
 
 
 async def kill_process(cluster: Cluster, name: str) -> None:
@@ -204,7 +205,11 @@ async def expect_sync(cluster: Cluster, slow: Sequence[str], operation: Coroutin
     task = cluster.spawn(operation)
     if await cluster.finishes(task, SLOW_SYNC) and cluster.now() - began < 0.9 * SLOW_SYNC:
         task.result()
-        raise AssertionError(f"{what} was answered, though none of {', '.join(slow)} had synced it")
+        took, names = cluster.now() - began, ", ".join(slow)
+        with about(servers=slow):
+            raise AssertionError(
+                f"{what} was answered after {took:.2f} s, though a sync takes {SLOW_SYNC} s at {names}"
+            )
     for name in slow:
         cluster.disturb_disk(name)
     await task

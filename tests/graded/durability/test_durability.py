@@ -7,8 +7,9 @@ synced, unless it is lost as a whole.
 import asyncio
 
 from durability_helpers import A_MOMENT, DurableService, Notebook
+from kvpaxos_helpers import expect_tokens
 
-from labs.testing import UNRELIABLE, Clerk, Cluster, check_appends, fixture, graded, token
+from labs.testing import UNRELIABLE, Clerk, Cluster, about, fixture, graded, token
 
 SUITE = "durability"
 
@@ -97,7 +98,8 @@ async def measure_and_restart(service: DurableService, most: int) -> None:
     await service.until_space(most, "two seconds after the last request", within=A_MOMENT)
     await service.kill(0, 1, 2)
     if service.space > most:
-        raise AssertionError(f"the disks of the dead servers hold {service.space:,} bytes, expected at most {most:,}")
+        with about(servers=service.servers):
+            raise AssertionError(f"the dead servers' disks hold {service.space:,} bytes, expected at most {most:,}")
     await service.restart(0, 1, 2)
     await service.allow(1.0)
 
@@ -234,7 +236,7 @@ async def test_concurrent_crash(cluster: Cluster) -> None:
     for ck, task in zip(clerks, busy, strict=True):
         await service.finish(task, f"the last Append by {ck.name}, after all servers had restarted,")
     value = await service.get(reader, "k")
-    check_appends('Get("k") by ck-1', value, counts)
+    expect_tokens(reader, "k", value, counts)
     for number in range(3):
         await service.kill(number)
         await service.check(reader, "k", value, "nobody has written since")
@@ -263,7 +265,7 @@ async def test_simultaneous(cluster: Cluster) -> None:
         await service.kill(number % 3, and_disk=number % 2 == 1)
         await service.allow(1.0)
         value = await service.get(notebook.ck, "k")
-        check_appends('Get("k") by ck-1', value, [number + (token(0, number) in value)])
+        expect_tokens(notebook.ck, "k", value, [number + (token(0, number) in value)])
         await service.restart(number % 3)
         await service.allow(2.2)
         await service.finish(append, f'Append("k", …) by {ck.name}')
@@ -317,4 +319,4 @@ async def test_rejoin_mix3(cluster: Cluster) -> None:
     await service.restart(1, 2, 0)
     await notebook.append("k1")
     await notebook.append("k1")
-    await notebook.check("kv-3 and kv-4 have all earlier Appends on their disks")
+    await notebook.check("kv-3 and kv-4 were alive for all Appends, and have kept their disks")

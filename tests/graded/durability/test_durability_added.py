@@ -18,6 +18,7 @@ from durability_helpers import (
     restart_twice,
     until_new_file,
 )
+from kvpaxos_helpers import expect_tokens, expect_value
 from paxos_helpers import Peers, part
 
 from labs.testing import (
@@ -28,10 +29,10 @@ from labs.testing import (
     Cluster,
     DiskFaults,
     Faults,
+    NotInTime,
     Remains,
     ServerStopped,
-    check_appends,
-    expect_equal,
+    about,
     graded,
     token,
     use_shared_keys,
@@ -225,12 +226,18 @@ class Writers:
     async def until_written(self) -> None:
         """Wait until each clerk has got at least one more answer."""
         before = list(self.counts)
-        await self.service.cluster.until(
-            lambda: all(now > then for now, then in zip(self.counts, before, strict=True)),
-            ANSWER_WITHIN,
-            lambda: f"each of {len(before)} clerks to get an answer (answers so far: {before}, now {self.counts})",
-            every=0.005,
-        )
+
+        def waiting() -> list[str]:
+            return [ck.name for ck, now, then in zip(self.clerks, self.counts, before, strict=True) if now <= then]
+
+        def what() -> str:
+            return f"each of {len(before)} clerks to get one more answer (still waiting: {', '.join(waiting())})"
+
+        try:
+            await self.service.cluster.until(lambda: not waiting(), ANSWER_WITHIN, what, every=0.005)
+        except NotInTime:
+            with about(key="k", servers=waiting()):
+                raise
 
     async def stop(self) -> None:
         """Wait for the last answers, and check that the value contains each token exactly once."""
@@ -238,7 +245,7 @@ class Writers:
         for ck, task in zip(self.clerks, self._busy, strict=True):
             await self.service.finish(task, f"the last Append by {ck.name}")
         value = await self.service.get(self.clerks[0], "k")
-        check_appends(f'Get("k") by {self.clerks[0].name}', value, self.counts)
+        expect_tokens(self.clerks[0], "k", value, self.counts)
 
 
 @graded(part="B+", points=1, within=120.0, rules="D1 D3")
@@ -268,7 +275,8 @@ async def test_server_alone(cluster: Cluster) -> None:
         await service.restart(0)
         least, kept = answered, (await service.get(reader, "long"))[:6]
         if kept < least:
-            raise AssertionError(f'Get("long") gave the value {kept}…, but the later Put of {least}… had been answered')
+            with about(asked=reader.name, key="long"):
+                raise AssertionError(f'Get("long") by ck-reader gave "{kept}…", but Put "{least}…" had been answered')
         service.corner(other, 0)
 
     async def restart_in_vain() -> None:
@@ -291,7 +299,8 @@ async def test_server_alone(cluster: Cluster) -> None:
         await writers.until_written()
         await service.kill(0)
         start = cluster.spawn(restart_in_vain())
-        await cluster.until(lambda: cluster.running("kv-0"), ANSWER_WITHIN, "kv-0 to start", every=0.002)
+        with about(servers=["kv-0"]):
+            await cluster.until(lambda: cluster.running("kv-0"), ANSWER_WITHIN, "kv-0 to start", every=0.002)
         await until_new_file(cluster, "kv-0", syncs, A_WHILE)
         await kill_during_sync(cluster, "kv-0", "names")
         await start
@@ -380,7 +389,7 @@ async def test_stale_server_is_not_enough(cluster: Cluster) -> None:
     await service.unanswered(get, 'Get("k") by ck-2', hint, within=2 * A_WHILE)
     service.part("012")
     value = await service.finish(get, 'Get("k") by ck-2, after the partition had ended,')
-    expect_equal('Get("k") by ck-2', value, expected, "kv-0 has all Appends")
+    expect_value(other, "k", value, expected, "kv-0 took part in all Appends, and has kept its disk")
 
 
 @graded(part="B+", points=1, within=120.0, rules="D7 D8")
@@ -402,7 +411,7 @@ async def test_newest_of_the_others(cluster: Cluster) -> None:
         cluster.tap(name, Faults(delay=0.2))
     await service.restart(0, 1, 2)
     reader = await service.clerk("ck-2", 0, 1, 2)
-    await notebook.check("kv-3 and kv-4 have all Appends", at=reader)
+    await notebook.check("kv-3 and kv-4 were alive for all Appends, and have kept their disks", at=reader)
     for name in ("kv-3", "kv-4"):
         cluster.untap(name)
     await service.recover()
@@ -441,11 +450,11 @@ async def test_killed_while_it_recovers(cluster: Cluster) -> None:
     await service.restart(1)
     other = await service.clerk("ck-2", 1, 2)
     get = cluster.spawn(other.get("k0"))
-    hint = "kv-1 has never got all data, kv-2 has missed the last Puts, and kv-0 is cut off"
+    hint = "kv-1 was killed early in its recovery, kv-2 has missed the last Puts, and kv-0 is cut off"
     await service.unanswered(get, 'Get("k0") by ck-2', hint, within=2 * A_WHILE)
     service.part("012")
     value = await service.finish(get, 'Get("k0") by ck-2, after the partition had ended,')
-    expect_equal('Get("k0") by ck-2', value, notebook.values["k0"], "kv-0 has all data")
+    expect_value(other, "k0", value, notebook.values["k0"], "kv-0 took part in all Puts, and has kept its disk")
     await service.recover()
     await service.kill(0)
     await notebook.check("kv-1 and kv-2 had time to get all data from kv-0", at=other)
@@ -509,7 +518,7 @@ async def test_flipped_bit(cluster: Cluster) -> None:
         service.part("012")
         hint = f"one bit on the disk of kv-{damaged} has changed"
         value = await service.finish(get, f'Get("k4") by {at[damaged].name}')
-        expect_equal(f'Get("k4") by {at[damaged].name}', value, notebook.values["k4"], hint)
+        expect_value(at[damaged], "k4", value, notebook.values["k4"], hint)
         await service.recover()
         await notebook.check(hint, at=at[damaged])
 
@@ -535,7 +544,8 @@ async def test_one_slow_disk(cluster: Cluster) -> None:
         cluster.disturb_disk(service.servers[slow])
     if sorted(seconds)[1] > 2.5 * cluster.patience:
         took = ", ".join(f"{each:.1f} s with a slow kv-{number}" for number, each in enumerate(seconds))
-        raise AssertionError(f"ten Appends took {took}: two fast disks are a majority, so the third may be slow")
+        with about(key="k", servers=service.servers):
+            raise AssertionError(f"ten Appends took {took}, although two fast disks are a majority")
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="D5")
@@ -554,7 +564,8 @@ async def test_space_under_load(cluster: Cluster) -> None:
             await ck.put(ck.name, f"{number:1000}")
             for name, disk in cluster.disks.items():
                 if disk.size > most:
-                    raise AssertionError(f"the disk of {name} holds {disk.size:,} bytes, expected at most {most:,}")
+                    with about(servers=[name]):
+                        raise AssertionError(f"the disk of {name} holds {disk.size:,} bytes, expected at most {most:,}")
 
     await cluster.gather(*(put(ck) for ck in clerks))
 

@@ -3,7 +3,7 @@
 from durability_helpers import A_MOMENT, DurableService, next_step, replace_disk, restart_twice
 from paxos_helpers import Peers, part
 
-from labs.testing import ANSWER_WITHIN, Cluster, DiskFaults, Faults, graded
+from labs.testing import ANSWER_WITHIN, Cluster, DiskFaults, Faults, about, graded
 
 SUITE = "durability"
 
@@ -151,7 +151,9 @@ async def test_late_append(cluster: Cluster) -> None:
         for name in service.servers:
             cluster.tap(name, Faults(reply_lost=1.0), sources=[ck.name])
         append = cluster.spawn(ck.append(key, "x"))
-        await cluster.until(executed, ANSWER_WITHIN, f'Append("{key}", "x") to be executed, although its reply is lost')
+        what = f'Get("{key}") by ck-2 to give "x", which ck-1 appends while its replies are lost'
+        with about(asked=other.name, key=key, servers=[ck.name], values=["x"]):
+            await cluster.until(executed, ANSWER_WITHIN, what)
         service.corner(ck)
         await service.append(other, key, "y")
         for name in unlucky:
@@ -162,4 +164,4 @@ async def test_late_append(cluster: Cluster) -> None:
         service.corner(ck, 0, 1, 2)
         await service.finish(append, f'Append("{key}", "x") by ck-1, after all servers had restarted,')
         for at in await service.clerk_each():
-            await service.check(at, key, "xy", "both Appends were executed before the servers died")
+            await service.check(at, key, "xy", "each was appended once, and x could be read before y was appended")

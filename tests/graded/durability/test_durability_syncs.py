@@ -2,7 +2,7 @@
 
 from durability_helpers import SLOW_SYNC, DurableService, Notebook, expect_sync
 
-from labs.testing import A_LONG_WHILE, A_WHILE, Cluster, DiskFaults, graded
+from labs.testing import A_LONG_WHILE, A_WHILE, Cluster, DiskFaults, about, graded
 
 SUITE = "durability"
 
@@ -60,7 +60,7 @@ async def test_hung_sync(cluster: Cluster) -> None:
     await service.put(ck, "k", "first")
     cluster.disturb_disk("kv-0", DiskFaults(delay=60.0))
     put = cluster.spawn(ck.put("k", "hung"))
-    await service.unanswered(put, 'Put("k", "hung") by ck-1', "the disk had not synced it", A_LONG_WHILE)
+    await service.unanswered(put, 'Put("k", "hung") by ck-1', "a sync of the only disk takes a minute", A_LONG_WHILE)
     cluster.cancel(put)
 
 
@@ -76,7 +76,8 @@ async def test_one_sync_is_not_enough(cluster: Cluster) -> None:
         await service.put(ck, "k", "fast")
         await cluster.sleep(SLOW_SYNC)  # until the slow syncs of the previous round are over
         slow = [name for name in service.servers if name != fast]
-        await expect_sync(cluster, slow, service.put(ck, "k", "slow"), f'Put("k", "slow") by {ck.name}')
+        with about(asked=ck.name, key="k"):
+            await expect_sync(cluster, slow, service.put(ck, "k", "slow"), f'Put("k", "slow") by {ck.name}')
 
 
 @graded(part="B+", points=1, within=90.0, rules="D1 D2")

@@ -2,11 +2,11 @@
 
 from typing import Final
 
-from pbservice_helpers import Service, two_clerks
+from pbservice_helpers import UNCHANGED, Service, expect_longer, expect_tokens, expect_value, two_clerks
 from test_pbservice import add_backup, cut_off_primary, hundred_puts, put_append_get, repeated_crashes, start
 
 from common.protocol import PING_INTERVAL
-from labs.testing import Clerk, Cluster, NotInTime, check_appends, expect_equal, graded, token
+from labs.testing import Clerk, Cluster, NotInTime, about, graded, token
 
 SUITE = "pbservice"
 
@@ -26,7 +26,7 @@ async def test_primary_failure(cluster: Cluster) -> None:
     await hundred_puts(service, ck)
     await service.kill_primary("pb-1", after_put=False)
     for key, value in {"1": "v1a", "3": "33", "4": "44", "ak": "xxyy"}.items():
-        await service.check(ck, key, value, "pb-1 had that value, and should have sent it to pb-2")
+        await service.check(ck, key, value, "it was written before pb-1 was killed")
 
 
 @graded(part="B", points=2, within=300.0, rules="B2", unhurried=True)
@@ -69,7 +69,7 @@ async def test_concurrent_puts_unreliable(cluster: Cluster) -> None:
     await cluster.gather(*(append(ck, client) for client, ck in enumerate(clerks)))
     value = await service.get(reader, "0")
     await service.kill_primary("pb-1")
-    await service.check(reader, "0", value, "pb-1 had that value, and both must execute in the same order")
+    await service.check(reader, "0", value, UNCHANGED)
 
 
 @graded(part="B", points=1.5, within=180.0, rules="B1 B2 B5", unhurried=True, long=True)
@@ -87,12 +87,11 @@ async def test_repeated_crashes_unreliable(cluster: Cluster) -> None:
         await service.append(ck, "0", token(client, counts[client]))
         counts[client] += 1
         before, seen[client] = seen[client], await service.get(ck, "0")
-        what = f'the beginning of Get("0") by {ck.name}'
-        expect_equal(what, seen[client][: len(before)], before, "it read that before, and Appends only add to the end")
+        expect_longer(ck, "0", seen[client], before)
 
     await repeated_crashes(service, append_and_read)
     ck = await service.clerk("ck-2")
-    check_appends('Get("0") by ck-2', await service.get(ck, "0"), counts)
+    expect_tokens(ck, "0", await service.get(ck, "0"), counts)
     await service.put(ck, "aaa", "bbb")
     await service.check(ck, "aaa", "bbb")
 
@@ -115,9 +114,10 @@ async def late_get(ck: Clerk, at: float, expected: str, must_end: bool = True) -
     await cluster.sleep(max(0.0, at - cluster.now()))
     get = cluster.spawn(ck.get("a"))
     if await cluster.finishes(get, max(0.0, end - cluster.now())):
-        expect_equal(f'Get("a") by {ck.name}', get.result(), expected, "pb-1 must not answer without its backup")
+        expect_value(ck, "a", get.result(), expected, "that was written after pb-1 had been replaced")
     elif must_end:
-        raise NotInTime(f'Get("a") by {ck.name} was not answered: pb-1 must refuse it, or the clerk must stop waiting')
+        with about(asked=ck.name, key="a"):
+            raise NotInTime(f'Get("a") by {ck.name} was not answered in time. Does the clerk find the new primary?')
     cluster.cancel(get)
 
 

@@ -2,7 +2,8 @@
 
 import asyncio
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from typing import Final
 
 from viewservice_helpers import check_number
@@ -15,10 +16,12 @@ from labs.testing import (
     Cluster,
     NoStartInTime,
     NotInTime,
+    about,
     check_appends,
     expect_equal,
     fixture,
     random_text,
+    shown,
     token,
 )
 
@@ -26,6 +29,10 @@ VIEW_WITHIN: Final = 5.0
 """Seconds within which the view must change after a server starts or dies, unless `Service.intervals` is set."""
 A_WHILE: Final = 1.5
 """Seconds for which a test waits to see that an operation is not answered."""
+UNCHANGED: Final = "that value was read before the primary was killed, and nobody has written since"
+"""The hint for a value that the former backup must have, too."""
+OLD_PRIMARY: Final = "ck-old can reach only pb-1, which is no longer primary"
+"""The hint for a stale Get by the first of `two_clerks`."""
 
 
 class Service(Asking):
@@ -108,16 +115,18 @@ class Service(Asking):
     async def view(self) -> View:
         """Return the current view of the view server. Raises `AssertionError` if such a view is impossible."""
         view = await self.cluster.call("vs", GetView())
-        check_number("GetView()", view)
-        if view.backup and view.primary in ("", view.backup):
-            raise AssertionError(f"GetView() gave {view}, but a view with a backup needs another server as primary")
+        with about_view(view):
+            check_number("GetView()", view)
+            if view.backup and view.primary in ("", view.backup):
+                raise AssertionError(f"GetView() gave {view}, but a view with a backup needs another server as primary")
         return view
 
     def real(self, view: View) -> View:
         """Return the view, so that a test can act on its servers. Raises `AssertionError` if they do not exist."""
         for name in filter(None, (view.primary, view.backup)):
             if name == "vs" or name in self._clerks or name not in self.cluster.names:
-                raise AssertionError(f"GetView() gave {view}, but there is no key/value server named {name!r}")
+                with about_view(view):
+                    raise AssertionError(f"GetView() gave {view}, but there is no key/value server named {name!r}")
         return view
 
     async def situation(self) -> str:
@@ -134,7 +143,11 @@ class Service(Asking):
             return condition(view)
 
         if self.intervals is None:
-            await self.cluster.until(holds, VIEW_WITHIN, lambda: f"{what} (the view is {view})", PING_INTERVAL / 2)
+            try:
+                await self.cluster.until(holds, VIEW_WITHIN, lambda: f"{what} (the view is {view})", PING_INTERVAL / 2)
+            except NotInTime:
+                with about_view(view):
+                    raise
             return view
         # On a busy machine, the test's intervals are too long, just like those of the view server.
         intervals = round(self.intervals * max(1.0, self.cluster.patience))
@@ -144,15 +157,17 @@ class Service(Asking):
             await self.cluster.sleep(PING_INTERVAL)
             view = await self.view()
         if not condition(view):
-            raise NotInTime(f"waited {intervals} ping intervals for this: {what} (the view is {view})")
+            with about_view(view):
+                raise NotInTime(f"waited {intervals} ping intervals for this: {what} (the view is {view})")
         return view
 
     async def until_view(self, primary: str, backup: str) -> View:
         """Wait for a view with this primary and this backup. An empty string means that there is none."""
-        return await self.until(
-            lambda view: (view.primary, view.backup) == (primary, backup),
-            f"{primary} to be primary with {backup or 'no server'} as backup",
-        )
+        with about(servers=[name for name in (primary, backup) if name]):
+            return await self.until(
+                lambda view: (view.primary, view.backup) == (primary, backup),
+                f"{primary} to be primary with {backup or 'no server'} as backup",
+            )
 
     async def until_backup(self) -> View:
         """Wait for a view that has both a primary and a backup."""
@@ -208,7 +223,7 @@ class Service(Asking):
         await self.put(ck, "both", "1")
         await self.cluster.kill("pb-2")
         await self.until_view("pb-1", "")
-        await self.check(ck, "both", "1", "pb-2, the backup, is dead, but pb-1, the primary, must have all data, too")
+        await self.check(ck, "both", "1", "that Put was answered, and then only pb-2, the backup, was killed")
         await self.cluster.restart("pb-2")
         await self.until_view("pb-1", "pb-2")
 
@@ -234,9 +249,11 @@ class Service(Asking):
             await requests
             if answered:
                 return
-        raise AssertionError(
-            "no Put and Get were answered while the view service was paused: clerks and servers must not wait for it"
-        )
+        with about(servers=[ck.name, "vs"]):
+            raise AssertionError(
+                f"in ten tries, {ck.name} never finished a Put and a Get while the view service was paused: "
+                f"clerks and servers must not wait for it"
+            )
 
     async def expect_no_answer_alone(self, ck: Clerk, seconds: float = A_WHILE) -> None:
         """Check that the primary answers no Put while it and its backup hear nothing from each other.
@@ -262,21 +279,20 @@ class Service(Asking):
         await self.finish(put, what)
         if not answered:
             return
-        if not replies.caught:
-            raise AssertionError(f"{what} ended, although neither {before.primary} nor {before.backup} had replied")
-        server = replies.caught[-1].dst
-        if after == before and server == before.primary:
-            raise AssertionError(
-                f"{server}, the primary, answered a Put that its backup could not confirm: a timeout is no confirmation"
-            )
-        if after == before:
-            raise AssertionError(f"{server}, the backup, answered {what}, but only the primary may answer clerks")
-        await self.check(ck, "alone", "1", f"{server} answered that Put while it could not reach the other server")
-        if cluster.parameters.get("timeouts", True):
-            raise AssertionError(
-                f"{server} answered {what}, and the view changed from {before} to {after}, although both servers could "
-                f"reach the view service: Pings must continue while an operation waits for the backup (rule B12)"
-            )
+        with about(asked=ck.name, key="alone", servers=pair):
+            if not replies.caught:
+                raise AssertionError(f"{what} ended, although neither {pair[0]} nor {pair[1]} had replied")
+            server = replies.caught[-1].dst
+            if after == before and server == before.primary:
+                raise AssertionError(f"{server}, the primary, answered a Put that its backup could not confirm")
+            if after == before:
+                raise AssertionError(f"{server}, the backup, answered {what}, but only the primary may answer clerks")
+            await self.check(ck, "alone", "1", f"{server} answered that Put while it could not reach the other server")
+            if cluster.parameters.get("timeouts", True):
+                raise AssertionError(
+                    f"{server} answered {what}, and the view changed from {before} to {after}, although both servers "
+                    f"could reach the view service. Do Pings continue while an operation waits (rule B12)?"
+                )
 
     async def kill_primary(self, name: str = "", after_put: bool = True) -> View:
         """Kill the primary, wait until its backup has become primary, and return that view.
@@ -291,10 +307,11 @@ class Service(Asking):
         if after_put and before != self._settled:
             await self.settle()
         await self.cluster.kill(self.real(before).primary)
-        return await self.until(
-            lambda view: view.primary == before.backup,
-            f"{before.backup}, the backup, to become primary after {before.primary} was killed",
-        )
+        with about(servers=[before.primary, before.backup]):
+            return await self.until(
+                lambda view: view.primary == before.backup,
+                f"{before.backup}, the backup, to become primary after {before.primary} was killed",
+            )
 
     async def kill_any_primary(self) -> None:
         """Like `kill_primary` without a name."""
@@ -333,6 +350,38 @@ class Service(Asking):
                 self.cluster.cut(ck.name, name)
 
 
+def about_view(view: View) -> AbstractContextManager[None]:
+    """Like `about`, for a failure that is about the latest reply to GetView."""
+    return about(asked="vs", request="GetView", view=view.viewnum)
+
+
+def expect_value(ck: Clerk, key: str, came: str, expected: str, hint: str = "") -> None:
+    """Check `came`, the answer to the clerk's latest Get of this key."""
+    with about(asked=ck.name, key=key):
+        expect_equal(f'Get("{key}") by {ck.name}', came, expected, hint)
+
+
+def expect_tokens(ck: Clerk, key: str, came: str, counts: Sequence[int]) -> None:
+    """Like `expect_value`, for a value in which client i has appended `counts[i]` tokens. See `check_appends`."""
+    with about(asked=ck.name, key=key):
+        check_appends(f'Get("{key}") by {ck.name}', came, counts)
+
+
+def expect_letters(ck: Clerk, key: str, came: str, letters: str, hint: str) -> None:
+    """Like `expect_value`, for a value that consists of these letters in any order."""
+    if sorted(came) != sorted(letters):
+        expected = " and ".join(map(shown, letters))
+        with about(asked=ck.name, key=key, values=list(letters)):
+            raise AssertionError(f'Get("{key}") by {ck.name} gave {shown(came)}, expected {expected} once each: {hint}')
+
+
+def expect_longer(ck: Clerk, key: str, came: str, before: str) -> None:
+    """Like `expect_value`, for a key that only gets Appends. The value must begin with the one that was read before."""
+    with about(asked=ck.name, key=key):
+        what = f'Get("{key}") by {ck.name}, up to the length of its previous value,'
+        expect_equal(what, came[: len(before)], before, "it read that before, and Appends only add to the end")
+
+
 async def concurrent_appends(cluster: Cluster, service: Service, clients: int, count: int) -> None:
     """Let several clerks append at the same time. Then both replicas must have each token once, in the same order."""
     clerks = [await service.clerk(f"ck-{number}") for number in range(clients)]
@@ -344,11 +393,11 @@ async def concurrent_appends(cluster: Cluster, service: Service, clients: int, c
     await cluster.gather(*(append(ck, client) for client, ck in enumerate(clerks)))
     reader = await service.clerk("reader")
     value = await service.get(reader, "k")
-    check_appends('Get("k") from pb-1', value, [count] * clients)
+    expect_tokens(reader, "k", value, [count] * clients)
     await service.kill_primary("pb-1")
     from_backup = await service.get(reader, "k")
-    check_appends('Get("k") from pb-2 after pb-1 was killed', from_backup, [count] * clients)
-    expect_equal('Get("k") from pb-2', from_backup, value, "pb-1 had that, and both must execute in the same order")
+    expect_tokens(reader, "k", from_backup, [count] * clients)
+    expect_value(reader, "k", from_backup, value, UNCHANGED)
 
 
 async def crash_and_restart(service: Service, over: asyncio.Event, at_once: bool = False) -> None:
@@ -387,7 +436,8 @@ async def two_clerks(cluster: Cluster, servers: int, second_backup: bool = False
 async def not_stale(cluster: Cluster, get: "asyncio.Task[str]", stale: str, hint: str, within: float = A_WHILE) -> None:
     """Raise `AssertionError` if a Get at an old primary returns the stale value. An unanswered Get is correct, too."""
     if await cluster.finishes(get, within) and get.result() == stale:
-        raise AssertionError(f'Get("a") by ck-old gave "{stale}", which had been overwritten: {hint}')
+        with about(asked="ck-old", key="a", values=[stale]):
+            raise AssertionError(f'Get("a") by ck-old gave "{stale}", which had been overwritten: {hint}')
 
 
 async def delayed_get(cluster: Cluster) -> tuple[Service, "asyncio.Task[str]"]:

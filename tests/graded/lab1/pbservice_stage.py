@@ -6,7 +6,18 @@ from typing import Final, Self
 from pbservice_helpers import VIEW_WITHIN, Service
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL, GetView, Ping, View
-from labs.testing import ANSWER_WITHIN, Clerk, Cluster, Episode, NoStartInTime, NotInTime, Routine, StoreStage, fixture
+from labs.testing import (
+    ANSWER_WITHIN,
+    Clerk,
+    Cluster,
+    Episode,
+    NoStartInTime,
+    NotInTime,
+    Routine,
+    StoreStage,
+    about,
+    fixture,
+)
 
 KEY: Final = "k"
 OTHER_KEY: Final = "other"
@@ -290,7 +301,9 @@ class Pair(StoreStage):
             return (view.primary, view.backup) == (primary, backup)
 
         await self.service.add_server()
-        await self.cluster.until(has_come, VIEW_WITHIN, f"{primary} to be primary with {backup or 'no'} backup", 0.01)
+        what = f"{primary} to be primary with {backup or 'no server'} as backup"
+        with about(servers=["vs", *self.service.servers]):
+            await self.cluster.until(has_come, VIEW_WITHIN, what, 0.01)
 
     async def _until_pinged(self, name: str, count: int, within: float = VIEW_WITHIN) -> None:
         """Wait for the replies to the next Pings of a server, but only `within` seconds for each."""

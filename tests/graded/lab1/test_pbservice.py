@@ -8,10 +8,19 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from pbservice_helpers import A_WHILE, Service, concurrent_appends, not_stale, two_clerks
+from pbservice_helpers import (
+    A_WHILE,
+    OLD_PRIMARY,
+    UNCHANGED,
+    Service,
+    concurrent_appends,
+    expect_tokens,
+    not_stale,
+    two_clerks,
+)
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL
-from labs.testing import Clerk, Cluster, check_appends, expect_equal, fixture, graded, token
+from labs.testing import Clerk, Cluster, about, fixture, graded, shown, token
 
 SUITE = "pbservice"
 
@@ -107,10 +116,11 @@ async def test_calls_to_view_server(cluster: Cluster) -> None:
     calls, seconds = cluster.calls("vs") - before, cluster.now() - began
     allowed = 2 * int(seconds / PING_INTERVAL) + 20
     if calls > allowed:
-        raise AssertionError(
-            f"there were {calls} calls to the view server during 100 Puts, expected {allowed} at most: the "
-            f"Pings of two servers for {seconds:.1f} s, and 20 other calls"
-        )
+        with about(servers=["vs"]):
+            raise AssertionError(
+                f"there were {calls} calls to the view server during 100 Puts, expected {allowed} at most: the "
+                f"Pings of two servers for {seconds:.1f} s, and 20 other calls"
+            )
 
 
 @graded(part="B", points=2, within=180.0, rules="B3 B5 B6", unhurried=True)
@@ -124,9 +134,9 @@ async def test_primary_failure(cluster: Cluster) -> None:
     service, ck = await add_backup(cluster)
     await hundred_puts(service, ck)
     await service.kill_primary("pb-1", after_put=False)
-    await service.check(ck, "1", "v1a", "pb-1 should have sent it to pb-2, with all the data, when pb-2 became backup")
+    await service.check(ck, "1", "v1a", "it was written before pb-2 became backup, and pb-1 is now dead")
     await service.check(ck, "3", "33", "it was written while pb-2 became backup")
-    await service.check(ck, "4", "44", "pb-1 should have forwarded it to pb-2")
+    await service.check(ck, "4", "44", "it was written while pb-2 was backup, and pb-1 is now dead")
 
 
 @graded(part="B", points=1.5, within=120.0, rules="A6 B4", unhurried=True)
@@ -146,7 +156,10 @@ async def test_new_server_is_not_active(cluster: Cluster) -> None:
     await cluster.sleep(1.0)
     get = cluster.spawn(ck.get("1"))
     if await cluster.finishes(get, 2.0):
-        expect_equal('Get("1") by ck-1', get.result(), "no answer", "all servers that had the data are dead")
+        with about(asked=ck.name, key="1"):
+            raise AssertionError(
+                f'Get("1") by ck-1 gave {shown(get.result())}, expected no answer: all servers with the data are dead'
+            )
     cluster.cancel(get)
 
 
@@ -178,7 +191,7 @@ async def put_after_backup_failure(cluster: Cluster) -> tuple[Service, Clerk]:
     service.intervals = LONG + SHORT
     await service.until_view("pb-1", "pb-3")
     await cluster.sleep(1.0)
-    await service.check(ck, "a", "aaa", "it was written when pb-2 was dead, but still backup in the view")
+    await service.check(ck, "a", "aaa", "it was written right after pb-2, the backup, was killed")
     return service, ck
 
 
@@ -207,7 +220,7 @@ async def test_put_after_primary_failure(cluster: Cluster) -> None:
     await cluster.sleep(1.0)
     await service.check(ck, "a", "aaa", "it was written right after pb-2, the first backup, was killed")
     await service.check(ck, "b", "bbb", "it was written right after pb-1, the primary, was killed")
-    await service.check(ck, "c", "cc", "pb-1 should have sent it to pb-3, with all the data, when pb-3 became backup")
+    await service.check(ck, "c", "cc", "it was written before pb-3 became backup, and pb-1 is now dead")
 
 
 async def concurrent_puts(cluster: Cluster, service: Service) -> None:
@@ -226,10 +239,12 @@ async def concurrent_puts(cluster: Cluster, service: Service) -> None:
     reader = await service.clerk("reader")
     values = [await service.get(reader, key) for key in keys]
     if "" in values:
-        raise AssertionError(f'Get("{keys[values.index("")]}") by reader gave "", expected the value of a Put')
+        key = keys[values.index("")]
+        with about(asked=reader.name, key=key):
+            raise AssertionError(f'Get("{key}") by reader gave "", expected the value of a Put')
     await service.kill_primary("pb-1")
     for key, value in zip(keys, values, strict=True):
-        await service.check(reader, key, value, "pb-1 had that value, and pb-2 should have the same")
+        await service.check(reader, key, value, UNCHANGED)
 
 
 @graded(part="B", points=1, within=120.0, rules="B1 B3", unhurried=True)
@@ -347,7 +362,7 @@ async def test_repeated_crashes_unreliable(cluster: Cluster) -> None:
 
     await repeated_crashes(service, append)
     ck = await service.clerk("ck-2")
-    check_appends('Get("0") by ck-2', await service.get(ck, "0"), counts)
+    expect_tokens(ck, "0", await service.get(ck, "0"), counts)
     await service.put(ck, "aaa", "bbb")
     await service.check(ck, "aaa", "bbb")
 
@@ -404,7 +419,7 @@ async def test_old_primary_serves_no_gets(cluster: Cluster) -> None:
     await cluster.sleep(2 * PING_INTERVAL)  # pb-2 learns that it is primary
     await service.put(ck_new, "a", "111")
     await service.check(ck_new, "a", "111")
-    await late_get(ck_old, cut + 4.0, 5.0, "pb-1 is no longer primary, and would have learned that by asking pb-2")
+    await late_get(ck_old, cut + 4.0, 5.0, OLD_PRIMARY)
     await service.check(ck_new, "a", "111")
 
 
@@ -425,5 +440,5 @@ async def test_partitioned_old_primary_completes_no_gets(cluster: Cluster) -> No
     await service.put(ck_new, "a", "2")
     await service.check(ck_new, "a", "2")
     await cluster.kill("pb-2")
-    await late_get(ck_old, cut + 5.0, 6.0, "pb-1 could not reach its backup, so it must not answer")
+    await late_get(ck_old, cut + 5.0, 6.0, "ck-old can reach only pb-1, whose former backup is dead")
     await service.check(ck_new, "a", "2", "pb-3 was backup when that was written")

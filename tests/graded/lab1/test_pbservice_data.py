@@ -10,12 +10,25 @@ from typing import Final
 
 from pbservice_helpers import (
     A_WHILE,
+    UNCHANGED,
     VIEW_WITHIN,
     Service,
+    expect_letters,
+    expect_tokens,
+    expect_value,
 )
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL, Ping, View
-from labs.testing import ANSWER_WITHIN, Clerk, Cluster, Faults, NotInTime, check_appends, expect_equal, graded, token
+from labs.testing import (
+    ANSWER_WITHIN,
+    Clerk,
+    Cluster,
+    Faults,
+    NotInTime,
+    about,
+    graded,
+    token,
+)
 
 SUITE = "pbservice"
 
@@ -43,7 +56,9 @@ async def append_without_reply(service: Service, ck: Clerk, other: Clerk) -> "as
     async def executed() -> bool:
         return await other.get("k") == "D"
 
-    await cluster.until(executed, ANSWER_WITHIN, 'Append("k", "D") by ck-1 to be executed, though its reply is lost')
+    what = f'Get("k") by {other.name} to give "D", which {ck.name} appends while its replies are lost'
+    with about(asked=other.name, key="k", servers=[ck.name], values=["D"]):
+        await cluster.until(executed, ANSWER_WITHIN, what)
     return append
 
 
@@ -75,7 +90,7 @@ async def test_backup_knows_duplicates(cluster: Cluster) -> None:
     append = await append_without_reply(service, ck, other)
     await service.kill_primary("pb-1")
     await service.finish(append, 'Append("k", "D") by ck-1')
-    await service.check(other, "k", "D", "pb-1 and pb-2 had both executed it before pb-2 got the retry")
+    await service.check(other, "k", "D", "ck-1 appended D once, and had to retry until pb-1 was killed")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B2 B5")
@@ -95,7 +110,7 @@ async def test_duplicates_move_with_data(cluster: Cluster) -> None:
     await service.kill_primary("pb-1")
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1')
-    await service.check(other, "k", "D", "pb-1 had executed it, and pb-2 should have learned that with the data")
+    await service.check(other, "k", "D", "ck-1 appended D once; it could be read before pb-2 became backup")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B2")
@@ -117,7 +132,7 @@ async def test_late_retry(cluster: Cluster) -> None:
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1, which is no longer cut off,')
     for _ in range(2):
-        await service.check(other, "k", "D" + 20 * "e", "D was executed before the other clerk's Appends")
+        await service.check(other, "k", "D" + 20 * "e", "ck-1 appended D once; it could be read before every e")
         if cluster.running("pb-1"):
             await service.kill_primary("pb-1")
 
@@ -157,7 +172,7 @@ async def test_no_answer_before_backup(cluster: Cluster) -> None:
     await service.kill_primary("pb-1", after_put=False)
     value = await service.get(other, "a")
     if answered:
-        expect_equal('Get("a") by ck-2', value, "2", "pb-1 answered the Put, so pb-2 should have had it by then")
+        expect_value(other, "a", value, "2", "that Put was answered while pb-1 could not reach pb-2")
     await service.finish(put, 'Put("a", "2") by ck-1')
     await service.check(other, "a", "2")
 
@@ -184,8 +199,7 @@ async def test_retried_append_reaches_backup(cluster: Cluster) -> None:
     await service.finish(later, 'Append("k", "S") by ck-2')
     await service.kill_primary("pb-1")
     value = await service.get(ck, "k")
-    hint = "both Appends were answered, so pb-2 should have had each of them exactly once"
-    expect_equal('Get("k") by ck-1, sorted,', "".join(sorted(value)), "RS", hint)
+    expect_letters(ck, "k", value, "RS", "both Appends were answered before pb-1 was killed")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B1 B3")
@@ -202,9 +216,12 @@ async def test_lost_reply_of_backup(cluster: Cluster) -> None:
     cluster.tap("pb-2", Faults(reply_lost=1.0), sources=["pb-1"])
     before = cluster.calls("pb-2")
     append = cluster.spawn(ck.append("k", "A"))
-    await cluster.until(
-        lambda: append.done() or cluster.calls("pb-2") > before, ANSWER_WITHIN, "pb-2 to learn of an Append from pb-1"
-    )
+    with about(asked=ck.name, key="k", servers=["pb-1", "pb-2"]):
+        await cluster.until(
+            lambda: append.done() or cluster.calls("pb-2") > before,
+            ANSWER_WITHIN,
+            "pb-2 to get a request after ck-1 began an Append",
+        )
     service.corner(ck)
     await cluster.sleep(0.2)
     cluster.untap("pb-2")
@@ -212,9 +229,9 @@ async def test_lost_reply_of_backup(cluster: Cluster) -> None:
     cluster.heal()
     await service.finish(append, 'Append("k", "A") by ck-1')
     value = await service.get(other, "k")
-    expect_equal('Get("k") by ck-2, sorted,', "".join(sorted(value)), "AB", "each Append has to be executed once")
+    expect_letters(other, "k", value, "AB", "both Appends were answered")
     await service.kill_primary("pb-1")
-    await service.check(other, "k", value, "pb-1 had that value, and both must execute in the same order")
+    await service.check(other, "k", value, UNCHANGED)
 
 
 # --- transfer --------------------------------------------------------------------------------------------------------
@@ -252,7 +269,7 @@ async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     await cluster.kill("pb-1")
     get = cluster.spawn(other.get("a"))
     if await cluster.finishes(get, 2.0):
-        expect_equal('Get("a") by ck-2', get.result(), "1", "pb-2 answered, although it never got the data from pb-1")
+        expect_value(other, "a", get.result(), "1", "pb-1 is dead, and its messages to pb-2 were held back")
     cluster.cancel(get)
 
 
@@ -285,7 +302,7 @@ async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
     await cluster.sleep(3 * PING_INTERVAL)
     if (await service.view()).primary == "pb-2":
         for key, value in values.items():
-            await service.check(ck, key, value, "pb-2 became primary, so pb-1 should have sent it all the data first")
+            await service.check(ck, key, value, "pb-2 has become primary, so it must have all the data")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B9 B13")
@@ -313,7 +330,7 @@ async def test_late_transfer(cluster: Cluster) -> None:
         await cluster.sleep(3 * PING_INTERVAL)
         if new == "pb-2":
             await service.kill_primary(old)
-        await service.check(ck, "a", new, f"{new} had that value when old messages from {old} arrived again")
+        await service.check(ck, "a", new, f"it was written before old messages from {old} to {new} arrived again")
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="B5")
@@ -347,11 +364,11 @@ async def test_appends_during_transfer(cluster: Cluster) -> None:
         over.set()
 
     await cluster.gather(add_backup(), *(append(ck, client) for client, ck in enumerate(clerks)))
-    check_appends('Get("k") from pb-1', await service.get(clerks[0], "k"), counts)
+    expect_tokens(clerks[0], "k", await service.get(clerks[0], "k"), counts)
     await service.kill_primary("pb-1")
-    check_appends('Get("k") from pb-2 after pb-1 was killed', await service.get(clerks[0], "k"), counts)
+    expect_tokens(clerks[0], "k", await service.get(clerks[0], "k"), counts)
     for key, value in big.items():
-        await service.check(clerks[0], key, value, "pb-1 should have sent it to pb-2 when pb-2 became backup")
+        await service.check(clerks[0], key, value, "it was written before pb-2 became backup, and pb-1 is now dead")
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B10")
@@ -429,10 +446,10 @@ async def test_transfer_without_operations(cluster: Cluster) -> None:
     await until_settled_by_itself(service)
     await service.kill_primary("pb-1", after_put=False)
     for key in list(values)[::40]:
-        await service.check(other, key, values[key], "pb-1 had it, and pb-2 had been backup long enough to get it")
+        await service.check(other, key, values[key], "pb-2 had been backup for three seconds when pb-1 was killed")
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1')
-    await service.check(other, "k", "D", "pb-1 had executed it before pb-2 started")
+    await service.check(other, "k", "D", "ck-1 appended D once; it could be read before pb-2 started")
 
 
 async def deliver_some(cluster: Cluster, count: int, besides: Collection[HeldRequest] = ()) -> None:
@@ -447,7 +464,10 @@ async def deliver_some(cluster: Cluster, count: int, besides: Collection[HeldReq
 
 async def begin_transfer(cluster: Cluster) -> None:
     """Deliver the first two requests of a transfer. The first may have no data, or may already have all of it."""
-    await cluster.until(lambda: held_requests(cluster), VIEW_WITHIN, "pb-1 and pb-2 to begin the transfer")
+    with about(servers=["pb-1", "pb-2"]):
+        await cluster.until(
+            lambda: held_requests(cluster), VIEW_WITHIN, "a request between pb-1 and its new backup pb-2"
+        )
     await cluster.until_sent("pb-2", "vs", 2, VIEW_WITHIN)  # pb-2 learns that it is backup
     await deliver_some(cluster, 2)
 
@@ -507,7 +527,7 @@ async def test_transfer_begins_again(cluster: Cluster) -> None:
     await service.kill_primary("pb-1", after_put=False)
     reader = await service.clerk("reader")
     for key, value in values.items():
-        await service.check(reader, key, value + "!", "pb-1 had it, and pb-2 had been backup long enough to get it")
+        await service.check(reader, key, value + "!", "pb-2 had been backup for three seconds when pb-1 was killed")
 
 
 async def deliver_until(cluster: Cluster, task: "asyncio.Task[None]", is_due: Callable[[int], bool]) -> None:
@@ -564,7 +584,9 @@ async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     for task, key in ((first, "b"), (put, "a"), (later, "c")):
         await service.finish(task, f'Put("{key}", …)')
     for key, value in (("a", "new"), ("b", "first"), ("c", "later")):
-        await service.check(await service.clerk(f"reader-{key}"), key, value, "pb-1 has that value, and never died")
+        await service.check(
+            await service.clerk(f"reader-{key}"), key, value, "that Put was answered, and pb-1 never died"
+        )
 
 
 @graded(part="B+", points=1, within=90.0, rules="A1 A4 B5 B11")
@@ -593,7 +615,7 @@ async def test_backup_without_data(cluster: Cluster) -> None:
     cluster.cut("pb-2", "vs")
     for link in BOTH_WAYS:
         cluster.join(*link)
-    hint = "a server that had this value was alive at every moment"
+    hint = "that Put was answered, and a primary restarted only after its backup had time to get the data"
     writing = cluster.spawn(keep_writing(ck))
     await restart_primary(service, view, TRANSFER_WITHIN, backup_seems_dead=True)
     cluster.cancel(writing)
@@ -665,7 +687,7 @@ async def test_next_backup(cluster: Cluster) -> None:
     await until_settled_by_itself(service)
     await service.kill_primary("pb-1", after_put=False)
     reader = await service.clerk("reader")
-    await service.check(reader, "a", "2", "pb-1 had it, and pb-3 had been backup long enough to get it")
+    await service.check(reader, "a", "2", "pb-3 had been backup for three seconds when pb-1 was killed")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B8 B11")
@@ -710,7 +732,7 @@ async def test_backup_comes_back(cluster: Cluster) -> None:
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1')
     await service.kill_primary("pb-3")
-    await service.check(ck, "k", "D", "pb-3 had that value, and pb-2 had been its backup long enough to get it")
+    await service.check(ck, "k", "D", "ck-1 appended D once, and got its answer before pb-3 was killed")
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="B10")
@@ -739,7 +761,9 @@ async def test_long_keys(cluster: Cluster) -> None:
     await service.settle()
     await service.kill_primary()
     for number in (0, -1):
-        await service.check(clerks[0], keys[number], clerks[number].name, "the backup had the data by then")
+        await service.check(
+            clerks[0], keys[number], clerks[number].name, "that Put was answered before pb-3 joined the view"
+        )
 
 
 # --- requests that come late or twice --------------------------------------------------------------------------------

@@ -9,11 +9,18 @@ from typing import Final
 
 from pbservice_helpers import (
     A_WHILE,
+    OLD_PRIMARY,
+    UNCHANGED,
     VIEW_WITHIN,
     Service,
+    about_view,
     concurrent_appends,
     crash_and_restart,
     delayed_get,
+    expect_letters,
+    expect_longer,
+    expect_tokens,
+    expect_value,
     not_stale,
     two_clerks,
 )
@@ -30,9 +37,10 @@ from labs.testing import (
     Inconclusive,
     NotInTime,
     Storm,
-    check_appends,
+    about,
     expect_equal,
     graded,
+    shown,
     token,
     use_shared_keys,
 )
@@ -63,7 +71,7 @@ async def test_at_most_once_with_backup(cluster: Cluster) -> None:
     expected = "".join(map(str, range(100)))
     await service.check(ck, "counter", expected, "each Append has to be executed exactly once")
     await service.kill_primary("pb-1")
-    await service.check(ck, "counter", expected, "pb-1 had that value, and pb-2 should have the same")
+    await service.check(ck, "counter", expected, UNCHANGED)
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="B2 B3", unhurried=True)
@@ -97,13 +105,7 @@ async def test_reads_never_go_back(cluster: Cluster) -> None:
             await ck.append("0", token(client, counts[client]))
             counts[client] += 1
             value = await ck.get("0")
-            if not value.startswith(seen):
-                expect_equal(
-                    f'the beginning of Get("0") by {ck.name}',
-                    value[: len(seen)],
-                    seen,
-                    "that is what it read before, and Appends only add to the end",
-                )
+            expect_longer(ck, "0", value, seen)
             seen = value
             await cluster.sleep(0.03)
 
@@ -112,7 +114,7 @@ async def test_reads_never_go_back(cluster: Cluster) -> None:
         crash_and_restart(service, over, at_once=True),
         *(append_and_read(ck, client) for client, ck in enumerate(clerks)),
     )
-    check_appends('Get("0") by ck-0', await service.get(clerks[0], "0"), counts)
+    expect_tokens(clerks[0], "0", await service.get(clerks[0], "0"), counts)
 
 
 @graded(part="B+", points=1, within=60.0, rules="A1 B8")
@@ -128,12 +130,12 @@ async def test_primary_restarts_at_once(cluster: Cluster) -> None:
     await service.put(ck, "a", "1")
     await cluster.kill("pb-1")
     await cluster.restart("pb-1")
-    await service.check(ck, "a", "1", "pb-1 has restarted without data, but pb-2 still has them")
+    await service.check(ck, "a", "1", "it was written while pb-2 was backup, and only pb-1 has restarted")
     await service.put(ck, "a", "2")
     await service.until_view("pb-2", "pb-1")
     await service.settle()
     await service.kill_primary("pb-2")
-    await service.check(ck, "a", "2", "pb-2 should have sent it to pb-1 when pb-1 became backup")
+    await service.check(ck, "a", "2", "that Put was answered, and pb-1 was backup when pb-2 was killed")
 
 
 @graded(part="B+", points=1, within=60.0, rules="A4 B8")
@@ -162,13 +164,14 @@ async def test_lone_primary_restarts(cluster: Cluster) -> None:
         if await cluster.finishes(get, A_WHILE):
             view = await cluster.call(vs, GetView())
             if view == before:
-                hint = f"{vs}, the view service, made no new view, so {pb} got {view} just as at its first start"
+                hint = f"{vs}, the view service, made no new view: it still has {view}"
             else:
-                hint = f"{vs} must reply to its first Ping(0) with a new view, in which {pb} must not answer"
-            raise AssertionError(
-                f'Get("{prefix}a") by {ck.name} gave {get.result()!r}, expected no answer: {pb} lost its data when it '
-                f"restarted. {hint}"
-            )
+                hint = f"Did the reply to its first Ping(0) have a new view? In such a view, {pb} must not answer"
+            with about(asked=ck.name, key=f"{prefix}a", servers=[vs, pb]):
+                raise AssertionError(
+                    f'Get("{prefix}a") by {ck.name} gave {shown(get.result())}, expected no answer: {pb} lost its '
+                    f"data when it restarted. {hint}"
+                )
         cluster.cancel(get)
 
     await restart("", after=0.0)
@@ -182,7 +185,8 @@ async def heals(service: Service, get: "asyncio.Task[str]", expected: str) -> No
     """Repair all links, and check that the Get is then answered with the expected value."""
     service.cluster.heal()
     value = await service.finish(get, 'Get("a") by ck-old, whose links had been repaired,')
-    expect_equal('Get("a") by ck-old', value, expected, "that value was written before the Get reached a server")
+    with about(asked="ck-old", key="a"):
+        expect_equal('Get("a") by ck-old', value, expected, "that value was written before the Get reached a server")
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B3 B6")
@@ -193,7 +197,7 @@ async def test_delayed_get_finishes(cluster: Cluster) -> None:
     written at pb-2. Then all links are repaired. Catches: a clerk or an old primary that hangs forever.
     """
     service, get = await delayed_get(cluster)
-    await not_stale(cluster, get, "1", "pb-1 is no longer primary, and would have learned that by asking pb-2")
+    await not_stale(cluster, get, "1", OLD_PRIMARY)
     await heals(service, get, "111")
 
 
@@ -214,7 +218,7 @@ async def test_get_after_put(cluster: Cluster) -> None:
     await service.until_view("pb-3", "pb-2")
     await service.put(ck_new, "a", "111")
     get = cluster.spawn(ck_old.get("a"))
-    await not_stale(cluster, get, "1", "pb-1 is no longer primary, and would have learned that by asking pb-2")
+    await not_stale(cluster, get, "1", OLD_PRIMARY)
     await heals(service, get, "111")
 
 
@@ -233,7 +237,7 @@ async def test_pings_that_hang(cluster: Cluster) -> None:
     )
     await service.put(ck_new, "a", "111")
     get = cluster.spawn(ck_old.get("a"))
-    await not_stale(cluster, get, "1", "pb-1 is no longer primary, and would have learned that by asking pb-2")
+    await not_stale(cluster, get, "1", OLD_PRIMARY)
     cluster.release("pb-1", "vs")
     await heals(service, get, "111")
 
@@ -252,9 +256,7 @@ async def test_primary_that_slept(cluster: Cluster) -> None:
     get = cluster.spawn(ck_old.get("a"))
     await cluster.sleep(0.2)
     cluster.resume("pb-1")
-    await not_stale(
-        cluster, get, "1", "pb-1 was paused and is no longer primary, and would have learned that by asking pb-2"
-    )
+    await not_stale(cluster, get, "1", OLD_PRIMARY)
     await heals(service, get, "111")
 
 
@@ -278,12 +280,14 @@ async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     with cluster.silence(service.servers):
         get = cluster.spawn(ck.get("a"))
         if await cluster.finishes(get, seconds) and await service.view() == before:
-            raise AssertionError('Get("a") by ck-1 was answered, although pb-2, the backup, could not confirm it')
+            with about(asked=ck.name, key="a", servers=service.servers):
+                raise AssertionError('Get("a") by ck-1 was answered, although pb-2, the backup, could not confirm it')
     await service.finish(get, 'Get("a") by ck-1, when pb-1 could reach pb-2 again,')
     if await service.view() != before:  # a server has missed its Pings, so the backup may need the data again
         await settled_view(service)
     cluster.hold("pb-1", "vs")
-    await cluster.until(lambda: cluster.held("pb-1", "vs"), VIEW_WITHIN, "pb-1 to send a Ping", PING_INTERVAL / 20)
+    with about(servers=["pb-1", "vs"]):
+        await cluster.until(lambda: cluster.held("pb-1", "vs"), VIEW_WITHIN, "pb-1 to send a Ping", PING_INTERVAL / 20)
     cluster.pause("pb-1")
     for ping in cluster.held("pb-1", "vs"):
         cluster.deliver("pb-1", "vs", ping.number)
@@ -293,7 +297,7 @@ async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     get = cluster.spawn(ck_old.get("a"))
     await cluster.sleep(2 * PING_INTERVAL)  # until the Get has arrived
     cluster.resume("pb-1")
-    await not_stale(cluster, get, "1", "the reply to a Ping can be out of date, so only the backup can confirm a Get")
+    await not_stale(cluster, get, "1", "pb-1 was replaced while it was paused, and could not reach pb-2")
     cluster.cancel(get)
 
 
@@ -301,7 +305,8 @@ async def check_old_append(service: Service, ck: Clerk, answered: bool, by_whom:
     """Check that the Append was executed if it was answered. An unanswered Append may have been executed or not."""
     value = await service.get(ck, "k")
     if answered or value:
-        expect_equal(f'Get("k") by {ck.name}', value, "old", f'Append("k", "old") by ck-old was answered by {by_whom}')
+        outcome = f"was answered, although it could reach only {by_whom}" if answered else "is the only write"
+        expect_value(ck, "k", value, "old", f"the Append by ck-old {outcome}")
 
 
 async def finish_old_append(service: Service, ck: Clerk, append: "asyncio.Task[None]") -> None:
@@ -329,7 +334,7 @@ async def test_old_primary_completes_no_append(cluster: Cluster) -> None:
     append = cluster.spawn(ck_old.append("k", "old"))
     answered = await cluster.finishes(append, A_WHILE)
     await service.kill_primary("pb-2")
-    await check_old_append(service, ck_new, answered, "an old primary, but pb-3 never got it")
+    await check_old_append(service, ck_new, answered, "pb-1, an old primary")
     cluster.release("pb-1", "vs")
     await finish_old_append(service, ck_new, append)
 
@@ -349,7 +354,7 @@ async def test_backup_executes_nothing_by_itself(cluster: Cluster) -> None:
     await service.settle()
     append = cluster.spawn(ck_old.append("k", "old"))
     answered = await cluster.finishes(append, A_WHILE)
-    await check_old_append(service, ck_new, answered, "a backup, but the primary never got it")
+    await check_old_append(service, ck_new, answered, "pb-1, the backup")
     await finish_old_append(service, ck_new, append)
 
 
@@ -378,9 +383,7 @@ async def test_mutual_forwarding(cluster: Cluster) -> None:
     await service.finish(new, 'Append("k", "N") by ck-new, after the network had healed,')
     await service.finish(old, 'Append("k", "O") by ck-old, after the network had healed,')
     value = await service.get(ck_new, "k")
-    expect_equal(
-        'Get("k") by ck-new, sorted,', "".join(sorted(value)), "NO", "each Append has to be executed exactly once"
-    )
+    expect_letters(ck_new, "k", value, "NO", "both Appends were answered")
 
 
 # --- clerks and the view server --------------------------------------------------------------------------------------
@@ -405,7 +408,7 @@ async def test_clerk_keeps_trying(cluster: Cluster) -> None:
     await service.unanswered(get, 'Get("a") by ck-1', "the clerk could reach no server", 5.0)
     cluster.heal()
     value = await service.finish(get, 'Get("a") by ck-1, which had been cut off for 5 s,')
-    expect_equal('Get("a") by ck-1', value, "1")
+    expect_value(ck, "a", value, "1")
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="B7 B12")
@@ -431,10 +434,11 @@ async def test_slow_view_server(cluster: Cluster) -> None:
         slow.append(sum(duration > PING_INTERVAL for duration in durations))
         if slow[-1] < 3:
             return
-    raise AssertionError(
-        f"in three rounds of 20 Puts, {', '.join(map(str, slow))} of them took more than {PING_INTERVAL} s, expected "
-        f"fewer than 3: pb-1 must answer clerks while it waits for the reply to a Ping"
-    )
+    with about(asked=ck.name, key="k", servers=["pb-1", "vs"]):
+        raise AssertionError(
+            f"in three rounds of 20 Puts, {', '.join(map(str, slow))} of them took more than {PING_INTERVAL} s, "
+            f"expected fewer than 3. Does pb-1 answer clerks while it waits for the reply to a Ping?"
+        )
 
 
 @graded(part="B+", points=1, within=60.0, rules="B9 B14")
@@ -462,7 +466,8 @@ async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
 
     await cluster.until(lambda: starting.done() or pings.held, math.inf, "pb-1 to start")
     await cluster.finishes(starting, A_WHILE)
-    await cluster.until(has_primary, VIEW_WITHIN, "pb-1 to send a Ping and become primary", PING_INTERVAL)
+    with about(servers=["pb-1", "vs"]):
+        await cluster.until(has_primary, VIEW_WITHIN, "pb-1 to send a Ping and become primary", PING_INTERVAL)
     while not await cluster.finishes(starting, A_WHILE):  # it had stopped waiting for that reply
         for ping in pings.held[-1:]:
             ping.release()
@@ -472,14 +477,11 @@ async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     await cluster.sleep(PING_INTERVAL)  # until its last Ping has been caught
     pings.drop()
     await cluster.restart("pb-1")
-    get = cluster.spawn((await service.clerk("ck-2")).get("a"))
+    reader = await service.clerk("ck-2")
+    get = cluster.spawn(reader.get("a"))
     if await cluster.finishes(get, A_WHILE) and answered:
-        expect_equal(
-            'Get("a") by ck-2',
-            get.result(),
-            "1",
-            "pb-1 answered that Put before the view service knew of its acknowledgement, and then lost it in a restart",
-        )
+        hint = "that Put was answered while the Pings of pb-1 were held back, and then pb-1 restarted"
+        expect_value(reader, "a", get.result(), "1", hint)
     cluster.cancel(get, put)
     await service.check_new_service()
 
@@ -491,7 +493,8 @@ async def lose_pings(cluster: Cluster, name: str, silent: bool) -> float:
     """
     cluster.tap("vs", Faults(request_lost=1.0, silent=silent), sources=[name])
     before = cluster.calls("vs", name)
-    await cluster.until(lambda: cluster.calls("vs", name) > before, VIEW_WITHIN, f"{name} to send a Ping", 0.01)
+    with about(servers=[name, "vs"]):
+        await cluster.until(lambda: cluster.calls("vs", name) > before, VIEW_WITHIN, f"{name} to send a Ping", 0.01)
     late = await cluster.timed_sleep(1.5 * PING_INTERVAL)
     cluster.tap("vs", sources=[name])
     return late + await cluster.timed_sleep(4 * PING_INTERVAL)
@@ -516,7 +519,8 @@ async def expect_to_stay(service: Service, part: str, silent: bool) -> None:
         raise Inconclusive(
             f"{name} seemed dead, but the machine was busy: the test's own waits were {min(lateness):.3f} s too long"
         )
-    expect_equal("GetView()", after, before, f"at most two Pings of {name} were lost, so no server should seem dead")
+    with about_view(after), about(servers=[name]):
+        expect_equal("GetView()", after, before, f"the Pings of {name} were lost for less than two intervals")
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="A1 B9 B12")
@@ -542,12 +546,12 @@ async def test_lost_pings(cluster: Cluster) -> None:
         await cluster.kill(backup)
         await service.until_view(primary, "")
         await cluster.sleep(3 * PING_INTERVAL)
-        await service.check(ck, "a", "1", f"{primary} has that value, and never died")
+        await service.check(ck, "a", "1", f"that Put was answered, and {primary} never died")
         await cluster.restart(backup)
         await service.until_view(primary, backup)
         await service.settle()
     await service.kill_primary(primary)
-    await service.check(ck, "a", "1", f"{primary} should have sent it to {backup} when {backup} came back")
+    await service.check(ck, "a", "1", f"{backup} was backup again before {primary} was killed")
 
 
 # --- number of calls -------------------------------------------------------------------------------------------------
@@ -582,17 +586,19 @@ async def test_few_calls(cluster: Cluster) -> None:
     async def check(when: str) -> None:
         for (src, dst), rate in zip(links, await count_calls(cluster, 1.0, *links), strict=True):
             if rate > MOST_CALLS:
-                raise AssertionError(
-                    f"{src} called {dst} {math.ceil(rate)} times a second {when}, expected {MOST_CALLS} at most: "
-                    f"{src} has to pause before it tries again"
-                )
+                with about(servers=[src, dst]):
+                    raise AssertionError(
+                        f"{src} called {dst} {math.ceil(rate)} times a second {when}, expected {MOST_CALLS} at most: "
+                        f"{src} has to pause before it tries again"
+                    )
 
     await check("while there were no requests")
     before_gets = cluster.calls("vs", "ck-1")
     for _ in range(30):
         await service.check(ck, "a", "1")
-    if cluster.calls("vs", "ck-1") > before_gets + 3:
-        raise AssertionError("ck-1 asked the view service again and again, though it knew the primary")
+    if (calls := cluster.calls("vs", "ck-1") - before_gets) > 3:
+        with about(servers=["ck-1", "vs"]):
+            raise AssertionError(f"ck-1 called the view service {calls} times during 30 Gets, expected 3 at most")
     cluster.tap("pb-2", Faults(request_lost=1.0), sources=["pb-1"])
     await cluster.kill("pb-2")
     await cluster.restart("pb-2")
@@ -648,17 +654,17 @@ async def test_long_outage(cluster: Cluster) -> None:
     for second in range(0, 12, 3):
         rate = max(await count_calls(cluster, 3.0, *(("ck-1", name) for name in names)))
         if rate == 0.0:
-            raise AssertionError(
-                f"ck-1 sent no request between {second} and {second + 3} s after it was cut off: it has to keep trying"
-            )
+            with about(asked=ck.name, key="k"):
+                raise AssertionError(f"ck-1 sent no request between {second} and {second + 3} s after it was cut off")
         if rate > MOST_CALLS:
-            raise AssertionError(
-                f"ck-1 called one server {math.ceil(rate)} times a second while it was cut off, expected {MOST_CALLS} "
-                f"at most: it has to pause before it tries again"
-            )
+            with about(servers=[ck.name]):
+                raise AssertionError(
+                    f"ck-1 called one server {math.ceil(rate)} times a second while it was cut off, "
+                    f"expected {MOST_CALLS} at most: it has to pause before it tries again"
+                )
     for name in names:
         cluster.untap(name)
-    expect_equal('Get("k") by ck-1', await service.finish(get, 'Get("k") by ck-1, which had been cut off,'), "2")
+    expect_value(ck, "k", await service.finish(get, 'Get("k") by ck-1, which had been cut off,'), "2")
 
 
 # --- everything at once ----------------------------------------------------------------------------------------------
@@ -673,9 +679,9 @@ async def settled_view(service: Service) -> View:
         await service.settle()
         if await service.view() == view:
             return service.real(view)
-    raise NotInTime(
-        f"the view kept changing (now {await service.view()}), although all servers were alive and all links were up"
-    )
+    view = await service.view()
+    with about_view(view):
+        raise NotInTime(f"the view kept changing (now {view}), although all servers were alive and all links were up")
 
 
 @graded(part="B+", points=0.5, within=240.0, rules="B1 B9 B13")
@@ -720,9 +726,7 @@ async def test_servers_in_a_storm(cluster: Cluster) -> None:
     values = {key: await service.get(readers[0], key) for key in "abc"}
     await service.kill_primary()
     for key, value in values.items():
-        await service.check(
-            readers[1], key, value, "the primary gave that value before it was killed, and it was not changed since"
-        )
+        await service.check(readers[1], key, value, UNCHANGED)
     cluster.sometimes("a request is sent again after its reply was lost", cluster.seen.repeated > 0)
     cluster.sometimes("a request reaches a server twice", cluster.seen.duplicates > 0)
     cluster.sometimes("the view changes while operations are in flight", changes_under_load > 0)

@@ -6,7 +6,7 @@ The starting state is the same as in `test_pbservice.py`.
 from pbservice_helpers import Service
 
 from common.protocol import PING_INTERVAL
-from labs.testing import A_LONG_WHILE, Cluster, graded, random_text
+from labs.testing import A_LONG_WHILE, Cluster, about, graded, random_text
 
 SUITE = "pbservice"
 
@@ -26,7 +26,7 @@ async def test_data_survives_the_primary(cluster: Cluster) -> None:
     await service.kill_primary("pb-1")
     reader = await service.clerk("ck-2")
     for key in "abc":
-        await service.check(reader, key, 2 * key, "pb-1 should have forwarded it to pb-2")
+        await service.check(reader, key, 2 * key, "it was written while pb-2 was backup, and pb-1 is now dead")
 
 
 @graded(part="B+", points=1, within=40.0, rules="B7", essential=True)
@@ -49,10 +49,11 @@ async def test_view_service_gets_no_values(cluster: Cluster) -> None:
     sent, calls = cluster.bytes_to("vs"), cluster.calls("vs")
     allowed = 100 * calls + 20_000
     if sent > allowed:
-        raise AssertionError(
-            f"the view service got {sent:,} bytes in {calls} calls, expected {allowed:,} at most: only the primary and "
-            f"the backup may store the values"
-        )
+        with about(servers=["vs"]):
+            raise AssertionError(
+                f"the view service got {sent:,} bytes in {calls} calls, expected {allowed:,} at most: only the "
+                f"primary and the backup may store the values"
+            )
 
 
 @graded(part="B+", points=1, within=40.0, rules="B5 B8")
@@ -69,7 +70,7 @@ async def test_data_survives_the_backup(cluster: Cluster) -> None:
     await service.replace_backup(ck)
     await service.settle()
     await service.kill_primary("pb-1")
-    await service.check(ck, "a", "1", "pb-1 should have sent it to pb-2 again after pb-2 had restarted")
+    await service.check(ck, "a", "1", "pb-2 restarted and became backup again before pb-1 was killed")
 
 
 @graded(part="B+", points=1, within=40.0, rules="B3")
@@ -89,7 +90,7 @@ async def test_primary_dies_after_answering(cluster: Cluster) -> None:
         await cluster.kill("pb-1")
     await service.until_view("pb-2", "")
     reader = await service.clerk("ck-2")
-    await service.check(reader, "a", "new", "pb-1 had answered that Put, so pb-2 should have had it by then")
+    await service.check(reader, "a", "new", "that Put was answered just before pb-1 was killed")
 
 
 @graded(part="B+", points=1, within=40.0, rules="B3")

@@ -5,7 +5,7 @@ The servers ck1 to ck4 are simulated by the test: they send Pings and do nothing
 
 from typing import Final
 
-from viewservice_helpers import NEWEST, Players, differs, expect_view, play
+from viewservice_helpers import NEWEST, Players, differs, expect_roles, expect_view, play
 
 from common.protocol import DEAD_PINGS, View
 from labs.testing import Cluster, expect_equal, graded
@@ -100,7 +100,7 @@ async def test_idle_server_becomes_backup(cluster: Cluster) -> None:
         view = await players.rounds(
             {"ck3": 0, "ck2": NEWEST}, lambda view: (view.primary, view.backup) == wanted, SHORT
         )
-        expect_equal("GetView()", (view.primary, view.backup), wanted, "ck3 was alive and idle when ck1 died")
+        expect_roles(view, *wanted, "ck1 has stopped pinging, and ck3 is alive and idle")
         expect_view(view, View(players.views[-2].viewnum + 1, *wanted), "views are numbered without gaps")
 
     await play(cluster, scenario)
@@ -134,7 +134,7 @@ async def test_dead_backup_is_removed(cluster: Cluster) -> None:
         await players.pair()
         players.silence("ck2")
         view = await players.rounds({"ck1": NEWEST}, count=LONG)
-        expect_equal("GetView()", (view.primary, view.backup), ("ck1", ""), f"ck2 sent no Ping for {LONG} intervals")
+        expect_roles(view, "ck1", "", f"ck2 sent no Ping for {LONG} intervals")
 
     await play(cluster, scenario)
 

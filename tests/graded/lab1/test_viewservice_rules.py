@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 from itertools import pairwise
 from typing import Final
 
-from viewservice_helpers import NEWEST, QUIET_ROUNDS, ROUNDS, Players, differs, expect_view, play
+from viewservice_helpers import NEWEST, QUIET_ROUNDS, ROUNDS, Players, differs, expect_roles, expect_view, play
 
 from common.protocol import DEAD_PINGS, PING_INTERVAL, View
-from labs.testing import Cluster, Inconclusive, expect_equal, graded, live_memory, random_text
+from labs.testing import Cluster, Inconclusive, about, expect_equal, graded, live_memory, random_text
 
 SUITE = "viewservice"
 
@@ -31,11 +31,11 @@ async def test_one_tick_is_enough(cluster: Cluster) -> None:
     async def scenario(players: Players) -> None:
         await players.ping("ck1", 0)
         await cluster.sleep(A_TICK)
-        expect_view(await players.view(), View(1, "ck1", ""), "one tick after ck1's first Ping")
+        expect_view(await players.view(), View(1, "ck1", ""), "a tick has passed since the first Ping of ck1")
         await players.ping("ck1", 1)
         await players.ping("ck2", 0)
         await cluster.sleep(A_TICK)
-        expect_view(await players.view(), View(2, "ck1", "ck2"), "one tick after ck2's first Ping")
+        expect_view(await players.view(), View(2, "ck1", "ck2"), "a tick has passed since the first Ping of ck2")
         await players.ping("ck1", 2)
         players.silence("ck1")
         await players.rounds({"ck2": 2}, count=DEAD_PINGS)
@@ -44,7 +44,7 @@ async def test_one_tick_is_enough(cluster: Cluster) -> None:
         await players.ping("ck2", 3)
         await players.ping("ck1", 0)
         await cluster.sleep(A_TICK)
-        expect_view(await players.view(), View(4, "ck2", "ck1"), "one tick after ck1 came back")
+        expect_view(await players.view(), View(4, "ck2", "ck1"), "a tick has passed since ck1 came back")
 
     await play(cluster, scenario, exact=True)
 
@@ -117,10 +117,12 @@ async def expect_death(
     at_most, at_least = cluster.now() - last_sent, previously_asked - last_arrived
     if at_most < earliest - EARLY:
         raise AssertionError(
-            f"{name} was declared dead {at_most:.2f} s after its last Ping, expected {earliest:.2f} s or more"
+            f"the view changed {at_most:.2f} s after the last Ping of {name}, expected {earliest:.2f} s or more"
         )
     if at_least > latest + LATE:
-        what = f"{name} was not declared dead {at_least:.2f} s after its last Ping, expected {latest:.2f} s at most"
+        what = (
+            f"no view showed the death of {name} {at_least:.2f} s after its last Ping, expected {latest:.2f} s at most"
+        )
         late = players.late / players.waits
         if at_least <= latest + LATE + WAITS * late:
             raise Inconclusive(
@@ -199,7 +201,7 @@ async def test_restarted_backup_is_announced(cluster: Cluster) -> None:
         await players.ping("ck2", 0)
         alive = {"ck1": NEWEST, "ck2": NEWEST}
         view = await players.rounds(alive, lambda view: view.viewnum > before.viewnum and view.backup == "ck2")
-        expect_equal("GetView()", (view.primary, view.backup), ("ck1", "ck2"), "ck2 has restarted and is alive")
+        expect_roles(view, "ck1", "ck2", "ck2 has restarted and is alive")
         if view.viewnum == before.viewnum:
             raise AssertionError(
                 f"GetView() still gave {view} after ck2 sent Ping(0). ck2 needs the data again, and only a new view "
@@ -252,7 +254,8 @@ def stays_primary(players: Players, name: str) -> None:
     for view in players.views:
         if view.viewnum > 0 and view.primary not in allowed:
             rule = "no other server may be primary" if "" in allowed else "it must stay primary"
-            raise AssertionError(f"GetView() gave {view}, but only {name} ever had the data, so {rule}")
+            with about(view=view.viewnum):
+                raise AssertionError(f"there was {view}, but only {name} ever had the data, so {rule}")
 
 
 @graded(part="A+", points=1, within=20.0, rules="A5")
@@ -390,10 +393,11 @@ async def test_dead_servers_are_forgotten(cluster: Cluster) -> None:
             before, used = used, await live_memory(cluster, [name])
             if used[name] - before[name] <= allowed:
                 return
-        raise AssertionError(
-            f"ten times, five servers with names of {length:,} letters pinged once and died. Each time, the view "
-            f"service grew by more than {allowed:,} bytes: it must forget dead servers that are in no view"
-        )
+        with about(servers=[name]):
+            raise AssertionError(
+                f"ten times, five servers with names of {length:,} letters pinged once and died. Each time, the view "
+                f"service grew by more than {allowed:,} bytes: it must forget dead servers that are in no view"
+            )
 
     await play(cluster, scenario)
 
@@ -526,7 +530,8 @@ async def test_random_lives(cluster: Cluster) -> None:
             await lives.ping()
             await cluster.sleep(PING_INTERVAL)
         for earlier, later in pairwise(players.views):
-            check_succession(earlier, later, lives.acknowledged)
+            with about(view=later.viewnum):
+                check_succession(earlier, later, lives.acknowledged)
         view = await players.view()
         if not (view.primary and view.backup and view.viewnum in lives.acknowledged):
             raise AssertionError(
@@ -544,12 +549,12 @@ async def test_random_lives(cluster: Cluster) -> None:
 def check_succession(earlier: View, later: View, acknowledged: set[int]) -> None:
     """Raise `AssertionError` unless `later` may directly follow `earlier`."""
     said = f"{earlier} was followed by {later}"
-    expect_equal(f"{said}: its number", later.viewnum, earlier.viewnum + 1, "views are numbered without gaps")
+    if later.viewnum != earlier.viewnum + 1:
+        raise AssertionError(f"{said}, expected number {earlier.viewnum + 1}: views are numbered without gaps")
     if earlier.viewnum not in acknowledged:
         raise AssertionError(f"{said}, but {earlier.primary} never sent Ping({earlier.viewnum}) to acknowledge it")
     if earlier.viewnum and (not later.primary or later.primary not in (earlier.primary, earlier.backup)):
-        raise AssertionError(
-            f"{said}, but only {earlier.primary} and {earlier.backup or 'no backup'} can have the data"
-        )
+        holders = " and ".join(filter(None, (earlier.primary, earlier.backup))) or "a server of that view"
+        raise AssertionError(f"{said}, but only {holders} can have the data")
     if later.primary == later.backup:
         raise AssertionError(f"{said}: one server cannot be both primary and backup")

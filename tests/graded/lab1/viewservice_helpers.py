@@ -10,7 +10,7 @@ from itertools import pairwise
 from typing import Final
 
 from common.protocol import PING_INTERVAL, GetView, Ping, View
-from labs.testing import Cluster, Inconclusive, NoStart, expect_equal
+from labs.testing import Cluster, Inconclusive, NoStart, about, expect_equal
 
 ATTEMPTS: Final = 3
 """How often a scenario that measures times may be tried."""
@@ -45,18 +45,19 @@ class Players:
         """Send one Ping and return the view in the reply."""
         if viewnum == NEWEST:
             viewnum = self._told.get(me, 0)
-        view = self._seen(await self.cluster.call(self.viewserver, Ping(me, viewnum)))
+        view = self._seen(await self.cluster.call(self.viewserver, Ping(me, viewnum)), "Ping")
         self._told[me] = view.viewnum
         return view
 
     async def view(self) -> View:
         """Return the current view. Asking for it does not count as a Ping."""
-        view = self._seen(await self.cluster.call(self.viewserver, GetView()))
+        view = self._seen(await self.cluster.call(self.viewserver, GetView()), "GetView")
         self._current.append(view)
         return view
 
-    def _seen(self, view: View) -> View:
-        check_number("The view service", view)
+    def _seen(self, view: View, request: str) -> View:
+        with about(asked=self.viewserver, request=request):
+            check_number("The view service", view)
         if not self.views or self.views[-1] != view:
             self.views.append(view)
         return view
@@ -68,7 +69,10 @@ class Players:
         """
         for earlier, later in pairwise(self._current):
             if later != earlier and later.viewnum <= earlier.viewnum:
-                raise AssertionError(f"GetView() gave {earlier} and then {later}, but a new view needs a higher number")
+                with about(view=later.viewnum):
+                    raise AssertionError(
+                        f"GetView() gave {earlier} and then {later}, but a new view needs a higher number"
+                    )
 
     async def wait(self, seconds: float) -> None:
         """Wait, and record how much longer this took because the machine was busy with other programs."""
@@ -125,6 +129,8 @@ async def play(cluster: Cluster, scenario: Scenario, exact: bool = False) -> Non
 
     Set `exact` for a scenario that measures times. On a busy machine such a scenario can fail for no reason, so it has
     several attempts and needs to pass only once.
+
+    Unless the scenario says otherwise, a failure is about the last reply to GetView.
     """
     attempts = ATTEMPTS if exact and cluster.world == "process" else 1
     for attempt in range(1, attempts + 1):
@@ -137,7 +143,9 @@ async def play(cluster: Cluster, scenario: Scenario, exact: bool = False) -> Non
             return
         except (AssertionError, Inconclusive):
             if attempt == attempts:
-                raise
+                newest = players.views[-1].viewnum if players.views else None
+                with about(asked=players.viewserver, request="GetView", view=newest):
+                    raise
         await cluster.kill(players.viewserver)
 
 
@@ -155,3 +163,10 @@ def differs(view: View) -> Callable[[View], bool]:
 def expect_view(came: View, expected: View, hint: str) -> None:
     """Raise `AssertionError` unless the current view, `came`, is exactly the expected one."""
     expect_equal("GetView()", came, expected, hint)
+
+
+def expect_roles(came: View, primary: str, backup: str, hint: str) -> None:
+    """Like `expect_view`, but the view may have any number."""
+    if (came.primary, came.backup) != (primary, backup):
+        expected = f"{primary} as primary and {backup or 'no server'} as backup"
+        raise AssertionError(f"GetView() gave {came}, expected {expected}: {hint}")

@@ -3,12 +3,13 @@
 A clerk may know one server, some, or all. Partitions separate servers from each other, but never a clerk from a server.
 """
 
+from collections.abc import Sequence
 from typing import Final, Self
 
 from lab2_parameters import allow_for_long_pauses
 from majority_scenarios import Scenarios, store_scenarios
 
-from labs.testing import Asking, Clerk, Cluster, Faults, fixture
+from labs.testing import Asking, Clerk, Cluster, Faults, about, check_appends, expect_equal, fixture
 
 MEGABYTE: Final = 1_000_000
 
@@ -86,6 +87,18 @@ class Service(Asking):
             self.cluster.partition(*groups)
             await self.cluster.sleep(random.uniform(0.0, 0.2))
         self.cluster.partition(self.servers)
+
+
+def expect_value(ck: Clerk, key: str, came: str, expected: str, hint: str = "") -> None:
+    """Check `came`, the answer to the clerk's latest Get of this key."""
+    with about(asked=ck.name, key=key):
+        expect_equal(f'Get("{key}") by {ck.name}', came, expected, hint)
+
+
+def expect_tokens(ck: Clerk, key: str, came: str, counts: Sequence[int]) -> None:
+    """Like `expect_value`, for a value in which client i has appended `counts[i]` tokens. See `check_appends`."""
+    with about(asked=ck.name, key=key):
+        check_appends(f'Get("{key}") by {ck.name}', came, counts)
 
 
 def slack(cluster: Cluster) -> int:

@@ -7,13 +7,14 @@ A graded test plays one scenario, and has it in its title.
 import asyncio
 import math
 from collections.abc import Callable, Coroutine, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from itertools import product
 from typing import Any, Final
 
 from lab2_parameters import allow_for_long_pauses
 
-from labs.testing import Asking, Clerk, Cluster
+from labs.testing import Asking, Clerk, Cluster, about, shown
 
 HUNG: Final = 0.5
 """Seconds for which no message or no sync arrives."""
@@ -28,6 +29,8 @@ Change = Callable[[int], Coroutine[Any, Any, None]]
 """Makes a change at the replica with this number, and returns when the replica has answered."""
 Check = Callable[[int, str], Coroutine[Any, Any, None]]
 """Raises `AssertionError` with this hint if the replica does not know all changes that were answered before."""
+AboutChange = Callable[[int], AbstractContextManager[None]]
+"""Returns `about(…)` for the latest change at the replica with this number."""
 
 
 @dataclass(frozen=True)
@@ -41,6 +44,7 @@ class Scenarios:
     names: Sequence[str]
     change: Change
     check: Check
+    about_change: AboutChange = lambda _: about()
 
     def __post_init__(self) -> None:
         allow_for_long_pauses(self.cluster)
@@ -68,11 +72,11 @@ class Scenarios:
             changes = [self._begin_change(name) for name in asked]
             await self.cluster.sleep(seconds)
             for name, task in zip(asked, changes, strict=True):
-                _expect_unanswered(task, name, "it heard nothing from the other replicas: a timeout is no vote")
+                self._expect_unanswered(task, name, "it heard nothing from the other replicas")
         for task in changes:
             await task
         for name in asked:
-            await self._check(name, "that was one of several changes at the same time, and all were answered")
+            await self._check(name, "three changes were made at the same time, and all were answered")
 
     async def old_leader(self) -> None:
         """Let the last requests of an old leader's change arrive after a new leader has answered another change.
@@ -95,10 +99,10 @@ class Scenarios:
             for held in cluster.held(old, new):
                 cluster.drop(old, new, held.number)
         await older
-        await self._check(rest[0], f"{new} had answered that before late requests of {old} arrived")
+        await self._check(rest[0], f"{new} had answered a change before late requests of {old} arrived")
         cluster.release(old, new)
         cluster.partition(self.names)
-        await self._check(new, f"{old} answered that while {new} was cut off")
+        await self._check(new, f"{old} answered a change while {new} was cut off")
 
     async def late_change(self) -> None:
         """Let the last requests of a change arrive after a newer change was answered and read.
@@ -109,12 +113,12 @@ class Scenarios:
         new = self.cluster.random.choice(self._without(old))
         older = await self._hold_last_round(old)
         await self._change(new)
-        await self._check(new, f"{new} had answered that itself")
+        await self._check(new, f"{new} has just answered a change itself")
         for name in self._without(old):
             self.cluster.release(old, name)
         self.cluster.partition(self.names)
         await older
-        await self._check(new, f"that was answered, although the requests of {old} arrived late")
+        await self._check(new, f"{old} has answered a change whose requests arrived late")
 
     async def rivals(self) -> None:
         """Let two replicas make changes while they cannot reach each other. Their requests reach the others in turns.
@@ -166,6 +170,12 @@ class Scenarios:
     async def _check(self, name: str, hint: str) -> None:
         await self.check(self.names.index(name), hint)
 
+    def _expect_unanswered(self, change: "asyncio.Task[None]", name: str, although: str) -> None:
+        if change.done():
+            change.result()
+            with about(servers=[name]), self.about_change(self.names.index(name)):
+                raise AssertionError(f"{name} answered a change, although {although}")
+
     async def _find_leader(self) -> str:
         """Tap the links to count requests, make a change, and return the leader."""
         for name in self.names:
@@ -188,7 +198,7 @@ class Scenarios:
         """Make a change while some replicas are away. Then they return, and the leader is cut off instead."""
         cluster, rest = self.cluster, self._without(*away)
         for name in away:
-            await self._check(name, "nobody was cut off, and that had been answered")
+            await self._check(name, "no replica is cut off")
         cluster.partition(away, rest)
         older = [self._begin_change(name) for name in away]
         if away:
@@ -197,10 +207,10 @@ class Scenarios:
             await cluster.cut_off(leader, self.names)
         alone = self._begin_change(leader)
         witness = self._without(leader, *away)[0]
-        await self._check(witness, f"{leader} had answered that before it was cut off, so the others must know it")
+        await self._check(witness, f"{leader} had answered a change just before it was cut off")
         for task in older:
             await task
-        _expect_unanswered(alone, leader, "it could not reach any other replica")
+        self._expect_unanswered(alone, leader, "it could not reach any other replica")
         await cluster.reconnect(leader, self.names)
         await alone
         await self._check(leader, f"{leader} must learn what it has missed before it answers")
@@ -246,12 +256,6 @@ async def _deliver(cluster: Cluster, src: str, requests: Sequence[tuple[str, int
     replies.close()
 
 
-def _expect_unanswered(change: "asyncio.Task[None]", name: str, although: str) -> None:
-    if change.done():
-        change.result()
-        raise AssertionError(f"{name} answered a change, although {although}")
-
-
 def store_scenarios(service: Asking, names: Sequence[str], at: Sequence[Clerk], key: str) -> Scenarios:
     """Return the scenarios for a key/value service, with Appends to one key. The clerk `at[i]` asks `names[i]`."""
     started: list[str] = []
@@ -268,9 +272,11 @@ def store_scenarios(service: Asking, names: Sequence[str], at: Sequence[Clerk], 
         value = await service.get(at[number], key)
         for text in expected:
             if text not in value.split(" "):
-                raise AssertionError(f'Get("{key}") by {at[number].name} gave {value!r} without "{text}": {hint}')
+                what = f'Get("{key}") by {at[number].name} gave {shown(value)}'
+                with about(asked=at[number].name, key=key, values=[f"{text} "]):
+                    raise AssertionError(f'{what} without "{text}", whose Append was answered: {hint}')
 
-    return Scenarios(service.cluster, names, append, check)
+    return Scenarios(service.cluster, names, append, check, lambda number: about(asked=at[number].name, key=key))
 
 
 async def check_any_majority(cluster: Cluster, names: Sequence[str], change: Change, check: Check) -> None:

@@ -6,13 +6,13 @@ its value must be one that the test has proposed. No peer may forget an instance
 
 import platform
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from typing import Final
 
 from majority_scenarios import Scenarios
 
 from common.protocol import Decided, DoneUpTo, Forgotten, Max, Min, Pending, Start, Status
-from labs.testing import Cluster, NotInTime, expect_equal, fixture, live_memory, shown
+from labs.testing import Cluster, NotInTime, about, expect_equal, fixture, live_memory, shown
 
 DECIDE_WITHIN: Final = 30.0
 """Seconds within which peers that reach a majority must agree. The original tests allowed the same time."""
@@ -118,12 +118,14 @@ class Peers:
         before = self._lowest[name]
         lowest = (await self.cluster.call(name, Min())).seq
         if lowest < before and name not in self.killed:
-            raise AssertionError(f"Min() at {name} gave {lowest} after it had given {before}: it must never fall")
+            with about(asked=name, request="Min", instance=lowest):
+                raise AssertionError(f"Min() at {name} gave {lowest} after it had given {before}: it must never fall")
         if lowest > min(self.done.values()) + 1:
             who = min(self.done, key=self.done.__getitem__)
-            raise AssertionError(
-                f"Min() at {name} gave {lowest}, but {who} may still need instance {self.done[who] + 1}"
-            )
+            with about(asked=name, request="Min", instance=self.done[who] + 1, servers=[who]):
+                raise AssertionError(
+                    f"Min() at {name} gave {lowest}, but {who} may still need instance {self.done[who] + 1}"
+                )
         self._lowest[name] = max(lowest, self._lowest[name])
         return lowest
 
@@ -133,7 +135,8 @@ class Peers:
         before = self._highest[name]
         highest = (await self.cluster.call(name, Max())).seq
         if highest < before and name not in self.killed:
-            raise AssertionError(f"Max() at {name} gave {highest} after it had given {before}: it must never fall")
+            with about(asked=name, request="Max", instance=before):
+                raise AssertionError(f"Max() at {name} gave {highest} after it had given {before}: it must never fall")
         self._highest[name] = max(highest, self._highest[name])
         return highest
 
@@ -141,24 +144,53 @@ class Peers:
         """Call Status(seq) at a peer, and compare the reply with all earlier replies."""
         knew = (name, seq) in self._knowing
         status = await self.cluster.call(name, Status(seq))
-        said = f"Status({seq}) at {name} gave"
         if isinstance(status, Decided):
-            value, who = self.decided.setdefault(seq, (status.value, name))
-            expect_equal(f"{said} Decided: its value", status.value, value, f"{who} has reported that value as decided")
-            if value not in self.proposed.get(seq, []):
-                raise AssertionError(f"{said} Decided({shown(value)}), which nobody had proposed")
+            self._check_decision(name, seq, status.value)
             self._knowing.add((name, seq))
         elif isinstance(status, Forgotten) and seq > min(self.done.values()):
             # A peer may also say Forgotten for an instance that it has never heard of. That mistake loses no decision,
             # so it fails only `test_not_forgotten_too_early`, and not every test that waits for a decision.
             if knew or seq <= max(self.done.values()):
                 who = min(self.done, key=self.done.__getitem__)
-                raise AssertionError(
-                    f"{said} Forgotten, but {who} may still need that instance: nobody has called Done({seq}) there"
-                )
+                with about(asked=name, request="Status", instance=seq, servers=[who]):
+                    raise AssertionError(
+                        f"Status({seq}) at {name} gave Forgotten, but {who} may still need that instance: "
+                        f"nobody has called Done({seq}) there"
+                    )
         elif isinstance(status, Pending) and knew and name not in self.killed:
-            raise AssertionError(f"{said} Pending, but {name} had already given Decided({shown(self.decided[seq][0])})")
+            before = f"Decided({shown(self.decided[seq][0])})"
+            with about(asked=name, request="Status", instance=seq):
+                raise AssertionError(f"Status({seq}) at {name} gave Pending, but {name} had already given {before}")
         return status
+
+    def _check_decision(self, name: str, seq: int, value: str) -> None:
+        """Check that the value which a peer reports as decided was proposed, and that no peer has reported another."""
+        first, who = self.decided.setdefault(seq, (value, name))
+        if value != first:
+            with about(asked=name, request="Status", instance=seq, servers=[who], values=[value, first]):
+                raise AssertionError(
+                    f"{name} decided {shown(value)} for instance {seq}, but {who} had decided {shown(first)}"
+                )
+        if value not in self.proposed.get(seq, []):
+            with about(asked=name, request="Status", instance=seq, values=[value]):
+                raise AssertionError(
+                    f"{name} decided {shown(value)} for instance {seq}, which nobody had proposed there"
+                )
+
+    async def expect_status(self, name: str, seq: int, expected: Pending | Forgotten, hint: str) -> None:
+        """Check the reply of a peer to Status(seq)."""
+        with about(asked=name, request="Status", instance=seq):
+            expect_equal(f"Status({seq}) at {name}", await self.status(name, seq), expected, hint)
+
+    async def expect_min(self, number: int, expected: int, hint: str) -> None:
+        """Check the reply of a peer to Min()."""
+        with about(asked=self.names[number], request="Min"):
+            expect_equal(f"Min() at {self.names[number]}", await self.min(number), expected, hint)
+
+    async def expect_max(self, number: int, expected: int, hint: str) -> None:
+        """Check the reply of a peer to Max()."""
+        with about(asked=self.names[number], request="Max", instance=expected if expected >= 0 else None):
+            expect_equal(f"Max() at {self.names[number]}", await self.max(number), expected, hint)
 
     # --- waiting -----------------------------------------------------------------------------------------------------
 
@@ -196,12 +228,28 @@ class Peers:
             known_by = ", ".join(sorted(known)) or "none"
             return f"{who} to report instance {seq} as decided (so far: {known_by})" + (f": {hint}" if hint else "")
 
-        await self.cluster.until(holds, within, what, back_off=not timed)
+        try:
+            await self.cluster.until(holds, within, what, back_off=not timed)
+        except NotInTime:
+            with about_replies([name for name in asked if name not in known], "Status", seq):
+                raise
         return self.decided[seq][0]
+
+    async def expect_decided(self, seq: int, expected: str, among: Sequence[str] | None = None) -> None:
+        """Like `until_decided`, and check the value."""
+        value = await self.until_decided(seq, among)
+        if value != expected:
+            name = self.decided[seq][1]
+            with about(asked=name, request="Status", instance=seq, values=[value, expected]):
+                raise AssertionError(f"{name} decided {shown(value)} for instance {seq}, expected {shown(expected)}")
 
     async def expect_knowing(self, seq: int, names: Sequence[str], hint: str) -> None:
         """Check that exactly these peers know the decision."""
-        expect_equal(f"asking every peer whether instance {seq} is decided", await self.knowing(seq), list(names), hint)
+        knowing = await self.knowing(seq)
+        if knowing != list(names):
+            came, expected = (", ".join(each) or "no peer" for each in (knowing, names))
+            with about_replies(sorted({*knowing} ^ {*names}), "Status", seq):
+                raise AssertionError(f"{came} reported instance {seq} as decided, expected {expected}: {hint}")
 
     async def expect_undecided(self, seq: int, hint: str, seconds: float = 2 * A_WHILE) -> None:
         """Check that no peer reports the instance as decided after this many seconds."""
@@ -215,15 +263,21 @@ class Peers:
     def scenarios(self) -> Scenarios:
         """Return the scenarios for these peers. A change is a proposal in the first undecided instance."""
         seq = max(self.proposed, default=-1) + 1
+        instances: dict[int, int] = {}
+
+        def about_change(number: int) -> AbstractContextManager[None]:
+            return about(asked=self.names[number], request="Status", instance=instances.get(number))
 
         async def decide(number: int) -> None:
             nonlocal seq
             name, mine = self.names[number], seq
+            instances[number] = mine
             await self.propose(number, mine, f"{mine} by {name}")
             what = f"{name} to report instance {mine} as decided"
-            await self.cluster.until(
-                lambda: self.knowing(mine, [name]), DECIDE_WITHIN, what, every=0.002, back_off=True
-            )
+            with about_change(number):
+                await self.cluster.until(
+                    lambda: self.knowing(mine, [name]), DECIDE_WITHIN, what, every=0.002, back_off=True
+                )
             seq = max(seq, mine + 1)
 
         async def check(number: int, hint: str) -> None:
@@ -231,7 +285,7 @@ class Peers:
             await self.propose(number, last, f"{last} by {name}")
             await self.until_decided(last, among=[name])
 
-        return Scenarios(self.cluster, self.names, decide, check)
+        return Scenarios(self.cluster, self.names, decide, check, about_change)
 
     async def until_min(self, seq: int, among: Sequence[int] | None = None, within: float = FORGET_WITHIN) -> None:
         """Wait until Min() is `seq` at all peers, or at those with the numbers in `among`."""
@@ -243,7 +297,17 @@ class Peers:
             found = [await self.min(number) for number in asked]
             return all(lowest == seq for lowest in found)
 
-        await self.cluster.until(holds, within, lambda: f"Min() to be {seq} everywhere (it is {found})", 0.1)
+        def wrong() -> dict[str, int]:
+            return {self.names[number]: lowest for number, lowest in zip(asked, found, strict=False) if lowest != seq}
+
+        def what() -> str:
+            return f"Min() to be {seq} (it is {', '.join(f'{lowest} at {name}' for name, lowest in wrong().items())})"
+
+        try:
+            await self.cluster.until(holds, within, what, 0.1)
+        except NotInTime:
+            with about_replies(list(wrong()), "Min"):
+                raise
 
     async def spread_done(self, first: int) -> None:
         """Let each peer propose in its own instance, starting with instance `first`, and wait for the decisions.
@@ -282,6 +346,13 @@ class Peers:
         before = self.calls
         await self.cluster.sleep(seconds)
         return self.calls - before
+
+
+def about_replies(names: Sequence[str], request: str, seq: int | None = None) -> AbstractContextManager[None]:
+    """Like `about`, for servers whose latest replies to this request are not the expected ones."""
+    if len(names) == 1:
+        return about(asked=names[0], request=request, instance=seq)
+    return about(servers=names, instance=seq)
 
 
 def part(cluster: Cluster, *groups: str, prefix: str = "px") -> None:
@@ -374,4 +445,5 @@ async def until_shrunk(cluster: Cluster, before: Mapping[str, int], allowed: int
     def what() -> str:
         return f"the servers to use at most {allowed:,} bytes more than at first, on average (now {grown:,}): {hint}"
 
-    await cluster.until(holds, within, what, every=0.5)
+    with about(servers=list(before)):
+        await cluster.until(holds, within, what, every=0.5)

@@ -6,7 +6,7 @@ checked for linearizability.
 
 import asyncio
 
-from kvpaxos_helpers import MEGABYTE, Service, slack
+from kvpaxos_helpers import MEGABYTE, Service, expect_tokens, expect_value, slack
 from paxos_helpers import shows_freed_memory, until_shrunk
 
 from labs.testing import (
@@ -14,8 +14,6 @@ from labs.testing import (
     Clerk,
     Cluster,
     append_tokens,
-    check_appends,
-    expect_equal,
     graded,
     live_memory,
     random_text,
@@ -147,7 +145,7 @@ async def minority(
     hint = "kv-0 and kv-1 reach at most each other, and two of five are no majority"
     await service.unanswered(put, 'Put("1", "15") by ck-at-0', hint)
     await service.unanswered(get, 'Get("1") by ck-at-1', hint, within=0.0)
-    await service.check(at[4], "1", "14", "only a minority knows of Put 15")
+    await service.check(at[4], "1", "14", "the Put of 15 was sent to a minority, and is not answered")
     await service.put(at[3], "1", "16")
     await service.check(at[4], "1", "16")
     return service, at, put, get
@@ -254,7 +252,7 @@ async def test_concurrent_appends_unreliable(cluster: Cluster) -> None:
     appends = (append_tokens(ck, client, "k", 5) for client, ck in enumerate(clerks))
     await service.answer(cluster.gather(*appends), "one of the Appends of five clerks")
     value = await service.check_same([reader, *await service.clerk_each()], "k")
-    check_appends('Get("k") by ck-reader', value, [5] * 5)
+    expect_tokens(reader, "k", value, [5] * 5)
 
 
 @graded(part="B", points=1, within=300.0, rules="B2", unhurried=True, long=True)
@@ -279,7 +277,7 @@ async def test_holes(cluster: Cluster) -> None:
                 last = str(random.getrandbits(30))
                 await ck.put(key, last)
             else:
-                expect_equal(f'Get("{key}") by {ck.name}', await ck.get(key), last, "no other client writes that key")
+                expect_value(ck, key, await ck.get(key), last, "no other client writes that key")
             # The pauses save processor time. They are shortest at the cut, which must interrupt agreements.
             await cluster.sleep(random.uniform(0.0, min(0.3, abs(cut_at - cluster.now()))))
 
@@ -330,7 +328,7 @@ async def test_many_clients_changing_partitions(cluster: Cluster) -> None:
                 await ck.append(key, more)
                 value += more
             else:
-                expect_equal(f'Get("{key}") by {ck.name}', await ck.get(key), value, "no other client writes that key")
+                expect_value(ck, key, await ck.get(key), value, "no other client writes that key")
             await cluster.sleep(pause)
 
     busy = [cluster.spawn(append_and_get(client, ck)) for client, ck in enumerate(clerks)]

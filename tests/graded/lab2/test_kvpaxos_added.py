@@ -4,7 +4,7 @@ import asyncio
 import math
 
 from catching_up import catches_up
-from kvpaxos_helpers import MEGABYTE, Service, slack
+from kvpaxos_helpers import MEGABYTE, Service, expect_tokens, expect_value, slack
 from paxos_helpers import leak_limits, small_slack
 
 from labs.testing import (
@@ -18,8 +18,7 @@ from labs.testing import (
     Faults,
     NotInTime,
     Storm,
-    check_appends,
-    expect_equal,
+    about,
     graded,
     growth,
     live_memory,
@@ -66,8 +65,8 @@ async def test_servers_die(cluster: Cluster) -> None:
     for client, task in enumerate(busy):
         await service.finish(task, f"an Append by ck-{client}, while all servers but kv-0 and kv-{dead} were alive,")
     alive = [number for number in range(1, 5) if number != dead]
-    value = await service.check_same([await service.clerk(f"ck-at-{number}", number) for number in alive], "k")
-    check_appends(f'Get("k") by ck-at-{alive[0]}', value, counts)
+    readers = [await service.clerk(f"ck-at-{number}", number) for number in alive]
+    expect_tokens(readers[0], "k", await service.check_same(readers, "k"), counts)
 
 
 @graded(part="B+", points=1, within=60.0, rules="A8 B9")
@@ -110,7 +109,7 @@ async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     service.part("0123")
     for ck, append in zip(clerks, appends, strict=True):
         await service.finish(append, f'Append("k", …) by {ck.name}, after the partition had ended,')
-    check_appends('Get("k") by ck-at-0', await service.check_same(clerks, "k"), [1, 1])
+    expect_tokens(clerks[0], "k", await service.check_same(clerks, "k"), [1, 1])
 
 
 @graded(part="B+", points=0.5, within=60.0, rules="A8 A13 B11")
@@ -186,7 +185,7 @@ async def test_server_that_was_cut_off(cluster: Cluster) -> None:
         cluster.untap(name)
     service.part("012")
     value = await service.finish(get, 'Get("a") by ck-old, whose server is no longer cut off,')
-    expect_equal('Get("a") by ck-old', value, "2", "the Get started after Put 2 was answered")
+    expect_value(old, "a", value, "2", "the Get started after Put 2 was answered")
     await service.finish(first, 'Get("a") by ck-earlier')
 
 
@@ -216,7 +215,7 @@ async def test_server_that_slept(cluster: Cluster) -> None:
     for name in ("kv-1", "kv-2"):
         cluster.join(name, "kv-0")
     value = await service.finish(get, 'Get("a") by ck-old, whose server had resumed,')
-    expect_equal('Get("a") by ck-old', value, "2", "the Get started after Put 2 was answered")
+    expect_value(old, "a", value, "2", "the Get started after Put 2 was answered")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B6")
@@ -237,15 +236,12 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     await cluster.restart("kv-2")
     get = cluster.spawn(at[1].get("a"))
     if await cluster.finishes(get, 2 * A_WHILE):
-        expect_equal(
-            'Get("a") by ck-at-1',
-            get.result(),
-            "2",
-            "kv-0 and kv-2 had decided Put 2, and kv-2 forgot that when it restarted",
+        expect_value(
+            at[1], "a", get.result(), "2", "Put 2 was answered while kv-1 was cut off, and then kv-2 restarted"
         )
     service.part("012")
     value = await service.finish(get, 'Get("a") by ck-at-1, after the partition had ended,')
-    expect_equal('Get("a") by ck-at-1', value, "2", "the Get started after Put 2 was answered")
+    expect_value(at[1], "a", value, "2", "the Get started after Put 2 was answered")
     await service.put(at[1], "a", "3")
     await service.check(at[0], "a", "3")
 
@@ -270,7 +266,9 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
     async def executed() -> bool:
         return await other.get("k") == "D"
 
-    await cluster.until(executed, ANSWER_WITHIN, 'Append("k", "D") by ck-1 to be executed, though its reply is lost')
+    what = 'Get("k") by ck-2 to give "D", which ck-1 appends while its replies are lost'
+    with about(asked=other.name, key="k", servers=[ck.name], values=["D"]):
+        await cluster.until(executed, ANSWER_WITHIN, what)
     await cluster.kill("kv-4")
     await cluster.restart("kv-4")
     for turn in range(10):
@@ -286,12 +284,7 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
         if not await cluster.finishes(get, 3 * A_WHILE):
             cluster.cancel(get)
             break  # a restarted server does not have to answer
-        expect_equal(
-            f'Get("{key}") by ck-at-4',
-            get.result(),
-            value,
-            "kv-4 has restarted, and must answer correctly or not at all",
-        )
+        expect_value(reader, key, get.result(), value, "kv-4 has restarted, and must answer correctly or not at all")
     cluster.cancel(append)
 
 
@@ -341,20 +334,26 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
     await cluster.sleep(12.0 - 8 * 0.5)
     calls, seconds = cluster.calls("kv-0", lost[0].name), cluster.now() - began
     if calls > most * seconds:
-        raise AssertionError(
-            f"{lost[0].name}, which reaches no server, sent {calls} requests in {seconds:.1f} s, expected at most "
-            f"{most} a second: a clerk has to pause before it tries again"
-        )
+        with about(servers=[lost[0].name]):
+            raise AssertionError(
+                f"{lost[0].name}, which reaches no server, sent {calls} requests in {seconds:.1f} s, "
+                f"expected at most {most} a second. Does it pause before it tries again?"
+            )
     service.part("01234")
     for name in service.servers:
         cluster.untap(name)
-    await cluster.until(
-        lambda: all(append.done() for append in appends),
-        3.3,  # the rule says three seconds
-        lambda: (
-            f"eight Appends to be answered after all links were repaired (so far {sum(a.done() for a in appends)} are)"
-        ),
-    )
+
+    def waiting() -> list[str]:
+        return [clerk.name for clerk, append in zip((*lost, *at), appends, strict=True) if not append.done()]
+
+    def what() -> str:
+        return f"eight Appends to be answered after all links were repaired (still waiting: {', '.join(waiting())})"
+
+    try:
+        await cluster.until(lambda: not waiting(), 3.3, what)  # the rule says three seconds
+    except NotInTime:
+        with about(servers=waiting()):
+            raise
     await service.check(at[0], "a", "1111122222")
 
 
@@ -375,7 +374,7 @@ async def test_many_wait_at_one_server(cluster: Cluster) -> None:
     service.part("012")
     for client, append in enumerate(appends):
         await service.finish(append, f'Append("k", …) by ck-at-2-{client}, after the partition had ended,')
-    check_appends('Get("k") by ck-1', await service.get(ck, "k"), [1] * 10 + [40])
+    expect_tokens(ck, "k", await service.get(ck, "k"), [1] * 10 + [40])
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="A14 B4 B5")
@@ -414,15 +413,16 @@ async def test_lagging_server_catches_up(cluster: Cluster) -> None:
         await put_at(0, 1, 2)  # to see which of the rules is broken
         await cluster.sleep(A_WHILE)
         cause = (
-            "It freed them only after kv-2 had got requests. But kv-2 has to catch up by itself (rule B4), and its "
-            "replies have to carry its Done value (rule A14)"
+            "It freed them only after kv-2 had got requests. Does kv-2 catch up by itself (rule B4), and do its "
+            "replies carry its Done value (rule A14)?"
             if await is_freed()
-            else "Even after requests to all servers, the old Puts are not forgotten (rule B5)"
+            else "Requests to all servers did not free them either. Are old Puts ever forgotten (rule B5)?"
         )
-        raise NotInTime(
-            f"long after kv-2 was connected again, kv-0 used {grown:,} bytes more than before the partition, expected "
-            f"{allowed:,} more at most. {cause}."
-        )
+        with about(servers=["kv-0", "kv-2"]):
+            raise NotInTime(
+                f"long after kv-2 was connected again, kv-0 used {grown:,} bytes more than before the partition, "
+                f"expected {allowed:,} more at most. {cause}"
+            )
     await service.check(await service.clerk("ck-2", 2), "a", last, "that was put last")
 
 
@@ -511,7 +511,9 @@ async def test_late_retry_at_another_server(cluster: Cluster) -> None:
     async def executed() -> bool:
         return await others[0].get("k") == "D" and await others[0].get("p") == ""
 
-    await cluster.until(executed, ANSWER_WITHIN, "an Append and a Put to be executed, though their replies are lost")
+    what = 'ck-3 to read k="D" and p="", which ck-1 and ck-2 write while their replies are lost'
+    with about(asked=others[0].name, servers=[appender.name, putter.name]):
+        await cluster.until(executed, ANSWER_WITHIN, what)
     for ck in (appender, putter):
         service.corner(ck)
     for _ in range(4):
@@ -522,13 +524,8 @@ async def test_late_retry_at_another_server(cluster: Cluster) -> None:
     for ck, operation in zip((appender, putter), late, strict=True):
         service.corner(ck, 1)
         await service.finish(operation, f"the request that {ck.name} first sent to kv-0, and now to kv-1,")
-    await service.check(others[0], "k", "D" + 24 * "e", "D was appended before every e, and must not be appended again")
-    await service.check(
-        others[0],
-        "p",
-        "new",
-        "the Put of the empty string was executed before that one, and must not be executed again",
-    )
+    await service.check(others[0], "k", "D" + 24 * "e", "ck-1 appended D once; it could be read before every e")
+    await service.check(others[0], "p", "new", 'ck-2 put "" once; it could be read before "new" was put')
 
 
 @graded(part="B+", points=1, within=90.0, rules="B8")
@@ -561,7 +558,7 @@ async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
         if number % 4 == 3:
             await service.get(other, "k")
             await cluster.sleep(A_WHILE / 2)
-            check_appends('Get("k") by ck-2', await service.get(other, "k"), [number + 1])
+            expect_tokens(other, "k", await service.get(other, "k"), [number + 1])
 
 
 @graded(part="B+", points=1, within=60.0, rules="B3 B8")

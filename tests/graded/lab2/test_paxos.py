@@ -15,7 +15,7 @@ from paxos_helpers import (
 )
 
 from common.protocol import Decided, Forgotten
-from labs.testing import UNRELIABLE, Cluster, expect_equal, graded, live_memory, random_text
+from labs.testing import UNRELIABLE, Cluster, about, graded, live_memory, random_text
 
 SUITE = "paxos"
 
@@ -70,7 +70,7 @@ async def test_out_of_order_instances(cluster: Cluster) -> None:
         await peers.propose(number, seq, f"{seq}00")
     for seq in (6, 5, 4, 3):
         await peers.until_decided(seq)
-    expect_equal("Max() at px-0", await peers.max(0), 7, "it has reported instance 7 as decided")
+    await peers.expect_max(0, 7, "it has reported instance 7 as decided")
 
 
 @graded(part="A", points=0.5, within=180.0, rules="A3 A4", unhurried=True)
@@ -108,13 +108,13 @@ async def test_forgetting(cluster: Cluster) -> None:
     """
     peers = await Peers.start(cluster, 6)
     for number in range(6):
-        expect_equal(f"Min() at px-{number}", await peers.min(number), 0, "Done() was never called")
+        await peers.expect_min(number, 0, "Done() was never called")
     for number, seq in ((0, 0), (1, 1), (2, 2), (0, 6), (1, 7)):
         await peers.propose(number, seq, f"{seq}{seq}")
     for seq in (0, 1):
         await peers.until_decided(seq)
         for number in range(6):
-            expect_equal(f"Min() at px-{number}", await peers.min(number), 0, "Done() was never called")
+            await peers.expect_min(number, 0, "Done() was never called")
     for number in range(6):
         await peers.finish(number, 0)
     for number in range(1, 6):
@@ -192,7 +192,7 @@ async def test_frees_forgotten_memory(cluster: Cluster) -> None:
 
     async def expect_forgotten(seq: int) -> None:
         for name in peers.names:
-            expect_equal(f"Status({seq}) at {name}", await peers.status(name, seq), Forgotten(), "it is below Min()")
+            await peers.expect_status(name, seq, Forgotten(), "it is below Min()")
 
     for seq in range(3):
         await expect_forgotten(seq)
@@ -218,12 +218,7 @@ async def test_max_after_done(cluster: Cluster) -> None:
     await cluster.gather(*(peers.propose(number, 10, "z") for number in range(3)))
     await cluster.sleep(2 * A_WHILE)
     for number in range(3):
-        expect_equal(
-            f"Max() at px-{number}",
-            await peers.max(number),
-            10,
-            "instance 10 was decided, even if it was forgotten since",
-        )
+        await peers.expect_max(number, 10, "instance 10 was decided, even if it was forgotten since")
 
 
 @graded(part="A", points=0.5, within=180.0, rules="A7", unhurried=True)
@@ -243,9 +238,10 @@ async def test_rpc_count(cluster: Cluster) -> None:
     serial = peers.calls
     print(f"{serial / 5:g} calls for each of 5 agreements with one proposer")
     if serial > 5 * 9:
-        raise AssertionError(
-            f"5 agreements one after the other, with one proposer, took {serial} calls, expected {5 * 9} at most"
-        )
+        with about(servers=peers.names):
+            raise AssertionError(
+                f"5 agreements one after the other, with one proposer, took {serial} calls, expected {5 * 9} at most"
+            )
     for seq in range(5, 10):
         await cluster.gather(*(peers.propose(number, seq, peers.value(number, seq)) for number in range(3)))
         await peers.until_decided(seq)
@@ -253,10 +249,11 @@ async def test_rpc_count(cluster: Cluster) -> None:
     concurrent = peers.calls - serial
     print(f"{concurrent / 5:g} calls for each of 5 agreements with three proposers")
     if concurrent > 5 * 45:
-        raise AssertionError(
-            f"5 agreements with three proposers each took {concurrent} calls, expected {5 * 45} at most "
-            f"(with one proposer, each took {serial / 5:g})"
-        )
+        with about(servers=peers.names):
+            raise AssertionError(
+                f"5 agreements with three proposers each took {concurrent} calls, expected {5 * 45} at most "
+                f"(with one proposer, each took {serial / 5:g})"
+            )
 
 
 async def fifty_instances(cluster: Cluster, active: int, unreliable: bool) -> None:
@@ -292,7 +289,7 @@ async def test_minority_proposal_ignored(cluster: Cluster) -> None:
     await peers.until_decided(1)
     await peers.add(0)
     await peers.propose(0, 1, "222")
-    expect_equal("instance 1 at four peers", await peers.until_decided(1), "111", "it was decided before px-0 started")
+    await peers.expect_decided(1, "111")
 
 
 @graded(part="A", points=1, within=300.0, rules="A2 A5 A8", unhurried=True)
@@ -360,7 +357,7 @@ async def switch(cluster: Cluster, peers: Peers, unreliable: bool) -> None:
         for number in range(5) if unreliable else (0, 3):
             await peers.propose(number, seq, peers.value(number, seq))
         await peers.until_decided(seq, count=3)
-        await peers.expect_knowing(seq, ["px-0", "px-1", "px-2"], "px-3 and px-4 are cut off")
+        await peers.expect_knowing(seq, ["px-0", "px-1", "px-2"], "px-3 and px-4 are cut off from the majority")
         part(cluster, "01", "234")
         for name in peers.names:
             cluster.untap(name)

@@ -30,8 +30,8 @@ from labs.testing import (
     Cluster,
     Faults,
     Storm,
+    about,
     expect_dead,
-    expect_equal,
     graded,
     live_memory,
     random_text,
@@ -61,13 +61,13 @@ async def test_any_value(cluster: Cluster) -> None:
     values = {0: "a\nb\r\n\0", 1: '"ключ" = {日本 🦜}', 2: "", 1_000_000_000: "far", 3: "null"}
     for seq, value in values.items():
         await peers.propose(0, seq, value)
-        expect_equal(f"instance {seq}", await peers.until_decided(seq), value)
+        await peers.expect_decided(seq, value)
     part(cluster, "012", "34")
     await peers.propose(0, 4, "")
     await peers.until_decided(4, count=3)
     part(cluster, "01", "234")
     await peers.propose(3, 4, "not empty")
-    expect_equal("instance 4", await peers.until_decided(4), "", "px-2 already knew that this value is decided")
+    await peers.expect_decided(4, "")
 
 
 @graded(part="A+", points=0.5, within=90.0, rules="A7 A12")
@@ -97,10 +97,11 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     await cluster.sleep(2 * A_WHILE)
     idle = await peers.calls_within(A_WHILE)
     if idle > 10:
-        raise AssertionError(
-            f"three peers called each other {idle} times in {A_WHILE:g} s, expected 10 at most: all instances had "
-            f"been decided everywhere two seconds earlier, so there was nothing left to do"
-        )
+        with about(servers=peers.names):
+            raise AssertionError(
+                f"three peers called each other {idle} times in {A_WHILE:g} s, expected 10 at most: "
+                f"all instances had been decided everywhere two seconds earlier"
+            )
     began, before = cluster.now(), peers.calls
     for seq in (*range(20), *range(24, 44), 1000):
         for name in peers.names:
@@ -111,10 +112,11 @@ async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     calls, seconds = peers.calls - before, cluster.now() - began
     if calls > 2 * idle * seconds / A_WHILE + 20:
         started = "decided or forgotten" if also_start_decided else "forgotten"
-        raise AssertionError(
-            f"three peers called each other {calls} times in {seconds:.1f} s, and {idle} times in {A_WHILE:g} s before:"
-            f" they got only Status, and Start for instances that are {started}, which needs no messages"
-        )
+        with about(servers=peers.names):
+            raise AssertionError(
+                f"three peers called each other {calls} times in {seconds:.1f} s, and {idle} times in {A_WHILE:g} s "
+                f"before: they got only Status, and Start for instances that are {started}"
+            )
     for seq in (*range(20), *range(24, 44)):
         for name in peers.names:
             await peers.status(name, seq)
@@ -142,10 +144,11 @@ async def test_calls_while_cut_off(cluster: Cluster) -> None:
     for proposer in ("px-0", "px-4"):
         calls = sum(cluster.calls(name, proposer) for name in peers.names)
         if calls > most * 4 * seconds:
-            raise AssertionError(
-                f"{proposer}, which reaches no other peer, made {calls} calls in {seconds:.1f} s for one proposal, "
-                f"expected at most {most} a second to each of 4 peers: a proposer has to pause before it tries again"
-            )
+            with about(servers=[proposer]):
+                raise AssertionError(
+                    f"{proposer}, which reaches no other peer, made {calls} calls in {seconds:.1f} s for one proposal, "
+                    f"expected at most {most} a second to each of 4 peers. Does it pause before it tries again?"
+                )
     for name in peers.names:
         cluster.untap(name)
     for number in (0, 4):
@@ -218,8 +221,8 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
     part(cluster, "01", "2")
     for seq in (0, 1, 2, 4, 3):
         for name in peers.names[:2]:
-            hint = "nobody has proposed there, and it is not below Min()"
-            expect_equal(f"Status({seq}) at {name}", await peers.status(name, seq), Pending(), hint)
+            hint = "nobody has proposed in that instance, or called Done()"
+            await peers.expect_status(name, seq, Pending(), hint)
         await peers.propose(seq % 2, seq, f"{seq}")
         await peers.until_decided(seq, count=2)
     for number in (0, 1):
@@ -299,9 +302,9 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     messages.release()
     await cluster.sleep(A_WHILE)
     for seq in late:
-        expect_equal(f"Status({seq}) at px-1", await peers.status("px-1", seq), Forgotten(), "it is below Min()")
-    since = f"it got late messages about instances 3 to {last}"
-    await until_freed(cluster, before, allowed, since, "it should ignore them, since these are forgotten")
+        await peers.expect_status("px-1", seq, Forgotten(), "it is below Min()")
+    since = f"instances 3 to {last} were proposed"
+    await until_freed(cluster, before, allowed, since, "they are below Min(), also after the late messages of px-2")
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A5 A12")
@@ -337,11 +340,12 @@ async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
         lose_requests(1.0)
     busy = await peers.calls_within(2 * A_WHILE)
     if busy > 2 * idle + 10:
-        raise AssertionError(
-            f"the peers made {busy} calls in {2 * A_WHILE:g} s, and {idle} before px-2 proposed in instance 0. Now "
-            f"instances 1 to 3 are decided, and Done(0) was called at all peers, so nobody should ask or propose any "
-            f"more: all that px-2 sends is lost, but the others can still call it"
-        )
+        with about(servers=peers.names):
+            raise AssertionError(
+                f"the peers made {busy} calls in {2 * A_WHILE:g} s, and {idle} before px-2 proposed in instance 0. "
+                f"Instances 1 to 3 are decided, and Done(0) was called at all peers, so nobody should propose any "
+                f"more: all that px-2 sends is lost, but the others can still call it"
+            )
 
 
 # --- peers that die, are paused, or lose their memory ----------------------------------------------------------------
@@ -485,10 +489,11 @@ async def test_hanging_minority(cluster: Cluster) -> None:
             if (seconds := cluster.now() - began) > 1.1 * most:
                 too_long.append(seconds)
             if len(too_long) == 5:
-                raise AssertionError(
-                    f"half of the agreements took {min(too_long):.2f} s or more while {what}, expected {most:g} s at "
-                    f"most: the other three of five are a majority, and need not wait"
-                )
+                with about(instance=seq, servers=among):
+                    raise AssertionError(
+                        f"half of the agreements took {min(too_long):.2f} s or more while {what}, "
+                        f"expected {most:g} s at most: the other three of five are a majority"
+                    )
 
     for name in peers.names[3:]:
         cluster.pause(name)
@@ -535,10 +540,11 @@ async def test_many_agreements_at_once(cluster: Cluster) -> None:
     seconds = cluster.now() - began
     allowed = 5.0 * cluster.patience
     if seconds > 1.2 * allowed:  # one after the other, they take at least 20 * STEP
-        raise AssertionError(
-            f"20 agreements that started at the same time took {seconds:.1f} s, expected {allowed:g} s at most: each "
-            f"takes two or three messages of {STEP:g} s, and must not wait for the others"
-        )
+        with about(servers=["px-0"]):
+            raise AssertionError(
+                f"20 agreements that started at the same time took {seconds:.1f} s, expected {allowed:g} s at most: "
+                f"each message takes {STEP:g} s, and an agreement must not wait for the others"
+            )
 
 
 @graded(part="A+", points=0.5, within=120.0, rules="A5 A8")
@@ -707,7 +713,8 @@ async def test_beside_a_busy_proposer(cluster: Cluster) -> None:
         await peers.until_decided(seq, among=["px-0"])
         await peers.propose(1, mine, "mine")
         what = f"px-1 to report instance {mine} as decided, while px-0 proposes in other instances"
-        await cluster.until(partial(peers.knowing, mine, ["px-1"]), 10 * A_WHILE, what)
+        with about(asked="px-1", request="Status", instance=mine, servers=["px-0"]):
+            await cluster.until(partial(peers.knowing, mine, ["px-1"]), 10 * A_WHILE, what)
     over.set()
     await busy
 
@@ -735,10 +742,11 @@ async def test_peer_that_hears_no_answer(cluster: Cluster) -> None:
     await cluster.sleep(5 * A_WHILE)
     calls, seconds = cluster.calls("px-2") - before, cluster.now() - began
     if calls > 2 * most * seconds:
-        raise AssertionError(
-            f"px-0 and px-1 called px-2, which cannot be reached, {calls} times in {seconds:.1f} s, expected at most "
-            f"{most} calls a second from each: they have to pause before they try again"
-        )
+        with about(servers=peers.names):
+            raise AssertionError(
+                f"px-0 and px-1 called px-2, which cannot be reached, {calls} times in {seconds:.1f} s, "
+                f"expected at most {most} calls a second from each. Do they pause before they try again?"
+            )
     for name in peers.names:
         cluster.untap(name)
     await peers.until_decided(0, among=["px-2"])

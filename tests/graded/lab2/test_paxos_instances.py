@@ -3,7 +3,7 @@
 from paxos_helpers import A_WHILE, MEGABYTE, Peers, leak_limits, part, slack
 
 from common.protocol import Pending
-from labs.testing import Cluster, Faults, expect_equal, graded, live_memory, random_text, until_freed
+from labs.testing import Cluster, Faults, graded, live_memory, random_text, until_freed
 
 SUITE = "paxos"
 
@@ -18,9 +18,9 @@ async def test_max(cluster: Cluster) -> None:
     """
     peers = await Peers.start(cluster, 3)
     for number, name in enumerate(peers.names):
-        expect_equal(f"Max() at {name}", await peers.max(number), -1, "nothing has been proposed yet")
-        expect_equal(f"Min() at {name}", await peers.min(number), 0, "Done() was never called")
-        expect_equal(f"Status(0) at {name}", await peers.status(name, 0), Pending(), "nothing has been proposed yet")
+        await peers.expect_max(number, -1, "nothing has been proposed yet")
+        await peers.expect_min(number, 0, "Done() was never called")
+        await peers.expect_status(name, 0, Pending(), "nothing has been proposed yet")
     await peers.finish_everywhere(2)
     for number in range(3):
         await peers.propose(number, number, "z")
@@ -33,8 +33,8 @@ async def test_max(cluster: Cluster) -> None:
     cluster.tap("px-1", Faults(delay=0.1))  # so that px-1 learns the decision later than px-0
     await peers.propose(0, 7, "x")
     await peers.until_decided(7, ["px-0"])
-    expect_equal("Max() at px-1", await peers.max(1), 7, "it has accepted a value there")
-    expect_equal("Max() at px-2", await peers.max(2), 5, "instance 5 was proposed there, although it is not decided")
+    await peers.expect_max(1, 7, "px-0 has decided instance 7, and could reach no other voter")
+    await peers.expect_max(2, 5, "instance 5 was proposed there, although it is not decided")
 
 
 @graded(part="A+", points=0.5, within=90.0, rules="A6 A12")

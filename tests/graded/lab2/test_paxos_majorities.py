@@ -2,7 +2,7 @@
 
 from paxos_helpers import Peers
 
-from labs.testing import Cluster, expect_equal, graded
+from labs.testing import Cluster, graded
 
 SUITE = "paxos"
 
@@ -23,7 +23,7 @@ async def test_decision_survives(cluster: Cluster) -> None:
         await cluster.sleep(0.2)  # late copies are a smaller mistake, which other tests look for
         await cluster.cut_off(name, peers.names)
         await peers.propose(other, seq, "second")
-        expect_equal(f"instance {seq}", await peers.until_decided(seq, among=[peers.names[other]]), "first")
+        await peers.expect_decided(seq, "first", among=[peers.names[other]])
         await peers.propose(other, 3 + seq, f"without {name}")
         await peers.until_decided(3 + seq, among=[peers.names[other]])
         await cluster.reconnect(name, peers.names)

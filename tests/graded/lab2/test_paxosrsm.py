@@ -23,11 +23,13 @@ from labs.testing import (
     Faults,
     NotInTime,
     Storm,
+    about,
     expect_dead,
     expect_equal,
     graded,
     live_memory,
     random_text,
+    shown,
     until_freed,
 )
 
@@ -49,9 +51,11 @@ async def test_places(cluster: Cluster) -> None:
     for place in range(15):
         number = cluster.random.randrange(3)
         given = await replicas.answer(number, f"operation {place}")
-        expect_equal(f'Submit("operation {place}")', given, place, f"{place} operations were applied before it")
+        with about(asked=f"rsm-{number}", request="Submit", values=[f"operation {place}"]):
+            what = f'Submit("operation {place}") at rsm-{number}'
+            expect_equal(what, given, place, f"{place} operations were submitted before it")
         await replicas.expect_applied(f"rsm-{number}", place)
-    expect_equal("the list", await replicas.flush(), [f"operation {place}" for place in range(15)])
+    await replicas.expect_list([f"operation {place}" for place in range(15)])
 
 
 @graded(part="B+", points=1, within=60.0, rules="B1 B2")
@@ -66,7 +70,7 @@ async def test_many_at_all_replicas(cluster: Cluster) -> None:
     await replicas.answer_all(1, count=30)
     for _ in range(3):
         await replicas.answer_all(0, 1, 2, 3, 4, count=5)
-    expect_equal("the number of operations applied", len(await replicas.flush()), 105)
+    await replicas.expect_count(105)
 
 
 @graded(part="B+", points=1, within=60.0, rules="B3")
@@ -83,7 +87,7 @@ async def test_equal_operations(cluster: Cluster) -> None:
     operations = ["same", "", "a\nb\r\n\0", '"ключ" = {日本 🦜}', "null", "0123456789" * 100_000, ""]
     for turn, operation in enumerate(operations):
         await replicas.answer(turn % 3, operation)
-    expect_equal("the list", await replicas.flush(), 15 * ["same"] + operations)
+    await replicas.expect_list(15 * ["same"] + operations)
 
 
 @graded(part="B+", points=1, within=90.0, rules="B1 B2")
@@ -98,7 +102,7 @@ async def test_unreliable(cluster: Cluster) -> None:
         cluster.tap(name, UNRELIABLE)
     for _ in range(5):
         await replicas.answer_all(0, 1, 2, count=3)
-    expect_equal("the number of operations applied", len(await replicas.flush()), 45)
+    await replicas.expect_count(45)
 
 
 @graded(part="B+", points=1, within=90.0, rules="B2")
@@ -113,7 +117,7 @@ async def test_evil(cluster: Cluster) -> None:
         cluster.tap(name, EVIL)
     for _ in range(4):
         await replicas.answer_all(0, 1, 2, 3, 4, count=2)
-    expect_equal("the number of operations applied", len(await replicas.flush()), 40)
+    await replicas.expect_count(40)
 
 
 # --- cut off ---------------------------------------------------------------------------------------------------------
@@ -137,7 +141,7 @@ async def test_minority_waits(cluster: Cluster) -> None:
     replicas.part("01234")
     for task in waiting:
         await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
-    expect_equal("the number of operations applied", len(await replicas.flush()), 6)
+    await replicas.expect_count(6)
 
 
 @graded(part="B+", points=1.5, within=60.0, rules="A8 B9")
@@ -157,7 +161,7 @@ async def test_two_halves_wait(cluster: Cluster) -> None:
     replicas.part("0123")
     for task in waiting:
         await replicas.finish(task, "an operation that waited in one half, after the partition had ended")
-    expect_equal("the number of operations applied", len(await replicas.flush()), 3)
+    await replicas.expect_count(3)
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="A13 B2")
@@ -206,7 +210,7 @@ async def test_holes_are_filled(cluster: Cluster) -> None:
         for task in waiting:
             await replicas.finish(task, "an operation that waited in a minority, after the partition had ended")
         total += 26
-    expect_equal("the number of operations applied", len(await replicas.flush()), total)
+    await replicas.expect_count(total)
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="B4")
@@ -270,7 +274,7 @@ async def test_submits_during_catch_up(cluster: Cluster) -> None:
     await replicas.answer_all(0, 1, count=5)
     for task in waiting:
         await replicas.finish(task, "an operation submitted to rsm-1 or rsm-2, after the partition had ended")
-    expect_equal("the number of operations applied", len(await replicas.flush()), 122)
+    await replicas.expect_count(122)
 
 
 # --- replicas that die, are paused, or lose their memory -------------------------------------------------------------
@@ -308,7 +312,7 @@ async def try_to_submit(replicas: Replicas, number: int, operation: str) -> None
     try:
         await replicas.submit(number, operation)
     except CallFailed:
-        await expect_dead(replicas.cluster, replicas.names[number], f"Submit({operation!r})")
+        await expect_dead(replicas.cluster, replicas.names[number], f"Submit({shown(operation)})")
 
 
 @graded(part="B+", points=0.5, within=90.0, rules="A8 A13 B10")
@@ -329,7 +333,7 @@ async def test_replica_sleeps(cluster: Cluster) -> None:
     cluster.resume("rsm-0")
     for task in asleep:
         await replicas.finish(task, "an operation submitted to rsm-0, after it had resumed")
-    expect_equal("the number of operations applied", len(await replicas.flush()), 39)
+    await replicas.expect_count(39)
 
 
 @graded(part="B+", points=1, within=90.0, rules="B6")
@@ -400,7 +404,7 @@ async def test_many_long_operations(cluster: Cluster) -> None:
     tasks = [cluster.spawn(replicas.submit(number, f"{turn} " + "x" * MEGABYTE)) for turn in range(12)]
     for task in tasks:
         await replicas.finish(task, "one of twelve operations of a megabyte", within=3 * ANSWER_WITHIN)
-    expect_equal("the number of operations applied", len(await replicas.flush()), 12)
+    await replicas.expect_count(12)
 
 
 LOOKS: Final = 50
@@ -425,20 +429,22 @@ async def test_rest(cluster: Cluster) -> None:
         await cluster.sleep(2 * A_WHILE)
         calls, seconds = sum(map(cluster.calls, replicas.names)) - before, cluster.now() - began
         if calls > 6 * most * seconds:
-            raise AssertionError(
-                f"three idle replicas called each other {calls} times in {seconds:.1f} s while {what}, expected at "
-                f"most {most} calls a second from each to each"
-            )
+            with about(servers=replicas.names):
+                raise AssertionError(
+                    f"three idle replicas called each other {calls} times in {seconds:.1f} s while {what}, "
+                    f"expected at most {most} calls a second from each to each"
+                )
         before, began = sum(map(cluster.calls, replicas.names)), cluster.now()
         for _ in range(LOOKS):
             for name in replicas.names:
                 await replicas.applied(name)
         more = sum(map(cluster.calls, replicas.names)) - before
         if more > LOOKS + 2 * calls / seconds * (cluster.now() - began):
-            raise AssertionError(
-                f"the replicas called each other {more} times during {3 * LOOKS} requests GetApplied, expected none "
-                f"for them: a replica says what it has itself"
-            )
+            with about(servers=replicas.names):
+                raise AssertionError(
+                    f"the replicas called each other {more} times during {3 * LOOKS} requests GetApplied, "
+                    f"expected no more than when they are idle: GetApplied must ask nobody"
+                )
         cluster.tap(away, Faults(request_lost=1.0))
         await replicas.answer((replicas.names.index(away) + 1) % 3, f"after {what}")
 
@@ -488,9 +494,10 @@ async def test_replicas_in_a_storm(cluster: Cluster) -> None:
     await cluster.gather(rage(), look())
     for task in busy:
         if not await cluster.finishes(task, 3 * ANSWER_WITHIN * cluster.patience):
-            raise NotInTime(
-                "an operation submitted during the storm was still not answered long after all failures had ended"
-            )
+            with replicas.about_submit(task):
+                raise NotInTime(
+                    "an operation submitted during the storm was still not answered long after all failures had ended"
+                )
     applied = await replicas.flush()
     unanswered = Counter(applied) - Counter(replicas.places.values())
     cluster.sometimes("an operation is applied whose replica died before it answered", unanswered.total() > 0, 200)
@@ -527,7 +534,8 @@ async def test_attack_on_replicas(cluster: Cluster) -> None:
     if len(reliable) > len(replicas.names) // 2:
         for name in reliable:
             if not await cluster.finishes(busy[name], replicas.answer_within * cluster.patience):
-                raise NotInTime(f"{name} did not answer Submit, although it never died and all failures had ended")
+                with replicas.about_submit(busy[name]):
+                    raise NotInTime(f"{name} did not answer Submit, although it never died and all failures had ended")
         await replicas.flush(reliable)
     else:
         await cluster.sleep(A_WHILE / 2)
