@@ -246,7 +246,7 @@ async def test_concurrent_crash(cluster: Cluster) -> None:
         await service.check(reader, "k", value, "nobody has written since")
 
 
-@graded(part="B", points=2, within=600.0, rules="D3 D8", unhurried=True, long=True)
+@graded(part="B", points=2, within=600.0, rules="D3 D8", unhurried=True, long=True, symptom="wrong")
 async def test_simultaneous(cluster: Cluster) -> None:
     """Simultaneous Append and Crash.
 
@@ -272,7 +272,7 @@ async def test_simultaneous(cluster: Cluster) -> None:
         await cluster.kill(ck.name)  # fifty idle processes would need much memory
 
 
-@graded(part="B", points=2, within=180.0, rules="D6 D7", unhurried=True)
+@graded(part="B", points=2, within=180.0, rules="D6 D7", unhurried=True, symptom="wrong")
 async def test_rejoin_mix1(cluster: Cluster) -> None:
     """replica waits correctly after disk loss.
 
@@ -301,7 +301,7 @@ async def test_rejoin_mix1(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B", points=2, within=300.0, rules="D6", unhurried=True)
+@graded(part="B", points=2, within=300.0, rules="D6", unhurried=True, symptom="wrong")
 async def test_rejoin_mix3(cluster: Cluster) -> None:
     """replica Paxos resumes correctly after disk loss.
 

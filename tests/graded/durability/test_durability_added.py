@@ -68,7 +68,7 @@ async def test_votes_survive(cluster: Cluster) -> None:
         part(cluster, "012")
 
 
-@graded(part="A+", points=1, within=120.0, rules="D1")
+@graded(part="A+", points=1, within=120.0, rules="D1", symptom="wrong")
 async def test_promises_survive(cluster: Cluster) -> None:
     """A promise survives a restart.
 
@@ -100,7 +100,7 @@ async def test_promises_survive(cluster: Cluster) -> None:
         part(cluster, "012")
 
 
-@graded(part="A+", points=1, within=60.0, rules="D6 D7")
+@graded(part="A+", points=1, within=60.0, rules="D6 D7", symptom="wrong")
 async def test_no_second_vote(cluster: Cluster) -> None:
     """Peers that lost their disks do not vote again.
 
@@ -130,7 +130,7 @@ async def test_no_second_vote(cluster: Cluster) -> None:
         await peers.until_decided(seq, ["px-3"])
 
 
-@graded(part="A+", points=1, within=90.0, rules="D6 D7")
+@graded(part="A+", points=1, within=90.0, rules="D6 D7", symptom="wrong")
 async def test_decisions_are_learned_again(cluster: Cluster) -> None:
     """A peer that lost its disk first learns what was decided.
 
@@ -166,7 +166,7 @@ async def test_decisions_are_learned_again(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=1, within=90.0, rules="D15")
+@graded(part="A+", points=1, within=90.0, rules="D15", symptom="wrong")
 async def test_vote_on_a_lost_disk(cluster: Cluster) -> None:
     """A vote does not count if its disk was lost before the last vote came.
 
@@ -362,7 +362,7 @@ async def test_two_disks_lost_at_once(cluster: Cluster) -> None:
     await notebook.check("at most two of five servers were without their disks at any time")
 
 
-@graded(part="B+", points=1, within=90.0, rules="D7")
+@graded(part="B+", points=1, within=90.0, rules="D7", symptom="wrong")
 async def test_stale_server_is_not_enough(cluster: Cluster) -> None:
     """A server that lost its disk does not rely on a single other one.
 
@@ -392,7 +392,7 @@ async def test_stale_server_is_not_enough(cluster: Cluster) -> None:
     expect_value(other, "k", value, expected, "kv-0 took part in all Appends, and has kept its disk")
 
 
-@graded(part="B+", points=1, within=120.0, rules="D7 D8")
+@graded(part="B+", points=1, within=120.0, rules="D7 D8", symptom="wrong")
 async def test_newest_of_the_others(cluster: Cluster) -> None:
     """A server that lost its disk finds the newest data.
 
@@ -419,7 +419,7 @@ async def test_newest_of_the_others(cluster: Cluster) -> None:
     await notebook.check("kv-0, kv-1 and kv-2 had time to get all Appends", at=reader)
 
 
-@graded(part="B+", points=1, within=120.0, rules="D8 D10")
+@graded(part="B+", points=1, within=120.0, rules="D8 D10", symptom="wrong")
 async def test_killed_while_it_recovers(cluster: Cluster) -> None:
     """A server dies while it recovers.
 
@@ -523,7 +523,7 @@ async def test_flipped_bit(cluster: Cluster) -> None:
         await notebook.check(hint, at=at[damaged])
 
 
-@graded(part="B+", points=0.5, within=150.0, rules="D13")
+@graded(part="B+", points=0.5, within=150.0, rules="D13", symptom="wrong")
 async def test_one_slow_disk(cluster: Cluster) -> None:
     """One slow disk does not slow down the others.
 
@@ -548,7 +548,7 @@ async def test_one_slow_disk(cluster: Cluster) -> None:
             raise AssertionError(f"ten Appends took {took}, although two fast disks are a majority")
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="D5")
+@graded(part="B+", points=0.5, within=120.0, rules="D5", symptom="wrong")
 async def test_space_under_load(cluster: Cluster) -> None:
     """The log is shortened while requests come.
 

@@ -17,7 +17,7 @@ async def prepare_only(peers: Peers, number: int, seq: int, value: str, *accepto
     await next_step(peers.cluster, *links)
 
 
-@graded(part="A+", points=1, within=90.0, rules="D1")
+@graded(part="A+", points=1, within=90.0, rules="D1", symptom="wrong")
 async def test_promise_without_a_vote(cluster: Cluster) -> None:
     """A promise is on the disk before any vote follows.
 
@@ -48,7 +48,7 @@ async def test_promise_without_a_vote(cluster: Cluster) -> None:
         await peers.until_decided(seq, ["px-0", "px-2"])
 
 
-@graded(part="A+", points=1, within=60.0, rules="D1")
+@graded(part="A+", points=1, within=60.0, rules="D1", symptom="wrong")
 async def test_own_promise(cluster: Cluster) -> None:
     """A proposer counts its own promise only when it is on the disk.
 
@@ -101,7 +101,7 @@ async def test_votes_survive_two_restarts(cluster: Cluster) -> None:
         await peers.until_decided(seq, ["px-0"])  # a second decision fails here
 
 
-@graded(part="A+", points=1, within=90.0, rules="D6 D7")
+@graded(part="A+", points=1, within=90.0, rules="D6 D7", symptom="wrong")
 async def test_late_accept_after_recovery(cluster: Cluster) -> None:
     """A peer that lost its disk still refuses an old Accept.
 

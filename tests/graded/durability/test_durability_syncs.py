@@ -48,7 +48,7 @@ async def test_any_two_disks(cluster: Cluster) -> None:
         await notebook.check(f"kv-{one} and kv-{other} are a majority, and have their disks", at=ck)
 
 
-@graded(part="B+", points=1, within=60.0, rules="D1")
+@graded(part="B+", points=1, within=60.0, rules="D1", symptom="wrong")
 async def test_hung_sync(cluster: Cluster) -> None:
     """No answer while a sync hangs.
 
@@ -64,7 +64,7 @@ async def test_hung_sync(cluster: Cluster) -> None:
     cluster.cancel(put)
 
 
-@graded(part="B+", points=1, within=90.0, rules="D1")
+@graded(part="B+", points=1, within=90.0, rules="D1", symptom="wrong")
 async def test_one_sync_is_not_enough(cluster: Cluster) -> None:
     """No answer before a majority has synced.
 
@@ -103,7 +103,7 @@ async def test_restart_without_the_proposer(cluster: Cluster) -> None:
     await service.check(ck, "k", "last", f"that Put was answered, so it must be on the disk of {' or '.join(others)}")
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="D13")
+@graded(part="B+", points=0.5, within=120.0, rules="D13", symptom="hang")
 async def test_all_disks_slow(cluster: Cluster) -> None:
     """Slow disks do not stop the service.
 

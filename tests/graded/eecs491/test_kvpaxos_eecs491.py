@@ -9,7 +9,7 @@ from labs.testing import Cluster, graded
 SUITE = "kvpaxos"
 
 
-@graded(part="B", points=0.5, within=300.0, rules="B5 B8", unhurried=True)
+@graded(part="B", points=0.5, within=300.0, rules="B5 B8", unhurried=True, symptom="hang")
 async def test_frees_log_memory(cluster: Cluster) -> None:
     """Server frees Paxos log memory.
 

@@ -29,7 +29,7 @@ async def test_primary_failure(cluster: Cluster) -> None:
         await service.check(ck, key, value, "it was written before pb-1 was killed")
 
 
-@graded(part="B", points=2, within=300.0, rules="B2", unhurried=True)
+@graded(part="B", points=2, within=300.0, rules="B2", unhurried=True, symptom="wrong")
 async def test_at_most_once(cluster: Cluster) -> None:
     """at-most-once Append; unreliable.
 
@@ -43,7 +43,7 @@ async def test_at_most_once(cluster: Cluster) -> None:
     await service.check(ck, "counter", "".join(map(str, range(100))), "each Append has to be executed exactly once")
 
 
-@graded(part="B", points=1.5, within=180.0, rules="B2 B3", unhurried=True)
+@graded(part="B", points=1.5, within=180.0, rules="B2 B3", unhurried=True, symptom="wrong")
 async def test_concurrent_puts_unreliable(cluster: Cluster) -> None:
     """Concurrent Append()s to the same key; unreliable.
 

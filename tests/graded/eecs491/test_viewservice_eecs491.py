@@ -38,7 +38,7 @@ async def _first_primary(players: Players) -> None:
     expect_view(await players.view(), View(1, "ck1", ""), "the first server to ping becomes primary of view 1")
 
 
-@graded(part="A", points=2, within=30.0, rules="A3 A10", unhurried=True)
+@graded(part="A", points=2, within=30.0, rules="A3 A10", unhurried=True, symptom="wrong")
 async def test_first_primary(cluster: Cluster) -> None:
     """First primary.
 
@@ -53,7 +53,7 @@ async def _first_backup(players: Players) -> None:
     expect_view(view, View(2, "ck1", "ck2"), "one interval has passed since the first Ping of ck2")
 
 
-@graded(part="A", points=2, within=30.0, rules="A4 A10", unhurried=True)
+@graded(part="A", points=2, within=30.0, rules="A4 A10", unhurried=True, symptom="wrong")
 async def test_first_backup(cluster: Cluster) -> None:
     """First backup.
 
@@ -69,7 +69,7 @@ async def _backup_takes_over(players: Players) -> None:
     expect_view(view, View(3, "ck2", ""), "ck1 has sent no Ping for six intervals")
 
 
-@graded(part="A", points=2, within=30.0, rules="A2 A4", unhurried=True)
+@graded(part="A", points=2, within=30.0, rules="A2 A4", unhurried=True, symptom="wrong")
 async def test_backup_takes_over(cluster: Cluster) -> None:
     """Backup takes over if primary fails.
 
@@ -84,7 +84,7 @@ async def _restarted_server_becomes_backup(players: Players) -> None:
     expect_view(view, View(4, "ck2", "ck1"), "ck1 has pinged again, so it is alive and idle")
 
 
-@graded(part="A", points=1, within=30.0, rules="A4 A10", unhurried=True)
+@graded(part="A", points=1, within=30.0, rules="A4 A10", unhurried=True, symptom="wrong")
 async def test_restarted_server_becomes_backup(cluster: Cluster) -> None:
     """Restarted server becomes backup.
 
@@ -106,7 +106,7 @@ async def _idle_server_becomes_backup(players: Players) -> None:
     expect_view(await players.view(), View(5, "ck1", "ck3"), "ck3 was alive and idle when ck2 died")
 
 
-@graded(part="A", points=2, within=30.0, rules="A2 A11", unhurried=True)
+@graded(part="A", points=2, within=30.0, rules="A2 A11", unhurried=True, symptom="wrong")
 async def test_idle_server_becomes_backup(cluster: Cluster) -> None:
     """Idle third server becomes backup if primary fails.
 
@@ -123,7 +123,7 @@ async def _restarted_primary_is_dead(players: Players) -> None:
     expect_view(view, View(6, "ck3", "ck1"), "ck1 has restarted, so only ck3 still has the data")
 
 
-@graded(part="A", points=2, within=30.0, rules="A1 A11", unhurried=True)
+@graded(part="A", points=2, within=30.0, rules="A1 A11", unhurried=True, symptom="wrong")
 async def test_restarted_primary_is_dead(cluster: Cluster) -> None:
     """Detect restarted primary.
 
@@ -138,7 +138,7 @@ async def _dead_backup_is_removed(players: Players) -> None:
     expect_view(view, View(7, "ck3", ""), "ck1 has sent no Ping for more than six intervals")
 
 
-@graded(part="A", points=1, within=30.0, rules="A2 A4", unhurried=True)
+@graded(part="A", points=1, within=30.0, rules="A2 A4", unhurried=True, symptom="wrong")
 async def test_dead_backup_is_removed(cluster: Cluster) -> None:
     """Dead backup is removed from view.
 
@@ -155,7 +155,7 @@ async def _waits_for_acknowledgement(players: Players) -> None:
     expect_view(after, view, "ck3 has not sent Ping(8), so this view must stay")
 
 
-@graded(part="A", points=2, within=30.0, rules="A5", unhurried=True)
+@graded(part="A", points=2, within=30.0, rules="A5", unhurried=True, symptom="wrong")
 async def test_waits_for_acknowledgement(cluster: Cluster) -> None:
     """Viewserver waits for primary to ack view.
 
@@ -174,7 +174,7 @@ async def _uninitialised_server_is_no_primary(players: Players) -> None:
         raise AssertionError(f"GetView() gave {view}, but ck2 was neither primary nor backup, so it has no data")
 
 
-@graded(part="A", points=1, within=30.0, rules="A6", unhurried=True)
+@graded(part="A", points=1, within=30.0, rules="A6", unhurried=True, symptom="wrong")
 async def test_uninitialised_server_is_no_primary(cluster: Cluster) -> None:
     """Uninitialized server can't become primary.
 

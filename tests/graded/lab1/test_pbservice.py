@@ -100,7 +100,7 @@ async def test_add_backup(cluster: Cluster) -> None:
     await add_backup(cluster)
 
 
-@graded(part="B", points=0.5, within=180.0, rules="B7", unhurried=True)
+@graded(part="B", points=0.5, within=180.0, rules="B7", unhurried=True, symptom="wrong")
 async def test_calls_to_view_server(cluster: Cluster) -> None:
     """Count RPCs to viewserver.
 
@@ -139,7 +139,7 @@ async def test_primary_failure(cluster: Cluster) -> None:
     await service.check(ck, "4", "44", "it was written while pb-2 was backup, and pb-1 is now dead")
 
 
-@graded(part="B", points=1.5, within=120.0, rules="A6 B4", unhurried=True)
+@graded(part="B", points=1.5, within=120.0, rules="A6 B4", unhurried=True, symptom="wrong")
 async def test_new_server_is_not_active(cluster: Cluster) -> None:
     """Kill last server, new one should not be active.
 
@@ -163,7 +163,7 @@ async def test_new_server_is_not_active(cluster: Cluster) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B", points=2, within=300.0, rules="B2", unhurried=True)
+@graded(part="B", points=2, within=300.0, rules="B2", unhurried=True, symptom="wrong")
 async def test_at_most_once(cluster: Cluster) -> None:
     """at-most-once Append; unreliable.
 
@@ -247,7 +247,7 @@ async def concurrent_puts(cluster: Cluster, service: Service) -> None:
         await service.check(reader, key, value, UNCHANGED)
 
 
-@graded(part="B", points=1, within=120.0, rules="B1 B3", unhurried=True)
+@graded(part="B", points=1, within=120.0, rules="B1 B3", unhurried=True, symptom="wrong")
 async def test_concurrent_puts(cluster: Cluster) -> None:
     """Concurrent Put()s to the same key.
 
@@ -257,7 +257,7 @@ async def test_concurrent_puts(cluster: Cluster) -> None:
     await concurrent_puts(cluster, await start(cluster, 2))
 
 
-@graded(part="B", points=1.5, within=300.0, rules="B1 B2 B3", unhurried=True)
+@graded(part="B", points=1.5, within=300.0, rules="B1 B2 B3", unhurried=True, symptom="wrong")
 async def test_concurrent_appends(cluster: Cluster) -> None:
     """Concurrent Append()s to the same key.
 
@@ -267,7 +267,7 @@ async def test_concurrent_appends(cluster: Cluster) -> None:
     await concurrent_appends(cluster, await start(cluster, 2), clients=3, count=50)
 
 
-@graded(part="B", points=1.5, within=180.0, rules="B2 B3", unhurried=True)
+@graded(part="B", points=1.5, within=180.0, rules="B2 B3", unhurried=True, symptom="wrong")
 async def test_concurrent_puts_unreliable(cluster: Cluster) -> None:
     """Concurrent Put()s to the same key; unreliable.
 
@@ -406,7 +406,7 @@ async def late_get(ck: Clerk, at: float, watch: float, hint: str) -> None:
     cluster.cancel(get)
 
 
-@graded(part="B", points=1.5, within=120.0, rules="B3 B4", unhurried=True)
+@graded(part="B", points=1.5, within=120.0, rules="B3 B4", unhurried=True, symptom="wrong")
 async def test_old_primary_serves_no_gets(cluster: Cluster) -> None:
     """Old primary does not serve Gets.
 
@@ -423,7 +423,7 @@ async def test_old_primary_serves_no_gets(cluster: Cluster) -> None:
     await service.check(ck_new, "a", "111")
 
 
-@graded(part="B", points=1.5, within=120.0, rules="B3", unhurried=True)
+@graded(part="B", points=1.5, within=120.0, rules="B3", unhurried=True, symptom="wrong")
 async def test_partitioned_old_primary_completes_no_gets(cluster: Cluster) -> None:
     """Partitioned old primary does not complete Gets.
 

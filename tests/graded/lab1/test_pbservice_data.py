@@ -62,7 +62,7 @@ async def append_without_reply(service: Service, ck: Clerk, other: Clerk) -> "as
     return append
 
 
-@graded(part="B+", points=1, within=40.0, rules="B2")
+@graded(part="B+", points=1, within=40.0, rules="B2", symptom="wrong")
 async def test_equal_appends(cluster: Cluster) -> None:
     """Identical Appends are all executed.
 
@@ -78,7 +78,7 @@ async def test_equal_appends(cluster: Cluster) -> None:
     await service.check(clerks[0], "k", "zzzzzzz", "seven Appends were answered")
 
 
-@graded(part="B+", points=1, within=40.0, rules="B2 B3")
+@graded(part="B+", points=1, within=40.0, rules="B2 B3", symptom="wrong")
 async def test_backup_knows_duplicates(cluster: Cluster) -> None:
     """A retry that goes to the former backup is not executed again.
 
@@ -93,7 +93,7 @@ async def test_backup_knows_duplicates(cluster: Cluster) -> None:
     await service.check(other, "k", "D", "ck-1 appended D once, and had to retry until pb-1 was killed")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2 B5")
+@graded(part="B+", points=1, within=60.0, rules="B2 B5", symptom="wrong")
 async def test_duplicates_move_with_data(cluster: Cluster) -> None:
     """A new backup knows which requests were executed before it came.
 
@@ -156,7 +156,7 @@ async def test_clerk_restarts(cluster: Cluster) -> None:
 # --- forwarding ------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0, rules="B3")
+@graded(part="B+", points=1, within=60.0, rules="B3", symptom="wrong")
 async def test_no_answer_before_backup(cluster: Cluster) -> None:
     """A Put is not answered before the backup has it.
 
@@ -177,7 +177,7 @@ async def test_no_answer_before_backup(cluster: Cluster) -> None:
     await service.check(other, "a", "2")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2 B3")
+@graded(part="B+", points=1, within=60.0, rules="B2 B3", symptom="wrong")
 async def test_retried_append_reaches_backup(cluster: Cluster) -> None:
     """A retried Append reaches the backup, too.
 
@@ -202,7 +202,7 @@ async def test_retried_append_reaches_backup(cluster: Cluster) -> None:
     expect_letters(ck, "k", value, "RS", "both Appends were answered before pb-1 was killed")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B1 B3")
+@graded(part="B+", points=1, within=60.0, rules="B1 B3", symptom="wrong")
 async def test_lost_reply_of_backup(cluster: Cluster) -> None:
     """Primary and backup stay equal when a reply of the backup is lost.
 
@@ -251,7 +251,7 @@ def deliver_oldest(cluster: Cluster, besides: Collection[HeldRequest] = ()) -> b
     return False
 
 
-@graded(part="B+", points=1, within=60.0, rules="B5")
+@graded(part="B+", points=1, within=60.0, rules="B5", symptom="wrong")
 async def test_primary_dies_before_transfer(cluster: Cluster) -> None:
     """A backup that did not get the data never serves.
 
@@ -305,7 +305,7 @@ async def test_primary_dies_around_transfer(cluster: Cluster) -> None:
             await service.check(ck, key, value, "pb-2 has become primary, so it must have all the data")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B9 B13")
+@graded(part="B+", points=1, within=60.0, rules="B9 B13", symptom="wrong")
 async def test_late_transfer(cluster: Cluster) -> None:
     """A transfer that arrives again later changes nothing.
 
@@ -333,7 +333,7 @@ async def test_late_transfer(cluster: Cluster) -> None:
         await service.check(ck, "a", new, f"it was written before old messages from {old} to {new} arrived again")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B5")
+@graded(part="B+", points=0.5, within=90.0, rules="B5", symptom="wrong")
 async def test_appends_during_transfer(cluster: Cluster) -> None:
     """Operations during a transfer are neither lost nor executed twice.
 
@@ -540,7 +540,7 @@ async def deliver_until(cluster: Cluster, task: "asyncio.Task[None]", is_due: Ca
                     cluster.deliver(*link, held.number)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B9 B11")
+@graded(part="B+", points=1, within=90.0, rules="B9 B11", symptom="wrong")
 async def test_old_data_for_a_restarted_backup(cluster: Cluster) -> None:
     """Data that arrives late does not replace newer data, even after the backup restarts.
 
@@ -690,7 +690,7 @@ async def test_next_backup(cluster: Cluster) -> None:
     await service.check(reader, "a", "2", "pb-3 had been backup for three seconds when pb-1 was killed")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B8 B11")
+@graded(part="B+", points=1, within=60.0, rules="B8 B11", symptom="wrong")
 async def test_backup_comes_back(cluster: Cluster) -> None:
     """A backup that comes back has forgotten its old data.
 
@@ -769,7 +769,7 @@ async def test_long_keys(cluster: Cluster) -> None:
 # --- requests that come late or twice --------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2 B9")
+@graded(part="B+", points=1, within=60.0, rules="B2 B9", symptom="wrong")
 async def test_late_duplicate(cluster: Cluster) -> None:
     """A late copy of a request that was already answered is not executed.
 

@@ -56,7 +56,7 @@ A loop with a pause of 10 ms makes a fifth of that.
 # --- unreliable servers and crashes -----------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B2")
+@graded(part="B+", points=0.5, within=120.0, rules="B2", symptom="wrong")
 async def test_at_most_once_with_backup(cluster: Cluster) -> None:
     """at-most-once Append; two unreliable servers.
 
@@ -74,7 +74,7 @@ async def test_at_most_once_with_backup(cluster: Cluster) -> None:
     await service.check(ck, "counter", expected, UNCHANGED)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B2 B3", unhurried=True)
+@graded(part="B+", points=0.5, within=120.0, rules="B2 B3", unhurried=True, symptom="wrong")
 async def test_ten_appenders_unreliable(cluster: Cluster) -> None:
     """Concurrent Append()s to the same key; unreliable.
 
@@ -138,7 +138,7 @@ async def test_primary_restarts_at_once(cluster: Cluster) -> None:
     await service.check(ck, "a", "2", "that Put was answered, and pb-1 was backup when pb-2 was killed")
 
 
-@graded(part="B+", points=1, within=60.0, rules="A4 B8")
+@graded(part="B+", points=1, within=60.0, rules="A4 B8", symptom="wrong")
 async def test_lone_primary_restarts(cluster: Cluster) -> None:
     """A lone primary that restarts does not serve without its data.
 
@@ -189,7 +189,7 @@ async def heals(service: Service, get: "asyncio.Task[str]", expected: str) -> No
         expect_equal('Get("a") by ck-old', value, expected, "that value was written before the Get reached a server")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B3 B6")
+@graded(part="B+", points=0.5, within=60.0, rules="B3 B6", symptom="hang")
 async def test_delayed_get_finishes(cluster: Cluster) -> None:
     """A Get sent to an old primary is answered once the network heals.
 
@@ -201,7 +201,7 @@ async def test_delayed_get_finishes(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B3 B4")
+@graded(part="B+", points=1, within=60.0, rules="B3 B4", symptom="wrong")
 async def test_get_after_put(cluster: Cluster) -> None:
     """A Get that starts after a Put returns no older value.
 
@@ -222,7 +222,7 @@ async def test_get_after_put(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B3")
+@graded(part="B+", points=1, within=60.0, rules="B3", symptom="wrong")
 async def test_pings_that_hang(cluster: Cluster) -> None:
     """An old primary whose Pings hang serves no Gets.
 
@@ -242,7 +242,7 @@ async def test_pings_that_hang(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B3")
+@graded(part="B+", points=1, within=60.0, rules="B3", symptom="wrong")
 async def test_primary_that_slept(cluster: Cluster) -> None:
     """A primary that was paused returns no old values when it resumes.
 
@@ -260,7 +260,7 @@ async def test_primary_that_slept(cluster: Cluster) -> None:
     await heals(service, get, "111")
 
 
-@graded(part="B+", points=5, within=60.0, rules="B1 B3")
+@graded(part="B+", points=5, within=60.0, rules="B1 B3", symptom="wrong")
 async def test_ping_confirms_no_get(cluster: Cluster) -> None:
     """The reply to a Ping confirms no Get, whether it is fresh or late.
 
@@ -316,7 +316,7 @@ async def finish_old_append(service: Service, ck: Clerk, append: "asyncio.Task[N
     await service.check(ck, "k", "old", "the Append has to be executed exactly once")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B3 B4")
+@graded(part="B+", points=1, within=60.0, rules="B3 B4", symptom="wrong")
 async def test_old_primary_completes_no_append(cluster: Cluster) -> None:
     """An old primary completes no Append.
 
@@ -339,7 +339,7 @@ async def test_old_primary_completes_no_append(cluster: Cluster) -> None:
     await finish_old_append(service, ck_new, append)
 
 
-@graded(part="B+", points=1, within=60.0, rules="B4")
+@graded(part="B+", points=1, within=60.0, rules="B4", symptom="wrong")
 async def test_backup_executes_nothing_by_itself(cluster: Cluster) -> None:
     """A backup executes no requests from clerks.
 
@@ -358,7 +358,7 @@ async def test_backup_executes_nothing_by_itself(cluster: Cluster) -> None:
     await finish_old_append(service, ck_new, append)
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B4 B6 B12")
+@graded(part="B+", points=0.5, within=60.0, rules="B4 B6 B12", symptom="hang")
 async def test_mutual_forwarding(cluster: Cluster) -> None:
     """The old and the new primary do not deadlock by calling each other.
 
@@ -411,7 +411,7 @@ async def test_clerk_keeps_trying(cluster: Cluster) -> None:
     expect_value(ck, "a", value, "1")
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B7 B12")
+@graded(part="B+", points=0.5, within=60.0, rules="B7 B12", symptom="wrong")
 async def test_slow_view_server(cluster: Cluster) -> None:
     """A slow view server does not slow down the service.
 
@@ -441,7 +441,7 @@ async def test_slow_view_server(cluster: Cluster) -> None:
         )
 
 
-@graded(part="B+", points=1, within=60.0, rules="B9 B14")
+@graded(part="B+", points=1, within=60.0, rules="B9 B14", symptom="wrong")
 async def test_restart_before_acknowledgement(cluster: Cluster) -> None:
     """No Put is lost if the first primary restarts before it has acknowledged its view.
 

@@ -29,7 +29,7 @@ async def test_data_survives_the_primary(cluster: Cluster) -> None:
         await service.check(reader, key, 2 * key, "it was written while pb-2 was backup, and pb-1 is now dead")
 
 
-@graded(part="B+", points=1, within=40.0, rules="B7", essential=True)
+@graded(part="B+", points=1, within=40.0, rules="B7", essential=True, symptom="wrong")
 async def test_view_service_gets_no_values(cluster: Cluster) -> None:
     """The values never travel to the view service.
 
@@ -73,7 +73,7 @@ async def test_data_survives_the_backup(cluster: Cluster) -> None:
     await service.check(ck, "a", "1", "pb-2 restarted and became backup again before pb-1 was killed")
 
 
-@graded(part="B+", points=1, within=40.0, rules="B3")
+@graded(part="B+", points=1, within=40.0, rules="B3", symptom="wrong")
 async def test_primary_dies_after_answering(cluster: Cluster) -> None:
     """A Put survives if the primary dies right after answering it.
 
@@ -93,7 +93,7 @@ async def test_primary_dies_after_answering(cluster: Cluster) -> None:
     await service.check(reader, "a", "new", "that Put was answered just before pb-1 was killed")
 
 
-@graded(part="B+", points=1, within=40.0, rules="B3")
+@graded(part="B+", points=1, within=40.0, rules="B3", symptom="wrong")
 async def test_silent_backup(cluster: Cluster) -> None:
     """A silent backup confirms nothing.
 
@@ -107,7 +107,7 @@ async def test_silent_backup(cluster: Cluster) -> None:
     await service.expect_no_answer_alone(ck, A_LONG_WHILE)
 
 
-@graded(part="B+", points=0.5, within=40.0, rules="B7 B12")
+@graded(part="B+", points=0.5, within=40.0, rules="B7 B12", symptom="wrong")
 async def test_paused_view_service(cluster: Cluster) -> None:
     """Clerks are answered while the view service is paused.
 

@@ -18,7 +18,7 @@ LONG: Final = 3 * DEAD_PINGS
 """The ping intervals of the other steps."""
 
 
-@graded(part="A", points=2, within=20.0, rules="A3", unhurried=True)
+@graded(part="A", points=2, within=20.0, rules="A3", unhurried=True, symptom="wrong")
 async def test_first_primary(cluster: Cluster) -> None:
     """First primary.
 
@@ -33,7 +33,7 @@ async def test_first_primary(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=2, within=20.0, rules="A3 A4", unhurried=True)
+@graded(part="A", points=2, within=20.0, rules="A3 A4", unhurried=True, symptom="wrong")
 async def test_first_backup(cluster: Cluster) -> None:
     """First backup.
 
@@ -49,7 +49,7 @@ async def test_first_backup(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=2, within=20.0, rules="A2 A4", unhurried=True)
+@graded(part="A", points=2, within=20.0, rules="A2 A4", unhurried=True, symptom="wrong")
 async def test_backup_takes_over(cluster: Cluster) -> None:
     """Backup takes over if primary fails.
 
@@ -68,7 +68,7 @@ async def test_backup_takes_over(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=1, within=20.0, rules="A3 A4", unhurried=True)
+@graded(part="A", points=1, within=20.0, rules="A3 A4", unhurried=True, symptom="wrong")
 async def test_restarted_server_becomes_backup(cluster: Cluster) -> None:
     """Restarted server becomes backup.
 
@@ -85,7 +85,7 @@ async def test_restarted_server_becomes_backup(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=2, within=20.0, rules="A4", unhurried=True)
+@graded(part="A", points=2, within=20.0, rules="A4", unhurried=True, symptom="wrong")
 async def test_idle_server_becomes_backup(cluster: Cluster) -> None:
     """Idle third server becomes backup if primary fails.
 
@@ -106,7 +106,7 @@ async def test_idle_server_becomes_backup(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=2, within=20.0, rules="A1 A4", unhurried=True)
+@graded(part="A", points=2, within=20.0, rules="A1 A4", unhurried=True, symptom="wrong")
 async def test_restarted_primary_is_dead(cluster: Cluster) -> None:
     """Restarted primary treated as dead.
 
@@ -122,7 +122,7 @@ async def test_restarted_primary_is_dead(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=1, within=20.0, rules="A2 A4", unhurried=True)
+@graded(part="A", points=1, within=20.0, rules="A2 A4", unhurried=True, symptom="wrong")
 async def test_dead_backup_is_removed(cluster: Cluster) -> None:
     """Dead backup is removed from view.
 
@@ -139,7 +139,7 @@ async def test_dead_backup_is_removed(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=2, within=20.0, rules="A5", unhurried=True)
+@graded(part="A", points=2, within=20.0, rules="A5", unhurried=True, symptom="wrong")
 async def test_waits_for_acknowledgement(cluster: Cluster) -> None:
     """Viewserver waits for primary to ack view.
 
@@ -159,7 +159,7 @@ async def test_waits_for_acknowledgement(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A", points=1, within=20.0, rules="A6", unhurried=True)
+@graded(part="A", points=1, within=20.0, rules="A6", unhurried=True, symptom="wrong")
 async def test_uninitialised_server_is_no_primary(cluster: Cluster) -> None:
     """Uninitialized server can't become primary.
 

@@ -19,7 +19,7 @@ A_TICK: Final = PING_INTERVAL * 1.5
 """A view server checks its servers at least once in this many seconds, even if its clock is slow."""
 
 
-@graded(part="A+", points=0.5, within=30.0, rules="A2 A10")
+@graded(part="A+", points=0.5, within=30.0, rules="A2 A10", symptom="wrong")
 async def test_one_tick_is_enough(cluster: Cluster) -> None:
     """One Ping and one interval are enough.
 
@@ -57,7 +57,7 @@ LATE: Final = 0.5 * PING_INTERVAL
 """A server may be declared dead this many seconds later than rule A2 says."""
 
 
-@graded(part="A+", points=0.5, within=30.0, rules="A2")
+@graded(part="A+", points=0.5, within=30.0, rules="A2", symptom="wrong")
 async def test_death_after_five_intervals(cluster: Cluster) -> None:
     """A silent server is dead after five intervals, no earlier and no later.
 
@@ -131,7 +131,7 @@ async def expect_death(
         raise AssertionError(what)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A4 A11")
+@graded(part="A+", points=1, within=20.0, rules="A4 A11", symptom="wrong")
 async def test_promotion_and_recruiting_in_one_view(cluster: Cluster) -> None:
     """The new primary and the new backup come in one view.
 
@@ -156,7 +156,7 @@ async def test_promotion_and_recruiting_in_one_view(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A1 A4 A11")
+@graded(part="A+", points=1, within=20.0, rules="A1 A4 A11", symptom="wrong")
 async def test_restarted_primary_becomes_backup_at_once(cluster: Cluster) -> None:
     """When the primary restarts, it and its backup change roles in one view.
 
@@ -187,7 +187,7 @@ async def test_restarted_primary_becomes_backup_at_once(cluster: Cluster) -> Non
     await play(cluster, backup_is_late)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A4")
+@graded(part="A+", points=1, within=20.0, rules="A4", symptom="wrong")
 async def test_restarted_backup_is_announced(cluster: Cluster) -> None:
     """A restarted backup is announced by a new view.
 
@@ -211,7 +211,7 @@ async def test_restarted_backup_is_announced(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A4 A5 A6")
+@graded(part="A+", points=1, within=20.0, rules="A4 A5 A6", symptom="wrong")
 async def test_restarted_lone_primary(cluster: Cluster) -> None:
     """Nobody takes the place of a lone primary that restarts.
 
@@ -231,7 +231,7 @@ async def test_restarted_lone_primary(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A4 A6")
+@graded(part="A+", points=1, within=20.0, rules="A4 A6", symptom="wrong")
 async def test_dead_lone_primary(cluster: Cluster) -> None:
     """Nobody takes the place of a lone primary that dies.
 
@@ -258,7 +258,7 @@ def stays_primary(players: Players, name: str) -> None:
                 raise AssertionError(f"there was {view}, but only {name} ever had the data, so {rule}")
 
 
-@graded(part="A+", points=1, within=20.0, rules="A5")
+@graded(part="A+", points=1, within=20.0, rules="A5", symptom="wrong")
 async def test_first_view_waits_too(cluster: Cluster) -> None:
     """The very first view waits for its acknowledgement, too.
 
@@ -276,7 +276,7 @@ async def test_first_view_waits_too(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1.5, within=20.0, rules="A5")
+@graded(part="A+", points=1.5, within=20.0, rules="A5", symptom="wrong")
 async def test_old_number_is_no_acknowledgement(cluster: Cluster) -> None:
     """Only the primary's Ping with the current number acknowledges a view.
 
@@ -300,7 +300,7 @@ async def test_old_number_is_no_acknowledgement(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1.5, within=20.0, rules="A4 A8 B11")
+@graded(part="A+", points=1.5, within=20.0, rules="A4 A8 B11", symptom="wrong")
 async def test_backup_without_the_data(cluster: Cluster) -> None:
     """A backup that does not have the data does not become primary.
 
@@ -324,7 +324,7 @@ async def test_backup_without_the_data(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A2 A4 A11")
+@graded(part="A+", points=1, within=20.0, rules="A2 A4 A11", symptom="wrong")
 async def test_dead_idle_server_is_not_recruited(cluster: Cluster) -> None:
     """A dead server does not become backup.
 
@@ -345,7 +345,7 @@ async def test_dead_idle_server_is_not_recruited(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=30.0, rules="A2 A4")
+@graded(part="A+", points=1, within=30.0, rules="A2 A4", symptom="wrong")
 async def test_died_together(cluster: Cluster) -> None:
     """An idle server that died with the backup does not take its place.
 
@@ -370,7 +370,7 @@ async def test_died_together(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=0.5, within=30.0, rules="A9")
+@graded(part="A+", points=0.5, within=30.0, rules="A9", symptom="wrong")
 async def test_dead_servers_are_forgotten(cluster: Cluster) -> None:
     """Dead servers are forgotten.
 
@@ -402,7 +402,7 @@ async def test_dead_servers_are_forgotten(cluster: Cluster) -> None:
     await play(cluster, scenario)
 
 
-@graded(part="A+", points=1, within=20.0, rules="A7 A8")
+@graded(part="A+", points=1, within=20.0, rules="A7 A8", symptom="wrong")
 async def test_views_are_stable(cluster: Cluster) -> None:
     """The view does not change while all servers ping.
 

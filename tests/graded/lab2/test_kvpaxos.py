@@ -61,7 +61,7 @@ async def concurrent_clients(cluster: Cluster, service: Service, know_all: bool)
         await service.dismiss(*clerks)
 
 
-@graded(part="B", points=1, within=300.0, rules="B2 B7", unhurried=True, long=True)
+@graded(part="B", points=1, within=300.0, rules="B2 B7", unhurried=True, long=True, symptom="wrong")
 async def test_concurrent_clients(cluster: Cluster) -> None:
     """Concurrent clients.
 
@@ -73,7 +73,7 @@ async def test_concurrent_clients(cluster: Cluster) -> None:
     await concurrent_clients(cluster, service, know_all=False)
 
 
-@graded(part="B", points=0.5, within=300.0, rules="B5 B8", unhurried=True)
+@graded(part="B", points=0.5, within=300.0, rules="B5 B8", unhurried=True, symptom="hang")
 async def test_frees_log_memory(cluster: Cluster) -> None:
     """server frees Paxos log memory.
 
@@ -117,7 +117,7 @@ async def test_no_partition(cluster: Cluster) -> None:
     await service.check(at[3], "1", "13")
 
 
-@graded(part="B", points=1, within=120.0, rules="B10", unhurried=True)
+@graded(part="B", points=1, within=120.0, rules="B10", unhurried=True, symptom="hang")
 async def test_progress_in_majority(cluster: Cluster) -> None:
     """Progress in majority.
 
@@ -151,7 +151,7 @@ async def minority(
     return service, at, put, get
 
 
-@graded(part="B", points=1, within=120.0, rules="B7 B9", unhurried=True)
+@graded(part="B", points=1, within=120.0, rules="B7 B9", unhurried=True, symptom="wrong")
 async def test_no_progress_in_minority(cluster: Cluster) -> None:
     """No progress in minority.
 
@@ -200,7 +200,7 @@ async def test_basic_unreliable(cluster: Cluster) -> None:
         await service.check(other, "a", "aaa", "it was put at kv-1")
 
 
-@graded(part="B", points=1, within=300.0, rules="B7 B8", unhurried=True)
+@graded(part="B", points=1, within=300.0, rules="B7 B8", unhurried=True, symptom="wrong")
 async def test_sequences_unreliable(cluster: Cluster) -> None:
     """Sequence of puts, unreliable.
 
@@ -224,7 +224,7 @@ async def test_sequences_unreliable(cluster: Cluster) -> None:
         await service.dismiss(*clerks)
 
 
-@graded(part="B", points=1, within=300.0, rules="B7 B8", unhurried=True, long=True)
+@graded(part="B", points=1, within=300.0, rules="B7 B8", unhurried=True, long=True, symptom="wrong")
 async def test_concurrent_clients_unreliable(cluster: Cluster) -> None:
     """Concurrent clients, unreliable.
 
@@ -237,7 +237,7 @@ async def test_concurrent_clients_unreliable(cluster: Cluster) -> None:
     await concurrent_clients(cluster, service, know_all=True)
 
 
-@graded(part="B", points=1, within=300.0, rules="B2 B8", unhurried=True)
+@graded(part="B", points=1, within=300.0, rules="B2 B8", unhurried=True, symptom="wrong")
 async def test_concurrent_appends_unreliable(cluster: Cluster) -> None:
     """Concurrent Append to same key, unreliable.
 
@@ -255,7 +255,7 @@ async def test_concurrent_appends_unreliable(cluster: Cluster) -> None:
     expect_tokens(reader, "k", value, [5] * 5)
 
 
-@graded(part="B", points=1, within=300.0, rules="B2", unhurried=True, long=True)
+@graded(part="B", points=1, within=300.0, rules="B2", unhurried=True, long=True, symptom="hang")
 async def test_holes(cluster: Cluster) -> None:
     """Tolerates holes in paxos sequence.
 

@@ -69,7 +69,7 @@ async def test_servers_die(cluster: Cluster) -> None:
     expect_tokens(readers[0], "k", await service.check_same(readers, "k"), counts)
 
 
-@graded(part="B+", points=1, within=60.0, rules="A8 B9")
+@graded(part="B+", points=1, within=60.0, rules="A8 B9", symptom="wrong")
 async def test_dead_majority(cluster: Cluster) -> None:
     """One of three servers alone answers nothing.
 
@@ -91,7 +91,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(put, get)
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="A8 B9")
+@graded(part="B+", points=1.5, within=60.0, rules="A8 B9", symptom="wrong")
 async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     """Half of the servers are no majority.
 
@@ -112,7 +112,7 @@ async def test_two_halves_answer_nothing(cluster: Cluster) -> None:
     expect_tokens(clerks[0], "k", await service.check_same(clerks, "k"), [1, 1])
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="A8 A13 B11")
+@graded(part="B+", points=0.5, within=60.0, rules="A8 A13 B11", symptom="hang")
 async def test_clerk_asks_others(cluster: Cluster) -> None:
     """When a server does not answer, the clerk asks another one.
 
@@ -159,7 +159,7 @@ async def test_any_server_may_hang(cluster: Cluster) -> None:
         await service.check(at[hanging], "k", value, f"kv-{hanging} has resumed")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B7 B9")
+@graded(part="B+", points=1, within=60.0, rules="B7 B9", symptom="wrong")
 async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     """A server that was cut off returns no old values.
 
@@ -189,7 +189,7 @@ async def test_server_that_was_cut_off(cluster: Cluster) -> None:
     await service.finish(first, 'Get("a") by ck-earlier')
 
 
-@graded(part="B+", points=1, within=60.0, rules="B7")
+@graded(part="B+", points=1, within=60.0, rules="B7", symptom="wrong")
 async def test_server_that_slept(cluster: Cluster) -> None:
     """A server that was paused returns no old values.
 
@@ -218,7 +218,7 @@ async def test_server_that_slept(cluster: Cluster) -> None:
     expect_value(old, "a", value, "2", "the Get started after Put 2 was answered")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B6")
+@graded(part="B+", points=1, within=60.0, rules="B6", symptom="wrong")
 async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     """A server that lost its memory does not count towards a majority.
 
@@ -246,7 +246,7 @@ async def test_server_that_lost_its_memory(cluster: Cluster) -> None:
     await service.check(at[0], "a", "3")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B6 B8")
+@graded(part="B+", points=0.5, within=90.0, rules="B6 B8", symptom="wrong")
 async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> None:
     """If a restarted server answers, the answer is right.
 
@@ -288,7 +288,7 @@ async def test_server_that_restarted_with_much_to_learn(cluster: Cluster) -> Non
     cluster.cancel(append)
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B2 B10")
+@graded(part="B+", points=0.5, within=60.0, rules="B2 B10", symptom="hang")
 async def test_deaf_server(cluster: Cluster) -> None:
     """A server that the others cannot call still serves its clerks.
 
@@ -357,7 +357,7 @@ async def test_heal_is_noticed(cluster: Cluster) -> None:
     await service.check(at[0], "a", "1111122222")
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B8 B9")
+@graded(part="B+", points=0.5, within=90.0, rules="B8 B9", symptom="hang")
 async def test_many_wait_at_one_server(cluster: Cluster) -> None:
     """Many clients wait at a server that is cut off, and all are answered when it is back.
 
@@ -377,7 +377,7 @@ async def test_many_wait_at_one_server(cluster: Cluster) -> None:
     expect_tokens(ck, "k", await service.get(ck, "k"), [1] * 10 + [40])
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="A14 B4 B5")
+@graded(part="B+", points=0.5, within=120.0, rules="A14 B4 B5", symptom="hang")
 async def test_lagging_server_catches_up(cluster: Cluster) -> None:
     """A server that was cut off catches up without any requests.
 
@@ -426,7 +426,7 @@ async def test_lagging_server_catches_up(cluster: Cluster) -> None:
     await service.check(await service.clerk("ck-2", 2), "a", last, "that was put last")
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B5 B8")
+@graded(part="B+", points=0.5, within=120.0, rules="B5 B8", symptom="wrong")
 async def test_memory_grows_with_clients_only(cluster: Cluster) -> None:
     """What a server remembers does not grow with the number of operations.
 
@@ -528,7 +528,7 @@ async def test_late_retry_at_another_server(cluster: Cluster) -> None:
     await service.check(others[0], "p", "new", 'ck-2 put "" once; it could be read before "new" was put')
 
 
-@graded(part="B+", points=1, within=90.0, rules="B8")
+@graded(part="B+", points=1, within=90.0, rules="B8", symptom="wrong")
 async def test_two_servers_propose_one_operation(cluster: Cluster) -> None:
     """An operation that two servers propose is executed once.
 
@@ -620,7 +620,7 @@ async def test_any_text(cluster: Cluster) -> None:
 # --- everything at once ----------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B7 B8")
+@graded(part="B+", points=0.5, within=120.0, rules="B7 B8", symptom="wrong")
 async def test_shared_keys_evil(cluster: Cluster) -> None:
     """Clients that share keys; lost, doubled and reordered messages.
 

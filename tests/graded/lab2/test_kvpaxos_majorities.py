@@ -27,7 +27,7 @@ async def test_data_survives(cluster: Cluster) -> None:
         await cluster.reconnect(name, service.servers)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B9 B10")
+@graded(part="B+", points=1, within=90.0, rules="B9 B10", symptom="wrong")
 async def test_cut_off_after_answering(cluster: Cluster) -> None:
     """A write is answered only when a majority has it.
 

@@ -32,7 +32,7 @@ async def test_single_proposer(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
-@graded(part="A", points=0.5, within=120.0, rules="A1 A5", unhurried=True)
+@graded(part="A", points=0.5, within=120.0, rules="A1 A5", unhurried=True, symptom="hang")
 async def test_many_proposers_same_value(cluster: Cluster) -> None:
     """Many proposers, same value.
 
@@ -43,7 +43,7 @@ async def test_many_proposers_same_value(cluster: Cluster) -> None:
     await peers.until_decided(1)
 
 
-@graded(part="A", points=1, within=120.0, rules="A1 A3", unhurried=True)
+@graded(part="A", points=1, within=120.0, rules="A1 A3", unhurried=True, symptom="wrong")
 async def test_many_proposers_different_values(cluster: Cluster) -> None:
     """Many proposers, different values.
 
@@ -124,7 +124,7 @@ async def test_forgetting(cluster: Cluster) -> None:
     await peers.until_min(1)
 
 
-@graded(part="A", points=0.5, within=180.0, rules="A12", unhurried=True)
+@graded(part="A", points=0.5, within=180.0, rules="A12", unhurried=True, symptom="wrong")
 async def test_lots_of_forgetting(cluster: Cluster) -> None:
     """Lots of forgetting.
 
@@ -202,7 +202,7 @@ async def test_frees_forgotten_memory(cluster: Cluster) -> None:
         await expect_forgotten(seq)
 
 
-@graded(part="A", points=0.5, within=180.0, rules="A11", unhurried=True)
+@graded(part="A", points=0.5, within=180.0, rules="A11", unhurried=True, symptom="wrong")
 async def test_max_after_done(cluster: Cluster) -> None:
     """Paxos Max() after Done()s.
 
@@ -221,7 +221,7 @@ async def test_max_after_done(cluster: Cluster) -> None:
         await peers.expect_max(number, 10, "instance 10 was decided, even if it was forgotten since")
 
 
-@graded(part="A", points=0.5, within=180.0, rules="A7", unhurried=True)
+@graded(part="A", points=0.5, within=180.0, rules="A7", unhurried=True, symptom="wrong")
 async def test_rpc_count(cluster: Cluster) -> None:
     """RPC counts aren't too high.
 
@@ -267,7 +267,7 @@ async def fifty_instances(cluster: Cluster, active: int, unreliable: bool) -> No
     await many_instances(peers, 50, active, first=1)
 
 
-@graded(part="A", points=1, within=300.0, rules="A1 A2", unhurried=True)
+@graded(part="A", points=1, within=300.0, rules="A1 A2", unhurried=True, symptom="wrong")
 async def test_many_instances(cluster: Cluster) -> None:
     """Many instances.
 
@@ -277,7 +277,7 @@ async def test_many_instances(cluster: Cluster) -> None:
     await fifty_instances(cluster, active=5, unreliable=False)
 
 
-@graded(part="A", points=1, within=180.0, rules="A3", unhurried=True)
+@graded(part="A", points=1, within=180.0, rules="A3", unhurried=True, symptom="wrong")
 async def test_minority_proposal_ignored(cluster: Cluster) -> None:
     """Minority proposal ignored.
 
@@ -302,7 +302,7 @@ async def test_many_instances_unreliable(cluster: Cluster) -> None:
     await fifty_instances(cluster, active=3, unreliable=True)
 
 
-@graded(part="A", points=1, within=120.0, rules="A8", unhurried=True)
+@graded(part="A", points=1, within=120.0, rules="A8", unhurried=True, symptom="wrong")
 async def test_no_decision_if_partitioned(cluster: Cluster) -> None:
     """No decision if partitioned.
 
@@ -315,7 +315,7 @@ async def test_no_decision_if_partitioned(cluster: Cluster) -> None:
     await peers.expect_undecided(0, "px-1 reaches only px-3, and two of five are no majority", 3 * A_WHILE)
 
 
-@graded(part="A", points=1, within=120.0, rules="A5 A8", unhurried=True)
+@graded(part="A", points=1, within=120.0, rules="A5 A8", unhurried=True, symptom="hang")
 async def test_decision_in_majority_partition(cluster: Cluster) -> None:
     """Decision in majority partition.
 
@@ -364,7 +364,7 @@ async def switch(cluster: Cluster, peers: Peers, unreliable: bool) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A", points=1, within=300.0, rules="A2 A3", unhurried=True)
+@graded(part="A", points=1, within=300.0, rules="A2 A3", unhurried=True, symptom="wrong")
 async def test_one_peer_switches(cluster: Cluster) -> None:
     """One peer switches partitions.
 
@@ -375,7 +375,7 @@ async def test_one_peer_switches(cluster: Cluster) -> None:
     await switch(cluster, peers, unreliable=False)
 
 
-@graded(part="A", points=1, within=300.0, rules="A2 A3", unhurried=True, long=True)
+@graded(part="A", points=1, within=300.0, rules="A2 A3", unhurried=True, long=True, symptom="wrong")
 async def test_one_peer_switches_unreliable(cluster: Cluster) -> None:
     """One peer switches partitions, unreliable.
 

@@ -70,7 +70,7 @@ async def test_any_value(cluster: Cluster) -> None:
     await peers.expect_decided(4, "")
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A7 A12")
+@graded(part="A+", points=0.5, within=90.0, rules="A7 A12", symptom="wrong")
 async def test_nothing_to_agree_on(cluster: Cluster) -> None:
     """Peers exchange no messages when there is nothing to agree on.
 
@@ -209,7 +209,7 @@ async def test_done_never_goes_back(cluster: Cluster) -> None:
     await peers.until_min(11)
 
 
-@graded(part="A+", points=1, within=60.0, rules="A12")
+@graded(part="A+", points=1, within=60.0, rules="A12", symptom="wrong")
 async def test_not_forgotten_too_early(cluster: Cluster) -> None:
     """No instance is forgotten while one peer may still need it.
 
@@ -237,7 +237,7 @@ async def test_not_forgotten_too_early(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A6 A14")
+@graded(part="A+", points=0.5, within=60.0, rules="A6 A14", symptom="hang")
 async def test_done_goes_both_ways(cluster: Cluster) -> None:
     """An agreement tells both sides what the other is done with.
 
@@ -256,7 +256,7 @@ async def test_done_goes_both_ways(cluster: Cluster) -> None:
     await peers.until_min(3)
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A6 A12 A13")
+@graded(part="A+", points=0.5, within=90.0, rules="A6 A12 A13", symptom="wrong")
 async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     """A late message does not bring a forgotten instance back.
 
@@ -307,7 +307,7 @@ async def test_late_messages_are_forgotten(cluster: Cluster) -> None:
     await until_freed(cluster, before, allowed, since, "they are below Min(), also after the late messages of px-2")
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A5 A12")
+@graded(part="A+", points=0.5, within=60.0, rules="A5 A12", symptom="wrong")
 async def test_forgotten_proposal_ends(cluster: Cluster) -> None:
     """A proposer stops when its instance is forgotten.
 
@@ -387,7 +387,7 @@ async def test_proposers_die(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=1, within=90.0, rules="A2 A13")
+@graded(part="A+", points=1, within=90.0, rules="A2 A13", symptom="wrong")
 async def test_proposer_sleeps(cluster: Cluster) -> None:
     """A proposer that was paused between two phases does not undo a decision.
 
@@ -418,7 +418,7 @@ async def test_proposer_sleeps(cluster: Cluster) -> None:
         await peers.until_decided(seq)
 
 
-@graded(part="A+", points=1, within=60.0, rules="B6")
+@graded(part="A+", points=1, within=60.0, rules="B6", symptom="wrong")
 async def test_peer_that_lost_its_memory(cluster: Cluster) -> None:
     """A peer that lost its memory does not vote.
 
@@ -508,7 +508,7 @@ async def test_hanging_minority(cluster: Cluster) -> None:
             cluster.untap(name)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A4")
+@graded(part="A+", points=0.5, within=60.0, rules="A4", symptom="hang")
 async def test_own_vote(cluster: Cluster) -> None:
     """A peer needs no network to vote for itself.
 
@@ -522,7 +522,7 @@ async def test_own_vote(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A10")
+@graded(part="A+", points=0.5, within=60.0, rules="A10", symptom="wrong")
 async def test_many_agreements_at_once(cluster: Cluster) -> None:
     """Many agreements run at the same time.
 
@@ -547,7 +547,7 @@ async def test_many_agreements_at_once(cluster: Cluster) -> None:
             )
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A5 A8")
+@graded(part="A+", points=0.5, within=120.0, rules="A5 A8", symptom="hang")
 async def test_one_way_ring(cluster: Cluster) -> None:
     """A peer can decide if it can call two of the four others.
 
@@ -570,7 +570,7 @@ async def test_one_way_ring(cluster: Cluster) -> None:
 # --- random faults ---------------------------------------------------------------------------------------------------
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A2 A8")
+@graded(part="A+", points=0.5, within=120.0, rules="A2 A8", symptom="wrong")
 async def test_many_instances_evil(cluster: Cluster) -> None:
     """Many instances; lost, doubled and reordered messages.
 
@@ -641,7 +641,7 @@ async def ask(peers: Peers, number: int, seq: int) -> None:
 # --- changing majorities, and peers that missed a lot ----------------------------------------------------------------
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A8 A10")
+@graded(part="A+", points=0.5, within=90.0, rules="A8 A10", symptom="hang")
 async def test_any_majority(cluster: Cluster) -> None:
     """Any majority can decide, whoever is in it.
 
@@ -687,7 +687,7 @@ async def test_much_was_missed(cluster: Cluster) -> None:
         await peers.until_decided(seq, among=["px-3"], hint=TELL_AGAIN)
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A5 A10")
+@graded(part="A+", points=0.5, within=120.0, rules="A5 A10", symptom="hang")
 async def test_beside_a_busy_proposer(cluster: Cluster) -> None:
     """A proposal is decided although another peer proposes all the time.
 

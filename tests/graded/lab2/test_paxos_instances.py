@@ -8,7 +8,7 @@ from labs.testing import Cluster, Faults, graded, live_memory, random_text, unti
 SUITE = "paxos"
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A11")
+@graded(part="A+", points=0.5, within=90.0, rules="A11", symptom="wrong")
 async def test_max(cluster: Cluster) -> None:
     """Max() counts every instance that a peer has heard of.
 
@@ -37,7 +37,7 @@ async def test_max(cluster: Cluster) -> None:
     await peers.expect_max(2, 5, "instance 5 was proposed there, although it is not decided")
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A6 A12")
+@graded(part="A+", points=0.5, within=90.0, rules="A6 A12", symptom="wrong")
 async def test_forgetting_with_gaps(cluster: Cluster) -> None:
     """Instances are forgotten one by one, with unused ones between them.
 

@@ -29,7 +29,7 @@ async def test_decision_survives(cluster: Cluster) -> None:
         await cluster.reconnect(name, peers.names)
 
 
-@graded(part="A+", points=1, within=90.0, rules="A3 A8")
+@graded(part="A+", points=1, within=90.0, rules="A3 A8", symptom="wrong")
 async def test_proposer_is_cut_off(cluster: Cluster) -> None:
     """A decision holds although its proposer could not announce it.
 
@@ -41,7 +41,7 @@ async def test_proposer_is_cut_off(cluster: Cluster) -> None:
     await peers.scenarios().leader_is_cut_off()
 
 
-@graded(part="A+", points=1, within=90.0, rules="A3")
+@graded(part="A+", points=1, within=90.0, rules="A3", symptom="wrong")
 async def test_minority_missed_a_decision(cluster: Cluster) -> None:
     """Older proposals of a minority do not replace a decision.
 
@@ -53,7 +53,7 @@ async def test_minority_missed_a_decision(cluster: Cluster) -> None:
     await peers.scenarios().minority_missed_a_change()
 
 
-@graded(part="A+", points=1, within=90.0, rules="A8")
+@graded(part="A+", points=1, within=90.0, rules="A8", symptom="wrong")
 async def test_silence_is_no_vote(cluster: Cluster) -> None:
     """A peer that does not reply has not voted.
 
@@ -64,7 +64,7 @@ async def test_silence_is_no_vote(cluster: Cluster) -> None:
     await peers.scenarios().silence()
 
 
-@graded(part="A+", points=1, within=90.0, rules="A2")
+@graded(part="A+", points=1, within=90.0, rules="A2", symptom="wrong")
 async def test_late_accepts(cluster: Cluster) -> None:
     """Late Accepts of an old proposer do not replace a decision.
 
@@ -75,7 +75,7 @@ async def test_late_accepts(cluster: Cluster) -> None:
     await peers.scenarios().old_leader()
 
 
-@graded(part="A+", points=1, within=90.0, rules="A1 A2")
+@graded(part="A+", points=1, within=90.0, rules="A1 A2", symptom="wrong")
 async def test_rivals(cluster: Cluster) -> None:
     """Of two proposers that cannot reach each other, only one wins.
 

@@ -74,7 +74,7 @@ async def agree_at_last(peers: Peers, seq: int) -> None:
     await peers.until_decided(seq)
 
 
-@graded(part="A+", points=1, within=60.0, rules="A8")
+@graded(part="A+", points=1, within=60.0, rules="A8", symptom="wrong")
 async def test_minority_of_promises(cluster: Cluster) -> None:
     """A minority of promises is not enough.
 
@@ -113,7 +113,7 @@ async def two_accepted_values(peers: Peers, old: int, witness: int) -> None:
     await agree_at_last(peers, 0)
 
 
-@graded(part="A+", points=1, within=90.0, rules="A3")
+@graded(part="A+", points=1, within=90.0, rules="A3", symptom="wrong")
 async def test_highest_accepted_value_wins(cluster: Cluster) -> None:
     """Of several accepted values, the one with the highest ballot is proposed again.
 
@@ -137,7 +137,7 @@ async def test_highest_accepted_value_wins(cluster: Cluster) -> None:
     await peers.until_decided(1, among=["px-0"])
 
 
-@graded(part="A+", points=1, within=90.0, rules="A2")
+@graded(part="A+", points=1, within=90.0, rules="A2", symptom="wrong")
 async def test_accepting_is_promising(cluster: Cluster) -> None:
     """A peer that accepted a ballot accepts no lower one after that.
 
@@ -159,7 +159,7 @@ async def test_accepting_is_promising(cluster: Cluster) -> None:
     await agree_at_last(peers, 0)
 
 
-@graded(part="A+", points=1, within=60.0, rules="A8")
+@graded(part="A+", points=1, within=60.0, rules="A8", symptom="wrong")
 async def test_late_promise(cluster: Cluster) -> None:
     """A late promise for an earlier ballot does not count for a later one.
 
@@ -192,7 +192,7 @@ async def test_late_promise(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
-@graded(part="A+", points=1, within=60.0, rules="A8")
+@graded(part="A+", points=1, within=60.0, rules="A8", symptom="wrong")
 async def test_late_vote(cluster: Cluster) -> None:
     """A late vote for an earlier proposal does not count for a later one.
 
@@ -226,7 +226,7 @@ async def test_late_vote(cluster: Cluster) -> None:
     await peers.until_decided(0)
 
 
-@graded(part="A+", points=1, within=60.0, rules="A1 B6")
+@graded(part="A+", points=1, within=60.0, rules="A1 B6", symptom="wrong")
 async def test_number_of_a_former_life(cluster: Cluster) -> None:
     """A peer that restarted never uses a ballot again.
 

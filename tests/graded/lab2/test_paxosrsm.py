@@ -90,7 +90,7 @@ async def test_equal_operations(cluster: Cluster) -> None:
     await replicas.expect_list(15 * ["same"] + operations)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B2")
+@graded(part="B+", points=1, within=90.0, rules="B1 B2", symptom="wrong")
 async def test_unreliable(cluster: Cluster) -> None:
     """Many operations, unreliable RPC.
 
@@ -105,7 +105,7 @@ async def test_unreliable(cluster: Cluster) -> None:
     await replicas.expect_count(45)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B2")
+@graded(part="B+", points=1, within=90.0, rules="B2", symptom="wrong")
 async def test_evil(cluster: Cluster) -> None:
     """Many operations; lost, doubled and reordered messages.
 
@@ -144,7 +144,7 @@ async def test_minority_waits(cluster: Cluster) -> None:
     await replicas.expect_count(6)
 
 
-@graded(part="B+", points=1.5, within=60.0, rules="A8 B9")
+@graded(part="B+", points=1.5, within=60.0, rules="A8 B9", symptom="wrong")
 async def test_two_halves_wait(cluster: Cluster) -> None:
     """Half of the replicas are no majority.
 
@@ -164,7 +164,7 @@ async def test_two_halves_wait(cluster: Cluster) -> None:
     await replicas.expect_count(3)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A13 B2")
+@graded(part="B+", points=0.5, within=90.0, rules="A13 B2", symptom="hang")
 async def test_holes_are_filled(cluster: Cluster) -> None:
     """Instances without a decision do not block later ones.
 
@@ -213,7 +213,7 @@ async def test_holes_are_filled(cluster: Cluster) -> None:
     await replicas.expect_count(total)
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B4")
+@graded(part="B+", points=0.5, within=90.0, rules="B4", symptom="hang")
 async def test_lagging_replica_catches_up(cluster: Cluster) -> None:
     """A replica that was cut off catches up by itself.
 
@@ -230,7 +230,7 @@ async def test_lagging_replica_catches_up(cluster: Cluster) -> None:
     await replicas.until_same()
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B4")
+@graded(part="B+", points=0.5, within=90.0, rules="B4", symptom="hang")
 async def test_catches_up_from_whoever_knows(cluster: Cluster) -> None:
     """A replica can catch up from any other replica.
 
@@ -336,7 +336,7 @@ async def test_replica_sleeps(cluster: Cluster) -> None:
     await replicas.expect_count(39)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B6")
+@graded(part="B+", points=1, within=90.0, rules="B6", symptom="wrong")
 async def test_lost_memory(cluster: Cluster) -> None:
     """A replica that lost its memory does no harm.
 
@@ -363,7 +363,7 @@ async def test_lost_memory(cluster: Cluster) -> None:
     await replicas.applied("rsm-2")
 
 
-@graded(part="B+", points=0.5, within=150.0, rules="B5")
+@graded(part="B+", points=0.5, within=150.0, rules="B5", symptom="wrong")
 async def test_memory(cluster: Cluster) -> None:
     """Each replica keeps an applied operation only once.
 
@@ -410,7 +410,7 @@ async def test_many_long_operations(cluster: Cluster) -> None:
 LOOKS: Final = 50
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B4")
+@graded(part="B+", points=0.5, within=90.0, rules="B4", symptom="wrong")
 async def test_rest(cluster: Cluster) -> None:
     """Idle replicas make few calls, even when one of them cannot be reached.
 
