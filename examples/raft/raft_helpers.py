@@ -7,7 +7,7 @@ from typing import Final
 from raft_messages import Applied, GetReport, GetState, Report, State, Submit
 
 from common.wire import Record
-from labs.testing import ANSWER_WITHIN, CallFailed, Cluster, Faults, NotInTime, shown
+from labs.testing import ANSWER_WITHIN, CallFailed, Cluster, Faults, NotInTime, about, shown
 
 ELECTION_WITHIN: Final = 5.0
 """Seconds in which a connected majority must have a leader."""
@@ -22,9 +22,10 @@ def expect_sensible(name: str, message: Record) -> None:
     """Check that the terms and indexes in a peer's state or request are numbers with which a test can go on."""
     for field in message.__struct_fields__:
         value = getattr(message, field)
-        assert not isinstance(value, int) or 0 <= value < 2**62, (
-            f"{name} has {field}={value} in its {type(message).__name__}. Terms and indexes count up from 0 (Figure 2)"
-        )
+        with about(servers=[name]):
+            assert not isinstance(value, int) or 0 <= value < 2**62, (
+                f"{name} has {field}={value} in its {type(message).__name__}. Terms and indexes count up from 0"
+            )
 
 
 class Watch:
@@ -51,7 +52,8 @@ class Watch:
     def leads(self, term: int, name: str) -> None:
         """Note that a peer was the leader of a term."""
         first = self.leaders.setdefault(term, name)
-        assert first == name, f"both {first} and {name} were the leader of term {term} (Election Safety, §5.2)"
+        with about(servers=[first, name]):
+            assert first == name, f"both {first} and {name} were the leader of term {term} (Election Safety, §5.2)"
 
     def applies(self, name: str, applied: Applied) -> None:
         """Note a call of a peer's state machine."""
@@ -63,14 +65,16 @@ class Watch:
                 f"{name} applied index {index} after {before}. Each entry must be applied once, in order (§5.3)"
             )
             command = self.commands.setdefault(index, applied.command)
-            assert command == applied.command, (
-                f"{name} applied {shown(applied.command)} at index {index}, where {shown(command)} had been applied "
-                "(State Machine Safety, §5.4.3)"
-            )
+            with about(values=filter(None, (applied.command, command))):
+                assert command == applied.command, (
+                    f"{name} applied {shown(applied.command)} at index {index}, where {shown(command)} had been "
+                    "applied (State Machine Safety, §5.4.3)"
+                )
         other, first = self._digests.setdefault(index, (name, applied.digest))
-        assert first == applied.digest, (
-            f"the machines of {other} and {name} differ at index {index}: a snapshot does not match its index (§7)"
-        )
+        with about(servers=[other, name] if other in self.reached else [name]):
+            assert first == applied.digest, (
+                f"the machines of {other} and {name} differ at index {index}. Does a snapshot match its index (§7)?"
+            )
         self.reached[name] = index
 
 
@@ -132,7 +136,8 @@ class Group:
         for term, leader in [*report.leaders, *[(report.term, name)] * (report.role == "leader")]:
             self.watch.leads(term, leader)
         for applied in report.applied:
-            self.watch.applies(name, applied)
+            with about(servers=[name]):
+                self.watch.applies(name, applied)
 
     async def state(self, name: str) -> State:
         """Return the state of a peer."""
@@ -154,7 +159,8 @@ class Group:
             return self.leader_now()
 
         what = f"{', '.join(self.connected)} to elect a leader (§5.2)"
-        return await self.cluster.until(found, ELECTION_WITHIN, what, POLL)
+        with about(servers=self.connected):
+            return await self.cluster.until(found, ELECTION_WITHIN, what, POLL)
 
     # --- commands ----------------------------------------------------------------------------------------------------
 
@@ -177,16 +183,20 @@ class Group:
             return index * (is_there and all(self.watch.reached.get(name, 0) >= index for name in peers))
 
         def what() -> str:
-            reached = ", ".join(f"{name} has applied {self.watch.reached.get(name, 0)}" for name in peers)
-            return f"{shown(command)} to be applied (§5.3). It was submitted at index {index or 'none'}; {reached}"
+            if not index:
+                return f"a leader to accept {shown(command)} (§5.3)"
+            reached = ", ".join(f"{self.watch.reached.get(name, 0)} at {name}" for name in peers)
+            return f"{shown(command)} to be applied at index {index} (§5.3). The last applied index is {reached}"
 
-        return await self.cluster.until(applied, within, what, POLL)
+        with about(servers=peers, values=[command]):
+            return await self.cluster.until(applied, within, what, POLL)
 
     async def expect_unapplied(self, command: str, why: str, seconds: float) -> None:
         """Check that nobody applies a command in this time."""
         await self.cluster.sleep(seconds)
         await self.look()
-        assert command not in self.watch.commands.values(), f"{shown(command)} was applied, although {why}"
+        with about(values=[command]):
+            assert command not in self.watch.commands.values(), f"{shown(command)} was applied, although {why}"
 
     async def offer(self, command: str) -> str:
         """Give a command to all peers that claim to lead, even to those that are cut off. Return one, or ""."""
@@ -245,7 +255,8 @@ async def leader_among(cluster: Cluster, servers: Sequence[str]) -> str:
         newest = max(state.term for state in states.values())
         return next((name for name, state in states.items() if (state.role, state.term) == ("leader", newest)), "")
 
-    return await cluster.until(found, ELECTION_WITHIN, "a leader (§5.2)", POLL)
+    with about(servers=servers):
+        return await cluster.until(found, ELECTION_WITHIN, "a leader (§5.2)", POLL)
 
 
 @asynccontextmanager

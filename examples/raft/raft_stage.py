@@ -5,7 +5,7 @@ plays moves to a new term whenever the peer has left its old one.
 """
 
 from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
-from contextlib import asynccontextmanager
+from contextlib import AbstractContextManager, asynccontextmanager
 from dataclasses import dataclass
 from itertools import product
 from typing import Any, Final
@@ -23,7 +23,7 @@ from raft_messages import (
     Vote,
 )
 
-from labs.testing import ANSWER_WITHIN, Cluster, DiskFaults, Remains, expect_equal
+from labs.testing import ANSWER_WITHIN, Cluster, DiskFaults, Remains, about, shown
 
 REAL: Final = "s1"
 GAP: Final = 10
@@ -60,6 +60,11 @@ def commands_of(log: Sequence[Entry]) -> list[str | None]:
     return [entry.command for entry in log]
 
 
+def about_reply(request: type[PeerRequest]) -> AbstractContextManager[None]:
+    """Say that a failure in this `with` block is about the real peer's reply to the latest such request."""
+    return about(asked=REAL, request=request.__name__)
+
+
 class Stage:
     """The real peer s1, and the puppets p2, p3 …"""
 
@@ -78,7 +83,8 @@ class Stage:
 
     async def expect_log(self, commands: str, hint: str) -> None:
         """Check the commands in the real peer's log."""
-        expect_equal(f"the log of {REAL}", commands_of((await self.state()).log), [*commands], hint)
+        log = commands_of((await self.state()).log)
+        assert log == [*commands], f"the log of {REAL} has the commands {shown(log)}, expected {[*commands]}: {hint}"
 
     async def crash(self) -> None:
         """Kill the real peer at once, and restart it with a disk that is fast again."""
@@ -98,21 +104,25 @@ class Stage:
         while True:
             request = AppendEntries(self.term or await self.new_term(), "p2", *prev, [*new], commit)
             reply = await self.cluster.call(REAL, request)
-            assert reply.term >= request.term, f"{REAL} answered term {request.term} with term {reply.term} (§5.1)"
+            with about_reply(AppendEntries):
+                assert reply.term >= request.term, f"{REAL} answered term {request.term} with term {reply.term} (§5.1)"
             if reply.term == request.term:
                 return reply
             await self._overtake(reply.term)
 
-    async def _overtake(self, shown: int) -> None:
+    async def _overtake(self, replied: int) -> None:
         """Move to a new term, because a reply has shown that the real peer has left the old one."""
         term = (await self.state()).term
-        assert shown <= term, f"{REAL} replied with term {shown}, but is only in term {term} (rule A3)"
+        assert replied <= term, f"{REAL} replied with term {replied}, but is only in term {term} (rule A3)"
         await self.new_term()
 
     async def give(self, log: Sequence[Entry], commit: int = 0) -> None:
         """Let the real peer have this log."""
         reply = await self.append((0, 0), log, commit)
-        assert reply.success, f"{REAL} refused entries after index 0, where all logs match (Figure 2, AppendEntries)"
+        with about_reply(AppendEntries):
+            assert reply.success, (
+                f"{REAL} refused entries after index 0, where all logs match (Figure 2, AppendEntries)"
+            )
 
     async def install(self, index: int, term: int, data: str) -> None:
         """Send InstallSnapshot as the current leader."""
@@ -126,6 +136,15 @@ class Stage:
     async def ask_vote(self, term: int, candidate: str, last: tuple[int, int] = (0, 0)) -> Vote:
         """Send RequestVote. `last` is the index and the term of the candidate's last entry."""
         return await self.cluster.call(REAL, RequestVote(term, candidate, *last))
+
+    async def expect_vote(self, last: tuple[int, int], granted: bool, hint: str) -> None:
+        """Check whether the real peer votes for a candidate of a new term, whose last entry has this index and term."""
+        vote = await self.ask_vote(await self.new_term(), "p3", last)
+        with about_reply(RequestVote):
+            assert vote.granted == granted, (
+                f"{REAL} {'voted for' if vote.granted else 'refused'} a candidate whose log ends at index {last[0]} "
+                f"with term {last[1]}: {hint}"
+            )
 
     # --- the test plays followers ------------------------------------------------------------------------------------
 
@@ -201,7 +220,8 @@ class Stage:
     async def submit(self, command: str) -> int:
         """Give the real peer a command while it leads. Return the index."""
         index = await self.group.submit(REAL, command)
-        assert index, f"{REAL} refused a command, although it is the leader and has seen no higher term (§5.3)"
+        with about(asked=REAL, request="Submit"):
+            assert index, f"{REAL} refused a command, although it was elected and has been sent no higher term (§5.3)"
         return index
 
     async def until_applied(self, index: int) -> None:
@@ -235,8 +255,9 @@ async def stage(cluster: Cluster, count: int = 3, disk: bool = False, snapshot_e
     await it.group.start(REAL, disk, snapshot_every)
     if disk:
         cluster.disturb_disk(REAL, FORGETFUL)
-    async with it.group.with_last_look():
-        yield it
+    with about(servers=[REAL]):
+        async with it.group.with_last_look():
+            yield it
 
 
 async def die_while_saving(it: Stage, change: Callable[[int], Coroutine[Any, Any, object]]) -> AsyncIterator[str]:

@@ -12,6 +12,7 @@ from labs.testing import (
     Cluster,
     Faults,
     Storm,
+    about,
     append_tokens,
     check_appends,
     expect_equal,
@@ -55,7 +56,10 @@ async def unconfirmed_append(service: Service, ck: Clerk, value: str) -> "asynci
     async def is_executed() -> bool:
         return value in await reader.get("k")
 
-    await cluster.until(is_executed, ANSWER_WITHIN, "an Append to be executed, though its reply is lost")
+    with about(asked=ck.name, key="k"):
+        await cluster.until(
+            is_executed, ANSWER_WITHIN, f"a Get to show the Append of {ck.name}, whose replies are lost"
+        )
     service.corner(ck)
     await cluster.sleep(2 * A_WHILE)  # for a request that is still open
     for name in service.servers:
@@ -84,9 +88,12 @@ async def test_old_leader_answers_no_get(cluster: Cluster) -> None:
     service.part(str(old), "".join(map(str, rest)))
     await service.put(at[rest[0]], "a", "new")
     get = cluster.spawn(at[old].get("a"))
-    await service.unanswered(get, f'Get("a") by {at[old].name}', f"kv-{old} may have been deposed (§8)")
+    await service.unanswered(get, f'Get("a") by {at[old].name}', f"it knows only kv-{old}, which is cut off (§8)")
     service.part("012")
-    expect_equal('Get("a")', await service.finish(get, 'Get("a") after the partition'), "new", "§8")
+    what = f'Get("a") by {at[old].name}'
+    value = await service.finish(get, f"{what}, after the partition,")
+    with about(asked=at[old].name, key="a"):
+        expect_equal(what, value, "new", "that was put before the Get began (§8)")
 
 
 @graded(part="E", points=1.5, within=90.0, rules="E2")
@@ -112,8 +119,8 @@ async def test_index_is_taken(cluster: Cluster) -> None:
     service.part("012")
     for append in appends:
         await service.finish(append, 'Append("k", …) after the partition')
-    what = 'Get("k"), after Appends whose entries a new leader had replaced (§8),'
-    check_appends(what, await service.get(other, "k"), [1, 1, 1])
+    with about(asked=other.name, key="k"):
+        check_appends('Get("k") by ck-other', await service.get(other, "k"), [1, 1, 1])
 
 
 @graded(part="E", points=1, within=90.0, rules="E3")
@@ -129,7 +136,8 @@ async def test_late_copies(cluster: Cluster) -> None:
         cluster.tap(name, Faults(duplicate=1.0, copy_delay=A_WHILE), sources=[ck.name])
     await service.answer(append_tokens(ck, 0, "k", 5), "one of five Appends")
     await cluster.sleep(1.5 * A_WHILE)
-    check_appends('Get("k"), after each Append has come twice (§8),', await service.get(ck, "k"), [5])
+    with about(asked=ck.name, key="k"):
+        check_appends('Get("k") by ck-1', await service.get(ck, "k"), [5])
 
 
 @graded(part="E", points=1, within=180.0, rules="E3 E4")
@@ -145,7 +153,7 @@ async def test_retry_after_a_snapshot(cluster: Cluster) -> None:
     await restart_all(service)
     service.corner(ck, 0, 1, 2)
     await service.finish(append, "the Append that ck-1 sends again")
-    await service.check(ck, "k", "D", "it was appended once, before the snapshot (§7, §8)")
+    await service.check(ck, "k", "D", "it was appended once, before 220 Puts and a restart (§7, §8)")
 
 
 @graded(part="E", points=1.5, within=180.0, rules="E4")
@@ -165,14 +173,17 @@ async def test_server_catches_up_from_a_snapshot(cluster: Cluster) -> None:
     await write_much(service, 0, 1)
     for name in "kv-0", "kv-1":
         size = cluster.disks[name].size
-        assert size <= 210_000, f"{name} has {size:,} bytes on its disk after 220 Puts of a kilobyte to one key (§7)"
+        with about(servers=[name]):
+            assert size <= 210_000, (
+                f"{name} has {size:,} bytes on its disk after 220 Puts of a kilobyte to one key (§7)"
+            )
     service.part("02", "1")
     await service.append(late, "k", "3")
     service.corner(ck, 0)
     await service.finish(append, "the Append that ck-1 sends again")
     await cluster.kill("kv-0")
     service.part("12")
-    await service.check(late, "k", "123", "kv-2 got the first Append, and the note about it, in a snapshot (§7, §8)")
+    await service.check(late, "k", "123", "kv-2 was cut off during the first Append, which ck-1 retried (§7, §8)")
 
 
 @graded(part="E", points=1, within=180.0, rules="E1 E3 E4")

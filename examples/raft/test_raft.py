@@ -2,9 +2,9 @@
 
 from raft_helpers import ELECTION_WITHIN, POLL, peers
 from raft_messages import AppendEntries, RequestVote
-from raft_stage import MOMENT, REAL, Call, Stage, stage
+from raft_stage import MOMENT, REAL, Call, Stage, about_reply, stage
 
-from labs.testing import Cluster, expect_equal, graded
+from labs.testing import Cluster, about, graded
 
 SUITE = "raft"
 
@@ -20,7 +20,7 @@ async def test_first_election(cluster: Cluster) -> None:
     """
     async with peers(cluster, 3) as group:
         term = (await group.state(await group.leader())).term
-        assert term >= 1, "the first term with a leader is at least 1 (Figure 2)"
+        assert term >= 1, "the leader is in term 0, but the first election is for term 1 (Figure 2)"
         await cluster.sleep(4.0)
         later = (await group.state(await group.leader())).term
         assert later <= term + 2, f"without any failure, the term rose from {term} to {later} (§5.2: heartbeats)"
@@ -46,7 +46,8 @@ async def test_no_leader_without_a_majority(cluster: Cluster) -> None:
         await cluster.sleep(2.0)
         await group.look()
         for term in group.watch.leaders.keys() - known:
-            raise AssertionError(f"{group.watch.leaders[term]} won term {term}, but could reach nobody (§5.2)")
+            with about(servers=[group.watch.leaders[term]]):
+                raise AssertionError(f"{group.watch.leaders[term]} won term {term}, but could reach nobody (§5.2)")
         group.connect(*group.others(leader))
         await group.leader()
         group.connect(leader)
@@ -82,18 +83,26 @@ async def test_one_vote_in_each_term(cluster: Cluster) -> None:
     async with stage(cluster) as it:
         for first, second in ("p2", "p3"), ("p3", "p2"):
             term = await it.new_term()
-            vote = await it.ask_vote(term, first)
-            assert vote.granted, f"{REAL} refused the first candidate of the new term {term} (Figure 2, All Servers)"
-            expect_equal("the term of the vote", vote.term, term, "a higher term is adopted first (§5.1)")
-            vote = await it.ask_vote(term, second)
-            assert not vote.granted, f"{REAL} voted for both {first} and {second} in term {term} (§5.2)"
-            vote = await it.ask_vote(term, first)
-            assert vote.granted or vote.term > term, f"{REAL} took back its vote when {first} asked again (Figure 2)"
+            with about_reply(RequestVote):
+                vote = await it.ask_vote(term, first)
+                assert vote.granted, (
+                    f"{REAL} refused the first candidate of the new term {term} (Figure 2, All Servers)"
+                )
+                assert vote.term == term, (
+                    f"{REAL} granted a vote for term {term}, but replied with term {vote.term} (§5.1)"
+                )
+                vote = await it.ask_vote(term, second)
+                assert not vote.granted, f"{REAL} voted for both {first} and {second} in term {term} (§5.2)"
+                vote = await it.ask_vote(term, first)
+                assert vote.granted or vote.term > term, (
+                    f"{REAL} refused {first}, which had its vote and asked again (Figure 2)"
+                )
         term = await it.new_term()
         await it.append((0, 0))
         vote = await it.ask_vote(term - 1, "p3")
-        assert not vote.granted, f"in term {term}, {REAL} voted for a candidate of term {term - 1} (§5.1)"
-        assert vote.term >= term, f"the refusal has term {vote.term}, so the candidate does not learn of {term} (§5.1)"
+        with about_reply(RequestVote):
+            assert not vote.granted, f"in term {term}, {REAL} voted for a candidate of term {term - 1} (§5.1)"
+            assert vote.term >= term, f"{REAL} replied with term {vote.term} after it had seen term {term} (§5.1)"
 
 
 @graded(part="A", points=2, within=60.0, rules="A3 A4")
@@ -108,7 +117,8 @@ async def test_old_messages_do_not_restart_the_timer(cluster: Cluster) -> None:
 
         async def campaigns() -> bool:
             reply = await cluster.call(REAL, AppendEntries(old, "p3", 0, 0, [], 0))
-            assert not reply.success, f"in term {reply.term}, {REAL} accepted a leader of term {old} (§5.1)"
+            with about_reply(AppendEntries):
+                assert not reply.success, f"after term {it.term}, {REAL} accepted a leader of term {old} (§5.1)"
             await it.ask_vote(old, "p3")
             return (await it.state()).term > it.term
 
@@ -146,7 +156,7 @@ async def test_late_votes(cluster: Cluster) -> None:
         await cluster.sleep(MOMENT)
         state = await it.state()
         assert state.role != "leader", (
-            f"{REAL} leads term {state.term} with votes that were given in term {late[0].request.term} (§5.2)"
+            f"{REAL} leads term {state.term}, but no majority has voted for it in that term (§5.2)"
         )
 
 
@@ -179,7 +189,10 @@ async def test_candidate_yields(cluster: Cluster) -> None:
         await cluster.call(REAL, AppendEntries(term, "p2", 0, 0, [], 0))
         state = await it.state()
         assert state.role == "follower" or state.term > term, f"{REAL} does not follow the leader of its term (§5.2)"
-        assert not (await it.ask_vote(term, "p3")).granted, f"{REAL} voted for itself and for p3 in term {term} (§5.2)"
+        with about_reply(RequestVote):
+            assert not (await it.ask_vote(term, "p3")).granted, (
+                f"{REAL} voted for itself and for p3 in term {term} (§5.2)"
+            )
 
 
 @graded(part="A", points=1, within=60.0, rules="A3")

@@ -4,9 +4,9 @@ from collections.abc import Awaitable, Callable
 
 from raft_helpers import ELECTION_WITHIN, POLL, Group, peers
 from raft_messages import AppendEntries, Entry
-from raft_stage import MOMENT, REAL, Call, Stage, commands_of, entries, stage
+from raft_stage import MOMENT, REAL, Call, Stage, about_reply, commands_of, entries, stage
 
-from labs.testing import NONE, Cluster, expect_equal, graded, random_text
+from labs.testing import NONE, Cluster, about, graded, random_text
 
 SUITE = "raft"
 
@@ -27,13 +27,16 @@ async def test_agreement(cluster: Cluster) -> None:
         leader = await group.leader()
         follower = group.others(leader)[0]
         if await group.submit(follower, "stray"):
-            assert (await group.state(follower)).role == "leader", f"the follower {follower} accepted a command (§5.3)"
+            role = (await group.state(follower)).role
+            with about(asked=follower, request="Submit"):
+                assert role == "leader", f"{follower} accepted a command, but is a {role} (§5.3)"
         term = (await group.state(leader)).term
         indexes = await cluster.gather(*(group.submit(leader, command) for command in "vwxyz"))
         await group.agree("last")
         if (await group.state(leader)).term == term:
             applied = [group.watch.commands.get(index or 0) for index in indexes]
-            expect_equal(f"the commands at the indexes {indexes}", applied, [*"vwxyz"], "§5.3")
+            with about(servers=[leader]):
+                assert applied == [*"vwxyz"], f"{leader} gave v to z the indexes {indexes}, which have {applied} (§5.3)"
 
 
 async def cost(group: Group, count: Callable[[str], int], work: Callable[[str], Awaitable[object]]) -> int:
@@ -177,13 +180,16 @@ async def test_logs_are_compared(cluster: Cluster) -> None:
         ):
             for new in [], entries(2, "x"):
                 reply = await it.append(prev, new, commit=9)
-                assert not reply.success, (
-                    f"{REAL} accepted {len(new)} entries after index {prev[0]} of term {prev[1]}, but {why} "
-                    "(Figure 2, AppendEntries, step 2)"
-                )
+                with about_reply(AppendEntries):
+                    assert not reply.success, (
+                        f"{REAL} accepted {len(new)} entries after index {prev[0]} of term {prev[1]}, but {why} "
+                        "(Figure 2, AppendEntries, step 2)"
+                    )
                 state = await it.state()
                 assert "x" not in commands_of(state.log), f"{REAL} refused an entry, but took it (Figure 2, step 2)"
-                expect_equal("commit_index", state.commit_index, 0, "a refused request commits nothing (Figure 2)")
+                assert state.commit_index == 0, (
+                    f"{REAL} has commit_index {state.commit_index}, but a refused request commits nothing (Figure 2)"
+                )
 
 
 @graded(part="B", points=1.5, within=60.0, rules="B2")
@@ -195,7 +201,8 @@ async def test_late_request(cluster: Cluster) -> None:
     async with stage(cluster) as it:
         await it.give(entries(1, "abcd"))
         for late in entries(1, "b"), []:
-            assert (await it.append((1, 1), late)).success, f"{REAL} refused a request that matches its log (§5.3)"
+            with about_reply(AppendEntries):
+                assert (await it.append((1, 1), late)).success, f"{REAL} refused a request that matches its log (§5.3)"
             await it.expect_log("abcd", "only a conflict removes entries (Figure 2, AppendEntries, step 3)")
         await it.new_term()
         await it.append((1, 1), [Entry(1, "b"), Entry(2, "x")])
@@ -220,7 +227,8 @@ async def test_follower_commits_what_it_has_compared(cluster: Cluster) -> None:
         await it.until_applied(2)
         for late in 1, 3:
             await it.append((1, 1), commit=late)
-            expect_equal("commit_index", (await it.state()).commit_index, 2, "it never falls (Figure 2, State)")
+            index = (await it.state()).commit_index
+            assert index == 2, f"{REAL} has commit_index {index} after leader_commit={late}, expected 2 (rule B3)"
 
 
 @graded(part="B", points=2, within=60.0, rules="B4")
@@ -232,9 +240,7 @@ async def test_votes_need_a_log_that_is_up_to_date(cluster: Cluster) -> None:
     async with stage(cluster) as it:
         await it.give([Entry(1, "a"), Entry(3, "b"), Entry(3, "c")])
         for last, granted in ((9, 2), False), ((2, 3), False), ((0, 0), False), ((3, 3), True), ((2, 4), True):
-            vote = await it.ask_vote(await it.new_term(), "p3", last)
-            what = f"the vote for a log that ends at index {last[0]} with term {last[1]}"
-            expect_equal(what, vote.granted, granted, f"that of {REAL} ends at index 3 with term 3 (§5.4.1)")
+            await it.expect_vote(last, granted, "its own ends at index 3 with term 3 (§5.4.1)")
 
 
 @graded(part="B", points=1, within=60.0, rules="A4 B4")
@@ -266,7 +272,7 @@ async def test_mismatch_restarts_the_timer(cluster: Cluster) -> None:
         while cluster.now() < end:
             terms.add((await it.append((5, 1))).term)
             await cluster.sleep(2 * POLL)
-        assert len(terms) <= 2, f"{REAL} started {len(terms) - 1} elections while its leader kept calling it (§5.2)"
+        assert len(terms) <= 2, f"{REAL} left its term {len(terms) - 1} times while its leader kept calling it (§5.2)"
 
 
 # --- a leader among puppets ------------------------------------------------------------------------------------------
@@ -403,7 +409,10 @@ async def test_backing_up(cluster: Cluster) -> None:
         await it.give([Entry(1, "a"), *entries(3, ["b"] * 60)])
         for prev, most in ((50, 4), 2), ((99, 4), 62):
             advice = (await it.append(prev)).retry_from
-            assert 1 <= advice <= most, f"retry_from is {advice}, expected {most} for index {prev[0]} (end of §5.3)"
+            with about_reply(AppendEntries):
+                assert 1 <= advice <= most, (
+                    f"{REAL} answered prev_log_index={prev[0]} with retry_from={advice}, expected 1 to {most} (rule B7)"
+                )
         await it.elect()
         await it.submit("new")
         log = [Entry(1, "a"), *entries(2, ["wrong"] * 60)]

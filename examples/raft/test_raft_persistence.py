@@ -4,9 +4,9 @@ import asyncio
 
 from raft_helpers import Group, peers
 from raft_messages import AppendEntries, Entry, RequestVote
-from raft_stage import MOMENT, REAL, SLOW, commands_of, die_while_saving, entries, stage
+from raft_stage import MOMENT, REAL, SLOW, about_reply, commands_of, die_while_saving, entries, stage
 
-from labs.testing import EVIL, UNRELIABLE, Cluster, DiskFaults, Faults, Storm, expect_equal, graded
+from labs.testing import EVIL, UNRELIABLE, Cluster, DiskFaults, Faults, Storm, graded
 
 SUITE = "raft"
 
@@ -173,9 +173,10 @@ async def test_vote_survives(cluster: Cluster) -> None:
         await it.ask_vote(term, "p2")
         vote = await it.ask_vote(term, "p3", (1, 1))
         await it.group.restart(REAL)
-        assert not (vote.granted and (await it.ask_vote(term, "p2", (1, 1))).granted), (
-            f"{REAL} voted for p3, restarted, and voted for p2 in the same term {term} (Figure 2, State)"
-        )
+        with about_reply(RequestVote):
+            assert not (vote.granted and (await it.ask_vote(term, "p2", (1, 1))).granted), (
+                f"{REAL} voted for p3, restarted, and voted for p2 in the same term {term} (Figure 2, State)"
+            )
 
 
 @graded(part="C", points=1.5, within=60.0, rules="C1")
@@ -220,9 +221,10 @@ async def test_candidate_saves_before_it_asks(cluster: Cluster) -> None:
         asked = await it.wait_for(lambda call: call.request.term > it.term, "an election (§5.2)", "p2")
         await it.crash()
         term = asked.request.term
-        assert not (await it.ask_vote(term, "p3")).granted, (
-            f"{REAL} was a candidate in term {term}, restarted, and voted for p3 in that term (Figure 2, State)"
-        )
+        with about_reply(RequestVote):
+            assert not (await it.ask_vote(term, "p3")).granted, (
+                f"{REAL} was a candidate in term {term}, restarted, and voted for p3 in that term (Figure 2, State)"
+            )
 
 
 @graded(part="C", points=1, within=60.0, rules="C1 C3")
@@ -258,7 +260,7 @@ async def test_death_while_saving(cluster: Cluster) -> None:
         await it.give(entries(1, "ab"))
         async for moment in die_while_saving(it, lambda turn: it.append((2, 1), [Entry(2 + turn, "x" * 100)])):
             log = commands_of((await it.state()).log)
-            expect_equal(f"the first entries of {REAL}", log[:2], ["a", "b"], f"it died {moment} (Figure 2, State)")
+            assert log[:2] == ["a", "b"], f"the log of {REAL} no longer begins with a and b. It died {moment}"
 
 
 @graded(part="C", points=1, within=60.0, rules="B1 C3")

@@ -1,10 +1,10 @@
 """Step D: snapshots. With real peers, the machine takes one after every ten entries."""
 
 from raft_helpers import Group, peers
-from raft_messages import Entry, InstallSnapshot
-from raft_stage import MOMENT, REAL, SLOW, Call, Stage, commands_of, die_while_saving, entries, stage
+from raft_messages import AppendEntries, Entry, InstallSnapshot
+from raft_stage import MOMENT, REAL, SLOW, Call, Stage, about_reply, commands_of, die_while_saving, entries, stage
 
-from labs.testing import NONE, UNRELIABLE, Cluster, Faults, expect_equal, graded, random_text
+from labs.testing import NONE, UNRELIABLE, Cluster, Faults, about, graded, random_text, shown
 
 SUITE = "raft"
 EVERY = 10
@@ -34,8 +34,9 @@ async def test_log_stays_short(cluster: Cluster) -> None:
         await cluster.sleep(MOMENT)
         for name in group.names:
             length, size = len((await group.state(name)).log), cluster.disks[name].size
-            assert length <= 2 * EVERY, f"{name} keeps {length} entries, with a snapshot after every ten (§7)"
-            assert size <= 6000, f"{name} has {size:,} bytes on its disk. Commands in a snapshot can be dropped (§7)"
+            with about(servers=[name]):
+                assert length <= 2 * EVERY, f"{name} keeps {length} entries, with a snapshot after every ten (§7)"
+                assert size <= 6000, f"{name} has {size:,} bytes on its disk, and 6,000 are allowed (§7)"
 
 
 async def fall_behind(cluster: Cluster, faults: Faults, by_dying: bool) -> None:
@@ -112,8 +113,11 @@ async def test_all_restart_with_snapshots(cluster: Cluster) -> None:
 async def expect_after_snapshot(it: Stage, index: int, commands: str, hint: str) -> None:
     """Check the real peer's snapshot, and the commands after it."""
     state = await it.state()
-    what = f"the index of the snapshot of {REAL}, and the commands after it,"
-    expect_equal(what, (state.snapshot_index, commands_of(state.log)), (index, [*commands]), hint)
+    log = commands_of(state.log)
+    assert (state.snapshot_index, log) == (index, [*commands]), (
+        f"{REAL} has a snapshot of index {state.snapshot_index} and then {shown(log)}, expected {index} and "
+        f"{[*commands]}: {hint}"
+    )
 
 
 @graded(part="D", points=1.5, within=60.0, rules="D3")
@@ -128,7 +132,8 @@ async def test_old_snapshot(cluster: Cluster) -> None:
         await it.install(3, 1, it.group.watch.digest(3))
         await cluster.sleep(MOMENT)
         reply = await it.append((6, 1), entries(1, "g"), commit=7)
-        assert reply.success, f"{REAL} has lost entries after a late snapshot of index 3 (Figure 13, step 6)"
+        with about_reply(AppendEntries):
+            assert reply.success, f"after a late snapshot of index 3, {REAL} refused entry 7 (Figure 13, step 6)"
         await it.until_applied(7)
         await it.install(20, 1, "newer")
         await it.until_applied(20)
@@ -148,9 +153,10 @@ async def test_entries_around_a_snapshot(cluster: Cluster) -> None:
         await it.give(entries(1, "abcdef"))
         await it.install(2, 1, "two")
         await it.until_applied(2)
-        state = await it.state()
-        hint = "they were acknowledged, and continue the snapshot (Figure 13, step 6)"
-        expect_equal(f"the last commands of {REAL}", commands_of(state.log)[-4:], [*"cdef"], hint)
+        log = commands_of((await it.state()).log)
+        assert log[-4:] == [*"cdef"], (
+            f"the log of {REAL} has {shown(log)}, but c to f were acknowledged and continue the snapshot (Figure 13)"
+        )
         await it.new_term()
         await it.install(4, 2, "four")
         await it.until_applied(4)
@@ -160,9 +166,7 @@ async def test_entries_around_a_snapshot(cluster: Cluster) -> None:
         await expect_after_snapshot(it, 4, "z", "the late request had only entries that are in the snapshot (§7)")
         await it.install(9, 2, "nine")
         for last, granted in ((8, 2), False), ((20, 1), False), ((9, 2), True):
-            vote = await it.ask_vote(await it.new_term(), "p3", last)
-            what = f"the vote for a log that ends at index {last[0]} with term {last[1]}"
-            expect_equal(what, vote.granted, granted, f"the snapshot of {REAL} ends at index 9 with term 2 (§5.4.1)")
+            await it.expect_vote(last, granted, "its own snapshot ends at index 9 with term 2 (§5.4.1)")
 
 
 @graded(part="D", points=1, within=60.0, rules="B6 D2")

@@ -10,7 +10,7 @@ from itertools import count
 from typing import Any
 
 from shardkv_helpers import A, B, C, state_of
-from transactions_helpers import A_MOMENT, Gate, Store, multi_get, multi_put, shard, start, swap
+from transactions_helpers import A_MOMENT, Gate, Store, expect_values, multi_get, multi_put, shard, start, swap
 
 from labs.testing import (
     A_LONG_WHILE,
@@ -20,7 +20,7 @@ from labs.testing import (
     Clerk,
     Cluster,
     Faults,
-    expect_equal,
+    about,
     graded,
     live_memory,
     random_text,
@@ -43,7 +43,8 @@ async def use_every_operation(store: Store, a: str, b: str, c: str) -> None:
     await store.put(store.ck, c, "w")
     await store.swap(b, c)
     await store.swap(b, b)
-    expect_equal("a MultiGet that names keys twice", await store.read(a, b, c, b, a), ["y+", "w", "x", "w", "y+"])
+    keys = [a, b, c, b, a]
+    expect_values(store.ck.name, keys, await store.read(*keys), ["y+", "w", "x", "w", "y+"])
     await store.swap(a, b + "new")
     await store.swap(a + "new", c)
     await store.expect({a: "", b + "new": "y+", a + "new": "x", c: ""})
@@ -90,7 +91,8 @@ async def test_opposite_orders(cluster: Cluster) -> None:
     async def read() -> None:
         for _ in range(12):
             one, other = await multi_get(store.ck, b, z)
-            assert one == other, f"{b!r} and {z!r} are always written together, but had {one!r} and {other!r}"
+            with about(asked=store.ck.name, request="MultiGet", values=[one, other]):
+                assert one == other, f"a MultiGet gave {one!r} and {other!r}, but {b!r} and {z!r} are written together"
 
     store.tap_between(A, B, Faults(delay=0.01))
     await store.answer(cluster.gather(write("ck-1", a, z, b), write("ck-2", b, z), read()), "a transaction", 60)
@@ -112,7 +114,7 @@ async def test_concurrent_swaps(cluster: Cluster) -> None:
     pairs = [(a, c), (c + "2", b), (b, a), (c, c + "2")]
     clerks = {pair: await store.clerk(f"ck-{number}") for number, pair in enumerate(pairs)}
     await store.answer(cluster.gather(*(swaps(*pair) for pair in pairs)), "a Swap", 60)
-    expect_equal("sorting the values", sorted(await store.read(a, b, c, c + "2")), ["1", "2", "3", "4"])
+    await store.expect_in_any_order([a, b, c, c + "2"], ["1", "2", "3", "4"])
 
 
 @graded(part="A", points=4, within=120, rules="T12 T13")
@@ -203,7 +205,7 @@ async def test_read_locks(cluster: Cluster) -> None:
     writing = cluster.spawn(multi_put(store.ck, {b: "y", b + "1": "y"}))
     await store.unanswered(writing, "a MultiPut", "a MultiGet must hold one of its keys locked")
     gate.open()
-    expect_equal("the MultiGet", await store.finish(reading, "the MultiGet"), ["1", "2"])
+    expect_values("reader", [a, b], await store.finish(reading, "the MultiGet"), ["1", "2"])
     await store.finish(writing, "the MultiPut")
 
 
@@ -222,7 +224,9 @@ async def test_one_no(cluster: Cluster) -> None:
     values = dict.fromkeys((a, b + "1", c + "1", c), "x")
     writing = cluster.spawn(multi_put(store.ck, values))
     await store.unanswered(writing, "a MultiPut", "one of its keys must be locked")
-    assert not [each for each in gate.kept if each.src in store.groups[A]], f"group {A} committed while {c!r} is locked"
+    senders = [each.src for each in gate.kept if each.src in store.groups[A]]
+    with about(key=c, servers=senders):
+        assert not senders, f"{senders[0]} sent Commit, although a Swap must still hold {c!r} locked"
     gate.open()
     await store.finish(swapping, "the Swap")
     await store.finish(writing, "the MultiPut")
@@ -265,7 +269,7 @@ async def test_coordinator_dies_undecided(cluster: Cluster) -> None:
     await gate.deliver(prepare)
     gate.open()
     await store.until_unlocked()
-    expect_equal("sorting the values", sorted(await store.read(a, b)), ["1", "2"])
+    await store.expect_in_any_order([a, b], ["1", "2"])
 
 
 @graded(part="C", points=3, within=60, rules="T9")
@@ -321,8 +325,11 @@ async def test_decision_in_log(cluster: Cluster) -> None:
     await gate.deliver(prepare)
     await gate.catch("Abort")
     cluster.heal()
-    await store.unanswered(swapping, "the Swap", "its only attempt with a yes vote was aborted", 2 * A_WHILE)
-    assert not gate.named("Commit"), f"group {A} sent Commit, though its only attempt with a yes vote was aborted"
+    why = "Abort was sent, and only one Prepare has arrived"
+    await store.unanswered(swapping, "the Swap", why, 2 * A_WHILE)
+    for commit in gate.named("Commit"):
+        with about(servers=[commit.src, prepare.src]):
+            raise AssertionError(f"{commit.src} sent Commit, though {why}")
     gate.open()
     await store.finish(swapping, "the Swap")
     await store.expect({a: "2", b: "1"})
@@ -495,7 +502,8 @@ async def test_move_of_locked_key(cluster: Cluster) -> None:
     cluster.heal()
     await cluster.sleep(A_WHILE)
     for name, said in (await store.look(*store.groups[B])).items():
-        assert state_of(said, shard(b)) != "serving", f"{name} serves {b!r}, which must still be locked in group {B}"
+        with about(asked=name, request="GetShards", key=b):
+            assert state_of(said, shard(b)) != "serving", f"{name} serves {b!r} before group {B} has the Commit"
     gate.open()
     await store.finish(swapping, "the Swap")
     await store.finish(writing, "the MultiPut")

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from itertools import permutations
 from typing import Final, NamedTuple
 
-from shardkv_helpers import Service
+from shardkv_helpers import Service, about_config, owners
 from transactions_messages import GetLocks, Locks, MultiGet, MultiPut, Swap
 
 from common.protocol import DEFAULT_SHARDS, shard_of
@@ -13,8 +13,11 @@ from labs.testing import (
     ANSWER_WITHIN,
     Clerk,
     Cluster,
+    NotInTime,
+    about,
     expect_equal,
     fixture,
+    shown,
 )
 
 A_MOMENT: Final = 0.4
@@ -48,6 +51,13 @@ async def swap(ck: Clerk, first: str, second: str) -> None:
     cluster.history.end_transaction(operation, cluster.now())
 
 
+def expect_values(clerk: str, keys: Sequence[str], values: Sequence[str], expected: Sequence[str]) -> None:
+    """Check the values that a clerk's latest MultiGet has returned. The message has the first wrong one."""
+    for key, value, right in zip(keys, values, expected, strict=True):
+        with about(asked=clerk, request="MultiGet", key=key):
+            expect_equal(f'for "{key}", MultiGet of {list(keys)} by {clerk}', value, right)
+
+
 def shard(key: str) -> int:
     """Return the shard of a key."""
     return shard_of(key, DEFAULT_SHARDS)
@@ -71,7 +81,8 @@ class Store(Service):
         """Return the first of these letters that belongs to the group."""
         config = await self.config()
         keys = [key for key in letters if config.shards[shard(key)] == gid]
-        assert keys, f"group {gid} has too few shards, although the master must divide them: {config}"
+        with about_config(self.mck):
+            assert keys, f"group {gid} has too few shards, expected an even share: {owners(config)}"
         return keys[0]
 
     async def write(self, values: dict[str, str]) -> None:
@@ -88,7 +99,15 @@ class Store(Service):
 
     async def expect(self, values: dict[str, str]) -> None:
         """Do a MultiGet that must return these values."""
-        expect_equal(f"MultiGet of {list(values)}", await self.read(*values), list(values.values()))
+        expect_values(self.ck.name, [*values], await self.read(*values), [*values.values()])
+
+    async def expect_in_any_order(self, keys: Sequence[str], expected: Sequence[str]) -> None:
+        """Do a MultiGet that must return these values, for whichever keys."""
+        values = await self.read(*keys)
+        with about(asked=self.ck.name, request="MultiGet"):
+            assert sorted(values) == sorted(expected), (
+                f"MultiGet of {list(keys)} by {self.ck.name} gave {shown(values)}, expected {expected} in any order"
+            )
 
     async def begin_swap(self, first: str, second: str) -> "asyncio.Task[None]":
         """Start the clerk `swapper`, and let it begin a Swap."""
@@ -109,13 +128,21 @@ class Store(Service):
             wrong = {name: locks for name, locks in said.items() if not holds(locks)}
             return not wrong
 
-        await self.cluster.until(
-            look, ANSWER_WITHIN, lambda: f"{what} (GetLocks gave {wrong})", every=0.05, back_off=True
-        )
+        def message() -> str:
+            name, locks = next(iter(wrong.items()))
+            return f"{what}, but GetLocks at {name} gave {shown(locks)}"
+
+        try:
+            await self.cluster.until(look, ANSWER_WITHIN, message, every=0.05, back_off=True)
+        except NotInTime:
+            name, locks = next(iter(wrong.items()))
+            with about(asked=name, request="GetLocks", key=min(locks.keys, default=""), servers=wrong):
+                raise
 
     async def until_locked(self, gid: int, key: str) -> None:
         """Wait until a group has locked a key."""
-        await self.until_locks(self.groups[gid], lambda locks: key in locks.keys, f"group {gid} to hold {key!r} locked")
+        with about(key=key):
+            await self.until_locks(self.groups[gid], lambda locks: key in locks.keys, f"group {gid} to lock {key!r}")
 
     async def until_unlocked(self, when: str = "") -> None:
         """Wait until no key is locked."""

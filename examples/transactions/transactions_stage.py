@@ -8,7 +8,7 @@ from shardkv_helpers import A, B, C
 from transactions_helpers import LETTERS, Store, multi_get, multi_put, shard, swap
 from transactions_watch import Watch, phase_of
 
-from labs.testing import Clerk, Cluster, Episode, Message, Routine, StoreStage, fixture
+from labs.testing import Clerk, Cluster, Episode, Message, Routine, StoreStage, about, fixture
 
 SOON: Final = 0.35
 """Seconds to wait for an answer or a move, which the stopped step may prevent."""
@@ -150,9 +150,10 @@ class Transactions(StoreStage):
         was_locked = self.watch.must_hold_locks(A)
         swapper = await self._free_clerk()
         if await self.attempt(swapper.name, swap(swapper, self._spare_key(A), at_a), f"Swap with {at_a!r}", MOMENT):
-            assert not (was_locked and self.watch.must_hold_locks(A)), (
-                f"a Swap wrote {at_a!r} while group {A} waited for a vote, and had to protect that key (rule T7)"
-            )
+            with about(asked=swapper.name, request="Swap", key=at_a):
+                assert not (was_locked and self.watch.must_hold_locks(A)), (
+                    f"a Swap with {at_a!r} was answered while group {A} had to protect that key (rule T7)"
+                )
         await self._read(self._spare_key(A), self._spare_key(B), at_b)
         await self._read(self._spare_key(B), at_b, self._spare_key(C))
         await self._read(self._spare_key(B), at_b)

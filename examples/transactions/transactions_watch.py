@@ -7,7 +7,7 @@ from shardkv_helpers import A, state_of
 from transactions_helpers import Store, shard
 from transactions_messages import GetLocks
 
-from labs.testing import Message
+from labs.testing import Message, about
 
 ASKS_FOR: Final = 0.9
 ABORTS_WITHIN: Final = 6.0
@@ -74,10 +74,11 @@ class Watch:
     def check_participants(self, participants: Collection[int]) -> None:
         """Check that a finished transaction has used both phases with its participants, and no other group."""
         asked, told = ({self._gids[each.dst] for each, _ in self.sent(phase)} for phase in ("Prepare", "Commit"))
-        assert asked == {*participants} <= told, (
-            f"the participants are {sorted(participants)}, but group {A} sent Prepare to {sorted(asked)} and Commit to "
-            f"{sorted(told)} (rules T5 and T6)"
-        )
+        with about(servers=self.store.groups[A]):
+            assert asked == {*participants} <= told, (
+                f"the participants are {sorted(participants)}, but group {A} sent Prepare to {sorted(asked)} and "
+                f"Commit to {sorted(told)} (rules T5 and T6)"
+            )
 
     def must_hold_locks(self, gid: int) -> bool:
         """Whether the messages prove that a group still has the locks of the swept transaction's first attempt."""
@@ -99,9 +100,11 @@ class Watch:
             for name in self.store.groups[gid]:
                 missing -= {*(await self.cluster.call(name, GetLocks())).keys}
             if missing and asked > end and self.must_hold_locks(gid):
-                raise AssertionError(
-                    f"group {gid} cannot know the decision yet, but GetLocks lacks {sorted(missing)} (rules T7 and T13)"
-                )
+                with about(key=min(missing), servers=self.store.groups[gid]):
+                    raise AssertionError(
+                        f"no server of group {gid} reports {sorted(missing)} as locked, although it cannot know the "
+                        f"decision yet (rules T7 and T13)"
+                    )
             await self.cluster.sleep(0.05 if missing else 0)
 
     async def check_moves(self) -> None:
@@ -111,11 +114,13 @@ class Watch:
             for key in (await self.cluster.call(name, GetLocks())).keys:
                 has_left = said.num == config.num and config.shards[shard(key)] != self._gids[name]
                 if has_left and state_of(said, shard(key)) == "gone":
-                    raise AssertionError(f"{name} holds {key!r} locked, but its shard {shard(key)} is gone (rule T11)")
+                    with about(asked=name, request="GetLocks", key=key):
+                        raise AssertionError(f"{name} reports {key!r} as locked, and its shard as gone (rule T11)")
 
     async def check_abort(self) -> None:
         """Wait for the Abort of a coordinator that gets no vote. It must come neither too early nor too late."""
         what = f"an Abort from group {A}, which gets no vote and must abort after at most five seconds (rule T8)"
-        aborts = await self.cluster.until(lambda: self.sent("Abort"), ABORTS_WITHIN, what)
-        waited = aborts[0].time - self.began
-        assert waited >= ASKS_FOR, f"group {A} aborted after {waited:.2f} s, but must ask for a vote for 1 s (rule T8)"
+        with about(servers=self.store.groups[A]):
+            aborts = await self.cluster.until(lambda: self.sent("Abort"), ABORTS_WITHIN, what)
+            waited = aborts[0].time - self.began
+            assert waited >= ASKS_FOR, f"group {A} sent Abort after {waited:.2f} s, but must ask for 1 s (rule T8)"

@@ -4,7 +4,7 @@ from shard_scenarios import GROUPS, moving_clients, read_without_first_group, re
 from shardkv_helpers import A, B, C, Service
 
 from common.protocol import shard_of
-from labs.testing import UNRELIABLE, Clerk, Cluster, Faults, expect_equal, graded
+from labs.testing import UNRELIABLE, Clerk, Cluster, Faults, about, graded
 
 SUITE = "shardkv"
 
@@ -54,7 +54,13 @@ async def test_shards_really_move(cluster: Cluster) -> None:
     config = await service.config()
     moved = sorted(key for key in values if config.shards[shard_of(key, service.shards)] == B)
     read = await read_without_first_group(service, values, enough=len(moved))
-    expect_equal(f"the keys that were read without group {A}", sorted(read), moved, f"group {B} has their shards")
+    for key in sorted(set(read) - set(moved)) or sorted(set(moved) - set(read)):
+        outcome = "was answered" if key in read else "was not answered"
+        owner = config.shards[shard_of(key, service.shards)]
+        with about(asked=f"ck-at-{[*values].index(key)}", key=key):
+            raise AssertionError(
+                f'Get("{key}") {outcome} while group {A} was unreachable, although its shard belongs to group {owner}'
+            )
 
 
 @graded(part="B", points=3, within=150.0, rules="B3 B4 B8", unhurried=True)

@@ -6,7 +6,7 @@ from typing import Final
 from lab3_parameters import masters_push
 
 from common.protocol import GetShards, Query
-from labs.testing import CallFailed, Cluster
+from labs.testing import CallFailed, Cluster, about
 
 MASTER_CLERK: Final = "mck"
 """The clerk that sends Join, Leave, Move and Query to the shard masters."""
@@ -33,8 +33,13 @@ async def until_settled(cluster: Cluster, groups: Mapping[int, list[str]], withi
             has.state == ("serving" if config.shards[has.shard] == gid else "gone") for has in said.shards
         )
 
+    missing: list[str] = []
+
     async def are_settled() -> bool:
         servers = [(gid, name) for gid, names in groups.items() for name in names if cluster.running(name)]
-        return all(await cluster.gather(*(is_settled(*server) for server in servers)))
+        settled = await cluster.gather(*(is_settled(*server) for server in servers))
+        missing[:] = [name for (_, name), is_done in zip(servers, settled, strict=True) if not is_done]
+        return not missing
 
-    await cluster.until(are_settled, within, f"configuration {config.num} to be carried out", every=0.1)
+    with about(servers=missing):
+        await cluster.until(are_settled, within, f"configuration {config.num} to be carried out", every=0.1)

@@ -6,10 +6,10 @@ They use only Join, Leave, Move, Get, Put and Append. Each begins with three gro
 from collections.abc import Coroutine
 from typing import Any, Final
 
-from shardkv_helpers import A, B, C, Service
+from shardkv_helpers import A, B, C, Service, expect_value
 
 from common.protocol import Move
-from labs.testing import Clerk, expect_equal
+from labs.testing import Clerk, about
 
 GROUPS: Final = 3
 CLIENTS: Final = 11
@@ -41,10 +41,11 @@ async def move_half(service: Service) -> None:
     half = service.shards // 2
     read = await read_without_first_group(service, {key: key for key in service.keys}, enough=half - 1)
     if len(read) not in (half - 1, half):
-        raise AssertionError(
-            f"{len(read)} of {service.shards} Gets were answered while group {A} could not be reached, expected "
-            f"those in the {half} shards of group {B}. The keys that could be read: {' '.join(sorted(read)) or 'none'}"
-        )
+        with about(servers=service.groups[B]):
+            raise AssertionError(
+                f"{len(read)} of {service.shards} Gets were answered while group {A} was unreachable, expected "
+                f"{half - 1} or {half}. Answered keys: {' '.join(sorted(read)) or 'none'}"
+            )
 
 
 async def read_without_first_group(service: Service, values: dict[str, str], enough: int) -> list[str]:
@@ -59,7 +60,7 @@ async def read_without_first_group(service: Service, values: dict[str, str], eno
     read: list[str] = []
 
     async def get(reader: Clerk, key: str) -> None:
-        expect_equal(f'Get("{key}") by {reader.name}', await reader.get(key), values[key])
+        expect_value(reader, key, await reader.get(key), values[key])
         read.append(key)
 
     gets = cluster.spawn(cluster.gather(*map(get, readers, values)))
@@ -135,6 +136,6 @@ async def _put_random(service: Service, ck: Clerk) -> dict[str, str]:
 async def rewrite(service: Service, ck: Clerk, values: dict[str, str]) -> None:
     """Check that each key still has its value, and then write a new value."""
     for key, value in values.items():
-        await service.check(ck, key, value, "that value was put before the last change of the configuration")
+        await service.check(ck, key, value, "that was put before the last change of the configuration")
         values[key] = str(service.cluster.random.getrandbits(30))
         await service.put(ck, key, values[key])

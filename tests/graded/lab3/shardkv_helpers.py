@@ -9,7 +9,8 @@ checked for linearizability.
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Collection, Coroutine, Iterable
+from collections.abc import Callable, Collection, Coroutine, Iterable, Sequence
+from contextlib import AbstractContextManager
 from functools import partial
 from itertools import chain, product
 from typing import Any, Final, Self
@@ -18,7 +19,20 @@ from lab3_parameters import is_unhurried, masters_push, plain_changes, shard_cou
 from majority_scenarios import Scenarios, store_scenarios
 
 from common.host import CallRefused
-from common.protocol import DEFAULT_SHARDS, NOBODY, Config, Get, GetShards, Join, Leave, Move, Query, Shards, shard_of
+from common.protocol import (
+    DEFAULT_SHARDS,
+    NOBODY,
+    Config,
+    Get,
+    GetShards,
+    Join,
+    Leave,
+    Move,
+    Query,
+    Shard,
+    Shards,
+    shard_of,
+)
 from labs.testing import (
     A_WHILE,
     ANSWER_WITHIN,
@@ -28,6 +42,8 @@ from labs.testing import (
     Cluster,
     Faults,
     NotInTime,
+    about,
+    check_appends,
     expect_equal,
     fixture,
 )
@@ -40,6 +56,7 @@ A, B, C = 100, 101, 102
 """The numbers of the groups."""
 KEYS: Final = sorted("0123456789", key=lambda key: shard_of(key, DEFAULT_SHARDS))
 """One key for each of ten shards, in their order. `Service.keys` also fits a course with another number."""
+MASTER_CLERK: Final = "mck"
 MEGABYTE: Final = 1_000_000
 LARGE: Final = 100_000
 """If a group has sent this many bytes to another group, it has begun to send the data of a shard."""
@@ -65,6 +82,24 @@ def _shows(config: Config, change: Change) -> bool:
     return change.gid not in config.groups and change.gid not in config.shards
 
 
+def _check_shows(config: Config, answered: Iterable[Change]) -> None:
+    for change in answered:
+        if not _shows(config, change):
+            with about(shard=change.shard if isinstance(change, Move) else None):
+                raise AssertionError(f"Query(-1) does not show {change}, which was answered before: {owners(config)}")
+
+
+def _check_all_have_shards(config: Config) -> None:
+    without = config.groups.keys() - set(config.shards)
+    if without and len(config.groups) <= len(config.shards):
+        raise AssertionError(f"group {min(without)} has no shard, expected an even share: {owners(config)}")
+
+
+def about_config(mck: str = MASTER_CLERK, shard: int | None = None) -> AbstractContextManager[None]:
+    """Say that a failure in this `with` block is about the configuration that a master clerk has just returned."""
+    return about(asked=mck, request="Query", shard=shard)
+
+
 class Service(Asking):
     """The masters and the groups of one test, and its clerks."""
 
@@ -76,11 +111,12 @@ class Service(Asking):
         cluster.unhurried |= is_unhurried(cluster.parameters)
         self.masters = [f"sm-{number}" for number in range(3)]
         self.groups = {gid: [f"kv-{gid}-{number}" for number in range(3)] for gid in range(A, A + groups)}
-        self.mck = "mck"
+        self.mck = MASTER_CLERK
         """The name of the master clerk that changes and reads the configuration."""
         self.shards = shard_count(cluster.parameters)
         self.keys = sorted((chr(ord("0") + n) for n in range(self.shards)), key=lambda key: shard_of(key, self.shards))
         """One key for each of the course's shards, in the order of the shards."""
+        cluster.shard_of = lambda key: shard_of(key, self.shards)
         self.masters_push = masters_push(cluster.parameters)
         self._begun: list[tuple[Move, asyncio.Task[None]]] = []
         """The Moves for which `begin_move` has not waited."""
@@ -93,6 +129,8 @@ class Service(Asking):
         """The group of each shard when `settle` last returned."""
         self._report_within = A_WHILE
         """How long `settle` waits for GetShards. This gets shorter each time that the reports do not help."""
+        self._probed: set[int] = set()
+        """The shards in which `settle` waits for a Get."""
         self._refusal = ""
         """If a server has refused GetShards: its name and the reason."""
 
@@ -200,23 +238,29 @@ class Service(Asking):
         """Return the newest configuration. It must show the earlier changes, or else no shard might ever move."""
         expected, sent = [*self._in_effect], len(self._sent)
         config = await self.answer(self.cluster.call(self.mck, Query(-1), timeout=None), f"Query(-1) by {self.mck}")
-        self._check_possible(config)
-        for change in expected:
-            if len(self._sent) == sent and not _shows(config, change):
-                raise AssertionError(f"{change} was answered, but the newest configuration does not show it: {config}")
-        without = sorted(config.groups.keys() - set(config.shards))
-        if without and len(config.groups) <= len(config.shards) and not any(isinstance(c, Move) for c in self._sent):
-            raise AssertionError(f"group {without[0]} has no shard, although the master must divide them: {config}")
+        with about_config(self.mck):
+            self._check_possible(config)
+            if len(self._sent) == sent:
+                _check_shows(config, expected)
+            if not any(isinstance(change, Move) for change in self._sent):
+                _check_all_have_shards(config)
         return config
 
     def _check_possible(self, config: Config) -> None:
         """Check that no shard is missing and no group is invented. Later checks would skip such shards and groups."""
-        expect_equal(f"the number of shards in configuration {config.num}", len(config.shards), self.shards)
+        if len(config.shards) != self.shards:
+            raise AssertionError(
+                f"the number of shards in configuration {config.num} is {len(config.shards)}, expected {self.shards}"
+            )
         joined = {change.gid for change in self._sent if isinstance(change, Join)}
         if invented := config.groups.keys() - joined:
-            raise AssertionError(f"group {min(invented)} has never joined, but it is in {config}")
+            raise AssertionError(f"group {min(invented)} has never joined, but it is in configuration {config.num}")
         if missing := set(config.shards) - set(config.groups or [NOBODY]):
-            raise AssertionError(f"group {min(missing)} has shards, but it is not among the groups of {config}")
+            with about(shard=config.shards.index(min(missing))):
+                raise AssertionError(
+                    f"group {min(missing)} has shards in configuration {config.num}, whose groups are "
+                    f"{sorted(config.groups)}"
+                )
 
     async def shard_at(self, gid: int) -> int:
         """Return the first shard that belongs to this group in the newest configuration."""
@@ -252,9 +296,43 @@ class Service(Asking):
         return next(gid for gid, group in self.groups.items() if name in group)
 
     async def situation(self) -> str:
-        """Describe which shards the servers have."""
+        """Describe the state of the shards in which operations wait, or else of one whose move is not finished."""
         said = await self.look()
-        return "" if self._refusal else told(said)
+        if self._refusal:
+            return ""
+        keys = [key for each in self.cluster.history if each.return_ is None for key in each.all_keys]
+        awaited = {shard_of(key, self.shards) for key in keys} | self._probed
+        unfinished = self._unfinished(said)
+        shards = sorted(awaited, key=lambda shard: (shard not in unfinished, shard))[:2] or unfinished[:1]
+        return "; ".join(self._describe(said, shard) for shard in shards)
+
+    def _unfinished(self, said: Reports) -> list[int]:
+        """Return the shards that are not simply served by one group, and gone from all others."""
+        groups = [{name: "serving" for name in group if name in said} for group in self.groups.values()]
+        return [shard for shard in range(self.shards) if _holders(said, shard) not in groups]
+
+    def _describe(self, said: Reports, shard: int) -> str:
+        """Describe a shard, as in `shard 3 is leaving at group 100, gone at group 101 (configuration 4)`."""
+        if not said:
+            return "no server answers GetShards"
+        is_same_num = len({shards.num for shards in said.values()}) == 1
+        who: dict[tuple[str, int], list[str]] = {}
+        for name, shards in said.items():
+            who.setdefault((state_of(shards, shard), shards.num), []).append(name)
+        parts = []
+        for number, ((state, num), names) in enumerate(who.items(), 1):
+            in_config = "" if is_same_num and number < len(who) else f" (configuration {num})"
+            parts.append(f"{state} at {self._in_short(names)}{in_config}")
+        return f"shard {shard} is {', '.join(parts)}"
+
+    def _in_short(self, names: Collection[str]) -> str:
+        """List servers. If all running servers of a group are among them, name the group instead."""
+        parts = []
+        for gid, group in self.groups.items():
+            found = [name for name in group if name in names]
+            is_whole = len(found) > 1 and found == [name for name in self._running() if name in group]
+            parts += [f"group {gid}"] if is_whole else found
+        return " and ".join(parts)
 
     async def until(
         self, holds: Callable[[Reports], bool], what: str, *away: str, within: float = SETTLE_WITHIN
@@ -275,9 +353,17 @@ class Service(Asking):
             return not silent and holds(said)
 
         def message() -> str:
-            return f"{what} ({told(said)})" + (f". No answer to GetShards from {', '.join(silent)}" if silent else "")
+            if silent:
+                return f"{what}. No answer to GetShards from {', '.join(silent)}"
+            unfinished = self._unfinished(said)
+            return f"{what}, but {self._describe(said, unfinished[0])}" if unfinished else f"{what} ({told(said)})"
 
-        await self.cluster.until(look, within, message, every=0.05)
+        try:
+            await self.cluster.until(look, within, message, every=0.05)
+        except NotInTime:
+            shard = None if silent else min(self._unfinished(said), default=None)
+            with about(shard=shard, servers=silent if shard is None else _holders(said, shard)):
+                raise
 
     async def hope_for(self, holds: Callable[[Reports], bool], seconds: float, *away: str) -> bool:
         """Like `until`, but return whether the condition came true. Without GetShards, this only sleeps."""
@@ -342,8 +428,11 @@ class Service(Asking):
         keys = {shard_of(chr(code), self.shards): f"{chr(code)} probe" for code in range(126, 47, -1)}
         for shard, key in sorted(keys.items()):
             if config.shards[shard] == gid:
-                what = f'Get("{key}") at group {gid}, which has its shard {shard} in configuration {config.num},'
-                await self.answer(self.cluster.call(name, Get(key), timeout=None), what, self.limit(within))
+                what = f'Get("{key}") by {name} (configuration {config.num} assigns its shard to group {gid})'
+                self._probed.add(shard)
+                with about(key=key, shard=shard):
+                    await self.answer(self.cluster.call(name, Get(key), timeout=None), what, self.limit(within))
+                self._probed.discard(shard)
         self.corner(probe, *self.masters, *self.servers())  # or reports about later failures would list its cut links
 
     async def give_time(self, seconds: float) -> None:
@@ -388,11 +477,12 @@ class Service(Asking):
         ck = await self.clerk(f"probe-{len(self.cluster.names)}")
         self.isolate_groups()
         values = {}
-        for shard, key in keys.items():
-            what = f'Get("{key}") at group {config.shards[shard]}, which can reach no master and no other group,'
-            values[key] = await self.answer(ck.get(key), what)
+        for key in keys.values():
+            what = f'Get("{key}") by {ck.name}, while no group could reach a master or another group,'
+            with about(servers=self.groups.get(config.shards[shard_of(key, self.shards)], ())):
+                values[key] = await self.answer(ck.get(key), what)
         self.reconnect_groups()
-        await self.check_all(ck, values, "its group gave that value a moment ago, when it could reach nobody else")
+        await self.check_all(ck, values, "the same Get gave that while the groups were cut off")
         await self.cluster.kill(ck.name)
 
     async def settle_alone(self, within: float = SETTLE_WITHIN) -> Config:
@@ -419,28 +509,33 @@ class Service(Asking):
         """Check that no server of a group reports a shard as gone. `hint` says why no other group can have it yet."""
         for name, said in (await self.look(*self.servers(*self.groups[gid]))).items():
             if state_of(said, shard) == "gone":
-                raise AssertionError(f"{name} reports that shard {shard} is gone, although {hint}")
+                with about(asked=name, request="GetShards", shard=shard):
+                    raise AssertionError(f"{name} reports that shard {shard} is gone, although {hint}")
 
     async def expect_keys(self, counts: list[int]) -> None:
         """Wait until the servers report that shard i has `counts[i]` keys at its group, and is gone from all others."""
         config = await self.settle()
-        what = f"old copies to be deleted, and gone from GetShards. Configuration {config.num} has {owners(config)}"
+        what = f"GetShards to show each shard only at its group of configuration {config.num}"
         await self.until(partial(self._are_settled, config), what)
         expected = {(gid, shard): counts[shard] for shard, gid in enumerate(config.shards)}
-        wrong: list[str] = []
+        wrong: list[tuple[str, Shard, int]] = []
 
         def as_expected(said: Reports) -> bool:
             wrong[:] = [
-                f"{name} reports {has.keys} keys in shard {has.shard}, expected {count}"
+                (name, has, count)
                 for name, shards in said.items()
                 for has in shards.shards
                 if has.keys != (count := expected.get((self.group_of(name), has.shard), 0))
             ]
             return not wrong
 
-        if not await self.hope_for(as_expected, SETTLE_WITHIN):
-            found = "; ".join(wrong[:3]) or "a server does not answer GetShards"
-            raise NotInTime(f"with {owners(config)}, {found}")
+        if await self.hope_for(as_expected, SETTLE_WITHIN):
+            return
+        if not wrong:
+            raise NotInTime("not all servers have answered GetShards with the expected numbers of keys in time")
+        name, has, count = wrong[0]
+        with about(asked=name, request="GetShards", shard=has.shard):
+            raise NotInTime(f"{name} still reports {has.keys} keys in shard {has.shard}, expected {count}")
 
     # --- moves that are under way ------------------------------------------------------------------------------------
 
@@ -552,18 +647,30 @@ class Service(Asking):
         async def executed() -> bool:
             value = await other.get(key)
             if value:
-                hint = f"{ck.name} wrote it once, and its retries after the lost replies are duplicates"
-                expect_equal(f'Get("{key}") by {other.name}', value, "D", hint)
+                expect_value(other, key, value, "D", f"{ck.name} writes it once, and only the replies are lost")
             return bool(value)
 
-        what = f'group {gid} to write "D" to "{key}" for {ck.name}, although the reply is lost'
-        await self.cluster.until(executed, self.limit(ANSWER_WITHIN) or UNHURRIED_WITHIN, what)
+        what = f'{other.name} to read the "D" that {ck.name} writes to "{key}", while the replies to it are lost'
+        with about(asked=ck.name, key=key):
+            await self.cluster.until(executed, self.limit(ANSWER_WITHIN) or UNHURRIED_WITHIN, what)
         return task
 
     async def check_all(self, ck: Clerk, values: dict[str, str] | None = None, hint: str = "") -> None:
         """Check that each of these keys has its value. By default, these are the keys and values of `put_all`."""
         for key, value in (values or dict(zip(self.keys, self.keys, strict=True))).items():
-            await self.check(ck, key, value, hint or "no other client writes that key")
+            await self.check(ck, key, value, hint or "all writes to that key had been answered")
+
+    async def check_tokens(self, ck: Clerk, key: str, counts: Sequence[int]) -> None:
+        """Do a Get that must be answered soon, with exactly the appended tokens. See `check_appends`."""
+        value = await self.get(ck, key)
+        with about(asked=ck.name, key=key):
+            check_appends(f'Get("{key}") by {ck.name}', value, counts)
+
+
+def expect_value(ck: Clerk, key: str, value: str, expected: str, hint: str = "") -> None:
+    """Check the value that a clerk's latest Get of a key has returned."""
+    with about(asked=ck.name, key=key):
+        expect_equal(f'Get("{key}") by {ck.name}', value, expected, hint)
 
 
 async def expect_rest(cluster: Cluster, seconds: float, most: float, links: Collection[tuple[str, str]]) -> None:
@@ -584,10 +691,11 @@ async def expect_rest(cluster: Cluster, seconds: float, most: float, links: Coll
     for name, count in calls.items():
         if count > most * passed:
             whom = sorted({dst for src, dst in links if src == name})
-            raise AssertionError(
-                f"{name} sent {count} requests to {', '.join(whom)} in {passed:.1f} s, expected {most:g} a second at "
-                f"most: it has to pause before it asks again"
-            )
+            with about(servers=[name, *whom]):
+                raise AssertionError(
+                    f"{name} sent {count} requests to {', '.join(whom)} in {passed:.1f} s, expected {most:g} a second "
+                    f"at most"
+                )
 
 
 async def change_at_random(service: Service, by: str, over: asyncio.Event) -> None:
@@ -611,16 +719,19 @@ def shards_of(config: Config, gid: int, at_least: int = 1) -> list[int]:
     """Return the shards of a group. Raises `AssertionError` if it has fewer than the test needs."""
     shards = [shard for shard, owner in enumerate(config.shards) if owner == gid]
     if len(shards) < at_least:
-        raise AssertionError(
-            f"group {gid} has {len(shards)} shards, expected at least {at_least}, because the master must divide them "
-            f"evenly: {config}"
-        )
+        with about_config():
+            raise AssertionError(f"group {gid} has too few shards, expected at least {at_least}: {owners(config)}")
     return shards
 
 
 def state_of(said: Shards, shard: int) -> str:
     """Return the state of a shard at a server. A server without a configuration has no shards: all are "gone"."""
     return said.shards[shard].state if shard < len(said.shards) else "gone"
+
+
+def _holders(said: Reports, shard: int) -> dict[str, str]:
+    """Return the state of a shard at each server from which it is not gone."""
+    return {name: state for name, shards in said.items() if (state := state_of(shards, shard)) != "gone"}
 
 
 def has_state(said: Reports, shard: int, state: str) -> bool:
@@ -641,9 +752,9 @@ def told(said: Reports) -> str:
 
 
 def owners(config: Config) -> str:
-    """Describe which shards belong to which group, as in `shards 0 1 at 100, 2 3 at 101`."""
+    """Describe which shards belong to which group, as in `configuration 2 has shards 0 1 at 100, 2 3 at 101`."""
     owned = [
         f"{' '.join(str(shard) for shard, owner in enumerate(config.shards) if owner == gid)} at {gid}"
         for gid in sorted(set(config.shards))
     ]
-    return "shards " + ", ".join(owned)
+    return f"configuration {config.num} has shards {', '.join(owned)}"

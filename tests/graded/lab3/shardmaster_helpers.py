@@ -10,7 +10,7 @@ configuration (rule A7). So a mistake in these rules does not fail the tests of 
 import asyncio
 import math
 from collections.abc import Awaitable, Callable, Collection, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from itertools import count, pairwise
 from typing import Final, NamedTuple
 
@@ -29,7 +29,7 @@ from labs.testing import (
     NotInTime,
     Trap,
     Waiting,
-    expect_equal,
+    about,
     fixture,
 )
 
@@ -64,6 +64,44 @@ def shown(config: Config) -> str:
     return f"configuration {config.num} (groups {sorted(config.groups)}, shards {config.shards})"
 
 
+def expect_config(what: str, came: Config, expected: Config, hint: str = "") -> None:
+    """Like `expect_equal` for two configurations, but the message has only their first difference."""
+    if came == expected:
+        return
+    shard = None
+    if came.num != expected.num:
+        difference = f", expected {expected.num}"
+    elif came.groups.keys() != expected.groups.keys():
+        difference = f" with groups {sorted(came.groups)}, expected {sorted(expected.groups)}"
+    elif came.groups != expected.groups:
+        gid = next(gid for gid in came.groups if came.groups[gid] != expected.groups[gid])
+        difference = f" with servers {came.groups[gid]} in group {gid}, expected {expected.groups[gid]}"
+    elif len(came.shards) != len(expected.shards):
+        difference = f" with {len(came.shards)} shards, expected {len(expected.shards)}"
+    else:
+        shard = next(shard for shard, gid in enumerate(came.shards) if gid != expected.shards[shard])
+        difference = f" with shard {shard} at group {came.shards[shard]}, expected {expected.shards[shard]}"
+    with about(shard=shard):
+        raise AssertionError(f"{what} gave configuration {came.num}{difference}" + (f": {hint}" if hint else ""))
+
+
+def expect_groups(config: Config, gids: Collection[int]) -> None:
+    """Raise `AssertionError` unless the configuration has exactly these groups."""
+    if sorted(config.groups) != sorted(gids):
+        raise AssertionError(f"configuration {config.num} has groups {sorted(config.groups)}, expected {sorted(gids)}")
+
+
+def expect_servers(config: Config, groups: dict[int, list[str]]) -> None:
+    """Raise `AssertionError` unless the configuration has exactly these groups, with these servers."""
+    if config.groups != groups:
+        raise AssertionError(f"configuration {config.num} has groups {config.groups}, expected {groups}")
+
+
+def expect_shards(config: Config, shards: list[int], hint: str) -> None:
+    """Raise `AssertionError` unless each shard of the configuration is at the group that `shards` has for it."""
+    expect_config("Query(-1)", config, Config(config.num, shards, config.groups), hint)
+
+
 def changes_nothing(config: Config, change: Change) -> bool:
     """Return whether this change would leave `config` as it is, so that it needs no new configuration."""
     if isinstance(change, Join):
@@ -79,18 +117,20 @@ def check_shared_out(config: Config, gids: Collection[int]) -> None:
 
     No group may have two more shards than another group.
     """
-    expect_equal(f"the groups of configuration {config.num}", sorted(config.groups), sorted(gids))
+    expect_groups(config, gids)
     for shard, gid in enumerate(config.shards):
         if gid not in (gids or [NOBODY]):
-            raise AssertionError(
-                f"shard {shard} belongs to group {gid}, expected one of {sorted(gids) or 'none (0)'} (rule A3): "
-                f"{shown(config)}"
-            )
+            with about(shard=shard):
+                raise AssertionError(
+                    f"in configuration {config.num}, shard {shard} belongs to group {gid}, expected "
+                    f"{f'one of {sorted(gids)}' if gids else 'none (0)'} (rule A3)"
+                )
     sizes = {gid: config.shards.count(gid) for gid in gids}
     if sizes and max(sizes.values()) - min(sizes.values()) > 1:
+        most, fewest = max(sizes, key=config.shards.count), min(sizes, key=config.shards.count)
         raise AssertionError(
-            f"the numbers of shards per group are {sizes}, expected that they differ by one at most (rule A3): "
-            f"{shown(config)}"
+            f"in configuration {config.num}, group {most} has {sizes[most]} shards and group {fewest} has "
+            f"{sizes[fewest]}, but they may differ by one at most (rule A3)"
         )
 
 
@@ -120,8 +160,8 @@ def check_fewest_moves(before: Config, after: Config) -> None:
     fewest = fewest_moves(before.shards, after.groups)
     if len(moved) != fewest:
         raise AssertionError(
-            f"{len(moved)} shards moved ({moved}), expected {fewest}, from {shown(before)} to {shown(after)}: a group "
-            f"must keep as many of its shards as it can"
+            f"configuration {after.num} moves {len(moved)} of the shards, expected {fewest} (rule A3): their groups "
+            f"were {before.shards}, and are {after.shards}"
         )
 
 
@@ -130,29 +170,49 @@ def explain(before: Config, after: Config) -> Change | None:
 
     Raises `AssertionError` if no single change explains the difference.
     """
-    step = f"from {shown(before)} to {shown(after)}"
-    expect_equal("the number of the next configuration", after.num, before.num + 1, step)
-    expect_equal("the number of shards", len(after.shards), len(before.shards), step)
+    step = f"from configuration {before.num} to {after.num}"
+    if after.num != before.num + 1:
+        raise AssertionError(f"configuration {before.num} is followed by {after.num}, expected {before.num + 1}")
+    if len(after.shards) != len(before.shards):
+        raise AssertionError(f"the number of shards changed from {len(before.shards)} to {len(after.shards)}, {step}")
     came, gone = after.groups.keys() - before.groups.keys(), before.groups.keys() - after.groups.keys()
     if len(came) + len(gone) > 1:
         raise AssertionError(f"groups {sorted(came)} joined and {sorted(gone)} left in one step, {step}")
     for gid in after.groups.keys() & before.groups.keys():
-        expect_equal(
-            f"the servers of group {gid}", after.groups[gid], before.groups[gid], f"no request changed them, {step}"
-        )
+        if after.groups[gid] != before.groups[gid]:
+            raise AssertionError(
+                f"{step}, the servers of group {gid} changed: they were {before.groups[gid]}, and are "
+                f"{after.groups[gid]}"
+            )
     if came or gone:
         return Join(gid := came.pop(), after.groups[gid]) if came else Leave(gone.pop())
     moved = [shard for shard, gid in enumerate(after.shards) if gid != before.shards[shard]]
     if len(moved) > 1:
-        raise AssertionError(f"shards {moved} moved although no group joined or left, {step}: a Move moves one shard")
+        raise AssertionError(f"{step}, shards {moved} moved, although no group joined or left (rule A4)")
     return Move(moved[0], after.shards[moved[0]]) if moved else None
+
+
+def _check_step(before: Config, change: Change, after: Config) -> None:
+    """Check the newest configuration after a change."""
+    what = f"Query(-1) after {said(change)}"
+    if changes_nothing(before, change):
+        expect_config(what, after, before, "that request must change nothing (rule A7)")
+        return
+    if after.num != before.num + 1:
+        raise AssertionError(f"{what} gave configuration {after.num}, expected {before.num + 1}")
+    if (found := explain(before, after)) != change:
+        difference = "only in its number" if found is None else f"by {said(found)}"
+        raise AssertionError(f"{what} gave configuration {after.num}, which differs from {before.num} {difference}")
+    if not isinstance(change, Move):
+        check_fewest_moves(before, after)
 
 
 def check_history(configs: Sequence[Config]) -> None:
     """Check that configuration 0 is empty, and that each later one follows from the one before by a single change."""
     assert configs, "there is no configuration 0"
     first = configs[0]
-    expect_equal("Query(0)", (first.num, first.groups, set(first.shards)), (0, {}, {NOBODY}))
+    if (first.num, first.groups, set(first.shards)) != (0, {}, {NOBODY}):
+        raise AssertionError(f"Query(0) gave {shown(first)}, expected configuration 0 without groups")
     for before, after in pairwise(configs):
         explain(before, after)
 
@@ -170,9 +230,18 @@ class Asked:
         self.end = float("inf")
         self.config: Config | None = None
         """The answer to a Query. None for other requests, and as long as there is no answer."""
+        self.is_latest = True
+        """Whether the clerk has sent no later request of this kind."""
 
     def __str__(self) -> str:
         return f"{said(self.request)} by {self.by}"
+
+    def about(self, *others: str) -> AbstractContextManager[None]:
+        """Say that a failure in this `with` block is about this request. `others` are further clerks that it names."""
+        shard = self.request.shard if isinstance(self.request, Move) else None
+        if self.is_latest:
+            return about(asked=self.by, request=type(self.request).__name__, shard=shard, servers=others)
+        return about(shard=shard, servers=[self.by, *others])
 
 
 class Clerk:
@@ -183,6 +252,10 @@ class Clerk:
         self.cluster = masters.cluster
         self.name = name
 
+    def about_config(self, shard: int | None = None) -> AbstractContextManager[None]:
+        """Say that a failure in this `with` block is about the configuration that this clerk has just returned."""
+        return about(asked=self.name, request="Query", shard=shard)
+
     async def ask(self, request: Change | Query, within: float | None = None) -> Config | None:
         """Send a request. Return the configuration if it is a Query.
 
@@ -190,18 +263,20 @@ class Clerk:
         limit.
         """
         asked = Asked(request, self.name, self.cluster.now())
-        self.masters.asked.append(asked)
+        self.masters.record(asked)
         try:
             reply = await self.cluster.call(self.name, request, timeout=within)
         except CallFailed:
             self.cluster.check()
-            raise NotInTime(f"{asked} was not answered" + (f" within {within:g} s" if within else "")) from None
+            with asked.about():
+                raise NotInTime(f"{asked} was not answered" + (f" within {within:g} s" if within else "")) from None
         asked.end = self.cluster.now()
         if isinstance(reply, Config):
-            if reply.num < 0:
-                raise AssertionError(f"{asked} gave {shown(reply)}, but configurations are numbered from 0")
-            if self.masters.shards is not None:
-                expect_equal(f"the number of shards in the answer to {asked}", len(reply.shards), self.masters.shards)
+            with self.about_config():
+                if reply.num < 0:
+                    raise AssertionError(f"{asked} gave configuration {reply.num}, but they are numbered from 0")
+                if self.masters.shards not in (None, len(reply.shards)):
+                    raise AssertionError(f"{asked} gave {len(reply.shards)} shards, expected {self.masters.shards}")
             asked.config = reply
         return asked.config
 
@@ -230,8 +305,20 @@ class Clerk:
     async def check(self, *gids: int) -> Config:
         """Return the newest configuration, after checking that it has these groups and evenly divided shards."""
         config = await self.query()
-        check_shared_out(config, gids)
+        with self.about_config():
+            check_shared_out(config, gids)
         return config
+
+    async def expect(self, num: int, expected: Config, hint: str) -> None:
+        """Check that Query(num) returns this configuration."""
+        config = await self.query(num)
+        with self.about_config():
+            expect_config(f"Query({num}) by {self.name}", config, expected, hint)
+
+    def expect_number(self, config: Config, expected: int, hint: str = "", num: int = -1) -> None:
+        """Check the number of the configuration that this clerk has just returned for Query(num)."""
+        with self.about_config():
+            expect_config(f"Query({num}) by {self.name}", config, Config(expected, config.shards, config.groups), hint)
 
     async def change(self, change: Change) -> Config:
         """Make a change, and check that the newest configuration is the right one. Return it.
@@ -241,17 +328,8 @@ class Clerk:
         before = await self.query()
         await self.do(change)
         after = await self.query()
-        hint = f"before, it was {shown(before)}"
-        if not changes_nothing(before, change):
-            expect_equal(
-                f"the number of the newest configuration after {said(change)}", after.num, before.num + 1, hint
-            )
-            expect_equal("the difference between the last two configurations", explain(before, after), change, hint)
-            if not isinstance(change, Move):
-                check_fewest_moves(before, after)
-        else:
-            expect_equal(f"the newest configuration after {said(change)}", shown(after), shown(before), hint)
-            expect_equal(f"the servers after {said(change)}", after.groups, before.groups, hint)
+        with self.about_config(change.shard if isinstance(change, Move) else None):
+            _check_step(before, change, after)
         await self.masters.keep_up()
         return after
 
@@ -292,6 +370,7 @@ class Masters(Waiting):
         self.shards: int | None = None
         """The number of shards that each configuration must have. None if the test starts the masters itself."""
         self.asked: list[Asked] = []
+        self._latest: dict[tuple[str, type], Asked] = {}
         self._at: dict[int, Clerk] = {}
         self._scenario_groups: list[int] = []
         self._calls: dict[str, Trap] = {}
@@ -307,6 +386,14 @@ class Masters(Waiting):
         for name in masters.names:
             await cluster.start("shardmaster", name, servers=masters.names, **arguments)
         return masters
+
+    def record(self, asked: Asked) -> None:
+        """Add a request to `asked`."""
+        kind = asked.by, type(asked.request)
+        if kind in self._latest:
+            self._latest[kind].is_latest = False
+        self._latest[kind] = asked
+        self.asked.append(asked)
 
     async def clerk(self, name: str, *numbers: int) -> Clerk:
         """Start a clerk that knows the masters with these numbers, in this order. By default it knows all.
@@ -420,11 +507,16 @@ class Masters(Waiting):
         Each Query may add an instance to the log. If they came too often, a master that catches up slowly would never
         reach the end of the log, where it can propose the change.
         """
-        what = f"{what} to be executed, although its reply is lost"
-        if is_unhurried(self.cluster.parameters):
-            await self.cluster.until(is_executed, 3 * ANSWER_WITHIN, what, every=A_WHILE / 2)
-        else:
-            await self.cluster.until(is_executed, ANSWER_WITHIN, what)
+        what = f"a Query to show {what}, whose reply is lost"
+        try:
+            if is_unhurried(self.cluster.parameters):
+                await self.cluster.until(is_executed, 3 * ANSWER_WITHIN, what, every=A_WHILE / 2)
+            else:
+                await self.cluster.until(is_executed, ANSWER_WITHIN, what)
+        except NotInTime:
+            changes = [each for each in self.asked if not isinstance(each.request, Query)]
+            with changes[-1].about() if changes else about():
+                raise
 
     async def until_forgotten(self, name: str, instances: int, why: str, within: float = ANSWER_WITHIN) -> None:
         """Wait until Min() at a master is above `instances`.
@@ -438,9 +530,10 @@ class Masters(Waiting):
             lowest = await self.lowest(name)
             return lowest > instances
 
-        await self.cluster.until(
-            forgotten, within, lambda: f"Min() at {name} to be above {instances} (it is {lowest}): {why}", 0.1
-        )
+        with about(asked=name, request="Min"):
+            await self.cluster.until(
+                forgotten, within, lambda: f"Min() at {name} to be above {instances} (it is {lowest}): {why}", 0.1
+            )
 
     async def lowest(self, name: str) -> int:
         """Return Min() at a master. The master has forgotten all instances below this number."""
@@ -468,11 +561,15 @@ class Masters(Waiting):
             expected = set(answered)
             newest = await at[number].query()
             for gid in expected.difference(newest.groups):
-                raise AssertionError(f"Query(-1) by {at[number].name} gave {shown(newest)} without group {gid}: {hint}")
+                with at[number].about_config():
+                    raise AssertionError(
+                        f"Query(-1) by {at[number].name} gave configuration {newest.num} without group {gid}: {hint}"
+                    )
             if seen:  # this Query is not recorded, because `check_order` expects only the newest configurations
                 what = f"Query({seen[-1].num}) by {at[number].name}"
                 again = await self.answer(self.cluster.call(at[number].name, Query(seen[-1].num), timeout=None), what)
-                expect_equal(what, again, seen[-1], "an earlier Query gave that, and a configuration never changes")
+                with at[number].about_config():
+                    expect_config(what, again, seen[-1], "an earlier Query gave that")
             seen.append(newest)
 
         return Scenarios(self.cluster, self.names, join, check)
@@ -499,21 +596,18 @@ class Masters(Waiting):
         configs = []
         for num in range(newest.num + 1):
             configs.append(await at[0].query(num))
-            expect_equal(f"the number of the answer to Query({num}) by {at[0].name}", configs[-1].num, num)
-        check_history(configs)
-        expect_equal(f"Query(-1) by {at[0].name}", newest, configs[-1], f"that is what Query({newest.num}) returned")
+            at[0].expect_number(configs[-1], num, num=num)
+        with at[0].about_config():
+            check_history(configs)
+            expect_config(f"Query({newest.num}) by {at[0].name}", configs[-1], newest, "its Query(-1) gave that")
         unordered = "a dict or set" if self.cluster.language == "python" else "a map"
+        hint = f"{at[0].name} got that"
         for ck in at[1:]:
-            for config in configs:
-                expect_equal(
-                    f"Query({config.num}) by {ck.name}",
-                    await ck.query(config.num),
-                    config,
-                    f"{at[0].name} got that from its master. Does your result depend on the order of {unordered}?",
-                )
-            if not may_grow:
-                hint = f"{at[0].name} got that from its master"
-                expect_equal(f"Query(-1) by {ck.name}", await ck.query(), newest, hint)
+            with about(servers=[at[0].name]):
+                for config in configs:
+                    await ck.expect(config.num, config, f"{hint}. Does your result depend on the order of {unordered}?")
+                if not may_grow:
+                    await ck.expect(-1, newest, hint)
         return configs
 
     async def agreed_without_each(self) -> None:
@@ -531,7 +625,7 @@ class Masters(Waiting):
         await self.cluster.cut_off(away, self.names)
         hint = f"that was the answer before {away} was cut off. Do all replicas break ties in the same way?"
         for config in configs:
-            expect_equal(f"Query({config.num}) by {ck.name}", await ck.query(config.num), config, hint)
+            await ck.expect(config.num, config, hint)
         self.cluster.partition(self.names)
 
     async def _check_restarted(self, name: str, configs: Sequence[Config]) -> None:
@@ -542,9 +636,9 @@ class Masters(Waiting):
             if not await self.cluster.finishes(query, 2 * A_WHILE):
                 self.cluster.cancel(query)
                 return
-            expect_equal(
-                f"Query({num}) at {name}, which has restarted,", query.result(), config, "the others have that"
-            )
+            with ck.about_config(), about(servers=[name]):
+                what = f"Query({num}) by {ck.name}, which reaches only the restarted {name},"
+                expect_config(what, query.result(), config, "the clerks of the other masters got that")
 
     async def check_all(self, restarted: Collection[str] = ()) -> list[Config]:
         """Check that all masters have the same history, and that it explains the answers to all requests. Return it.
@@ -565,6 +659,15 @@ class Placed(NamedTuple):
     before: int
     after: int
 
+    @property
+    def outcome(self) -> str:
+        """How the request shows in the history, for messages."""
+        if isinstance(self.asked.request, Query):
+            return f"gave configuration {self.after}"
+        if self.before == self.after:
+            return f"fits no configuration before {self.after}"
+        return f"first shows in configuration {self.after}"
+
 
 def check_order(configs: Sequence[Config], asked: Sequence[Asked]) -> None:
     """Check that each request was executed once, at some moment between its start and its answer.
@@ -580,26 +683,31 @@ def check_order(configs: Sequence[Config], asked: Sequence[Asked]) -> None:
             continue
         what = said(change)
         if what not in by_change:
-            raise AssertionError(f"configuration {after.num} was made by {what}, which no clerk asked for")
+            with about(shard=change.shard if isinstance(change, Move) else None):
+                raise AssertionError(
+                    f"configuration {after.num} differs from {before.num} by {what}, which no clerk asked for"
+                )
         if what in made:
-            raise AssertionError(
-                f"{by_change[what]} made configuration {made[what]}, and then {after.num} as well: a retry or a copy "
-                f"of the request was executed a second time"
-            )
+            with about(shard=change.shard if isinstance(change, Move) else None, servers=[by_change[what].by]):
+                raise AssertionError(
+                    f"configurations {made[what]} and {after.num} both show {by_change[what]}, which the test asked "
+                    f"for once. Was a retry or a copy executed again?"
+                )
         made[what] = after.num
     placed: list[Placed] = []
     for one in sorted(asked, key=lambda one: one.start):
-        place = _place(configs, made, placed, one)
+        with one.about():
+            place = _place(configs, made, placed, one)
         if place is not None:
             placed.append(place)
     for first in placed:
         for then in placed:
             if first.asked.end < then.asked.start and first.after > then.before:
-                raise AssertionError(
-                    f"{then.asked} was executed when configuration {then.before} was the newest. But it started after "
-                    f"{first.asked} had been answered, and by then there was configuration {first.after}, unless "
-                    "a late copy of that request was executed again"
-                )
+                with then.asked.about(first.asked.by):
+                    raise AssertionError(
+                        f"{then.asked} {then.outcome}, but it started after the answer to {first.asked}, which "
+                        f"{first.outcome}"
+                    )
 
 
 def _place(configs: Sequence[Config], made: dict[str, int], placed: Sequence[Placed], one: Asked) -> Placed | None:
@@ -608,8 +716,9 @@ def _place(configs: Sequence[Config], made: dict[str, int], placed: Sequence[Pla
     if isinstance(request, Query):
         if one.config is None:
             return None
-        later = configs[one.config.num] if one.config.num < len(configs) else None
-        expect_equal(str(one), one.config, later, "that is now the configuration with this number at all masters")
+        if one.config.num >= len(configs):
+            raise AssertionError(f"{one} gave configuration {one.config.num}, but now the newest is {len(configs) - 1}")
+        expect_config(str(one), one.config, configs[one.config.num], "later Queries for this number gave that")
         return Placed(one, one.config.num, one.config.num)
     num = made.get(said(request))
     if num is not None:
@@ -620,7 +729,7 @@ def _place(configs: Sequence[Config], made: dict[str, int], placed: Sequence[Pla
     for config in configs[earliest:]:
         if changes_nothing(config, request):
             return Placed(one, config.num, config.num)
-    raise AssertionError(f"{one} was answered, but it never made a configuration")
+    raise AssertionError(f"{one} was answered, but no configuration shows it")
 
 
 class Turns:
@@ -671,10 +780,10 @@ async def expect_retries(cluster: Cluster, name: str, servers: Collection[str], 
         silence = silence + step if sent == before else 0.0
         if silence >= LONGEST_SILENCE * max(1.0, cluster.patience):
             cluster.check()
-            raise AssertionError(
-                f"{name} sent no request for {silence:.1f} s, although its operation was not answered: it may pause "
-                f"for one second at most, and must not give up"
-            )
+            with about(servers=[name]):
+                raise AssertionError(
+                    f"{name} sent no request for {silence:.1f} s while it had no answer, but may pause for 1 s at most"
+                )
 
 
 async def five_clerks(masters: Masters) -> list[Clerk]:

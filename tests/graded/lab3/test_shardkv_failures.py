@@ -13,6 +13,7 @@ from shardkv_helpers import (
     Service,
     change_at_random,
     expect_rest,
+    expect_value,
     has_state,
     shards_of,
 )
@@ -28,7 +29,7 @@ from labs.testing import (
     Cluster,
     Faults,
     Storm,
-    expect_equal,
+    about,
     graded,
     use_shared_keys,
 )
@@ -85,7 +86,7 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     service.part([*service.masters, *service.servers()])
     service.free(old)
     value = await service.finish(get, f'Get("{key}") by ck-old, which could reach all servers again,')
-    expect_equal(f'Get("{key}") by ck-old', value, "2", f"the Get started after group {B} had answered Put 2")
+    expect_value(old, key, value, "2", "the Get started after the Put by ck-new was answered")
 
 
 @graded(part="B+", points=1, within=90.0, rules="A13 B2")
@@ -113,14 +114,12 @@ async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     await cluster.sleep(A_WHILE / 5)
     cluster.resume(asleep)
     if await cluster.finishes(get, A_WHILE):
-        expect_equal(
-            f'Get("{key}") by ck-old', get.result(), "2", f"the Get started after group {B} had answered Put 2"
-        )
+        expect_value(old, key, get.result(), "2", "the Get started after the Put by ck-new was answered")
     for name in others:
         cluster.release(name, asleep)
     service.free(old)
     value = await service.finish(get, f'Get("{key}") by ck-old, which could reach all servers again,')
-    expect_equal(f'Get("{key}") by ck-old', value, "2", f"the Get started after group {B} had answered Put 2")
+    expect_value(old, key, value, "2", "the Get started after the Put by ck-new was answered")
 
 
 @graded(part="B+", points=1, within=90.0, rules="B3 B4")
@@ -144,16 +143,11 @@ async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
     service.corner(other, *service.masters, *service.groups[B])
     get = cluster.spawn(other.get(key))
     if await cluster.finishes(get, 4 * A_WHILE):  # a server may first wait for its leader, at each step
-        expect_equal(
-            f'Get("{key}") by ck-2',
-            get.result(),
-            "new",
-            f"{lagging} has missed the last Put, so it must not hand the shard over",
-        )
+        expect_value(other, key, get.result(), "new", f"that was put while {lagging} was cut off from its group")
     service.part()
     await service.finish_moves()
     value = await service.finish(get, f'Get("{key}") by ck-2, after the partition had ended,')
-    expect_equal(f'Get("{key}") by ck-2', value, "new", "that was put last")
+    expect_value(other, key, value, "new", "that was put last")
 
 
 @graded(part="B+", points=1, within=90.0, rules="B6 B9 B16")
@@ -173,7 +167,7 @@ async def test_kept_until_received(cluster: Cluster) -> None:
     service.part(service.masters, service.groups[B])
     await service.move(early, B)
     await service.until_leaving(early, A)
-    await service.expect_kept(early, A, f"group {B} cannot know yet that it has this shard")
+    await service.expect_kept(early, A, f"group {B} has been cut off from the masters since before the Move")
     service.reconnect_groups()
     await service.settle()
     service.part_groups(A, B)
@@ -181,7 +175,7 @@ async def test_kept_until_received(cluster: Cluster) -> None:
     await service.until_leaving(shard, A)
     service.part([first, *service.groups[A]], others)
     await cluster.sleep(2 * A_WHILE)
-    await service.expect_kept(shard, A, f"it reaches only {first} of group {B}, which is cut off from its majority")
+    await service.expect_kept(shard, A, f"in group {B} it reaches only {first}, which is cut off")
     await cluster.kill(first)
     service.part()
     await service.check_all(ck)
@@ -274,7 +268,7 @@ async def test_server_without_memory(cluster: Cluster) -> None:
     async def read() -> None:
         for one, gid in zip(service.keys, config.shards, strict=True):
             if gid == A:
-                expect_equal(f'Get("{one}") by ck-1', await ck.get(one), one, f"{restarted} has lost its memory")
+                expect_value(ck, one, await ck.get(one), one, f"{restarted} has restarted without its memory")
 
     reading = cluster.spawn(read())
     await cluster.gather(*(cluster.finishes(task, 2 * A_WHILE) for task in (append, reading)))
@@ -285,7 +279,7 @@ async def test_server_without_memory(cluster: Cluster) -> None:
     await move_by_few(service, stays, [restarted], service.groups[B])
     service.part()
     await service.settle(restarted)
-    await service.check(ck, key, "D", f"there was one Append, and {restarted} may have handed the shard over")
+    await service.check(ck, key, "D", f"ck-unheard did one Append, before {restarted} restarted")
 
 
 @graded(part="B+", points=1, within=120.0, rules="A13 B3 B8 B14")
@@ -304,7 +298,7 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     shard, new = await service.shard_at(B), await service.shard_at(A)
     service.corner(loyal, away, *service.masters)
     await service.check(
-        loyal, service.keys[shard], service.keys[shard], f"{away} is the only one of its group that ck-loyal reaches"
+        loyal, service.keys[shard], service.keys[shard], f"ck-loyal reaches only {away} and the masters"
     )
     service.free(loyal)
     everybody = [*service.masters, *service.servers()]
@@ -315,7 +309,7 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
     await service.leave(A)
     await service.settle(away)
     await service.check(
-        loyal, service.keys[new], service.keys[new], f"{away} does not have shard {new}, but the rest of its group does"
+        loyal, service.keys[new], service.keys[new], f"its shard moved to group {B} while {away} was cut off"
     )
     for key in service.keys:
         await service.append(ck, key, "+")
@@ -357,8 +351,8 @@ async def test_group_that_missed_configurations(cluster: Cluster) -> None:
     service.part([*service.masters, *service.servers()])
     await service.move(0, B)
     await service.until_leaving(0, A)
-    what = f'Get("k") at group {B}, which has missed 150 configurations and can reach all servers again,'
-    expect_equal(what, await service.answer(ck.get("k"), what, within), "v")
+    what = f'Get("k") by ck-1, after group {B} had missed 150 configurations and was connected again,'
+    expect_value(ck, "k", await service.answer(ck.get("k"), what, within), "v")
 
 
 # --- masters ---------------------------------------------------------------------------------------------------------
@@ -638,12 +632,8 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
         cluster.release(src, dst)
         cluster.release(dst, src)
     await service.settle()
-    await service.check(
-        ck,
-        service.keys[shard],
-        "new",
-        f"group {A} still had that value when the late messages of {giver} and {taker} arrived",
-    )
+    with about(servers=[giver, taker]):
+        await service.check(ck, service.keys[shard], "new", "that was put between the first move and the last")
 
 
 @graded(part="B+", points=1, within=90.0, rules="B3 B4")
@@ -682,8 +672,8 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
     for link in links:
         cluster.release(*link)
     await service.finish_moves()
-    what = f'Get("{key}") by ck-1'
-    expect_equal(what, await service.finish(get, what), "new", f"that was put while group {B} had the shard")
+    value = await service.finish(get, f'Get("{key}") by ck-1')
+    expect_value(ck, key, value, "new", f"ck-2 put that between the Move to group {B} and the Move back")
 
 
 @graded(part="B+", points=1, within=90.0, rules="A13 B1 B4 B16")
@@ -708,7 +698,7 @@ async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     await service.put(ck, key, "new")
     service.part()
     service.corner(ck, first, *service.masters)
-    hint = f"that was put after the shard had arrived, while {first} was cut off"
+    hint = f"that was put after the Move, while {first} was cut off"
     await service.check(ck, key, "new", hint)
     await cluster.sleep(A_WHILE / 2)
     await service.check(ck, key, "new", hint)
@@ -747,9 +737,7 @@ async def test_clerks_find_those_who_can(cluster: Cluster) -> None:
         await service.settle(away)
         for ck in (old, await service.clerk(f"ck-{number}")):
             key = service.keys[shards[number]]
-            await service.check(
-                ck, key, key, f"{away} is cut off, but the other two servers of group {B} have the shard"
-            )
+            await service.check(ck, key, key, f"its shard moved to group {B} while {away} was cut off")
         service.part()
     for group in service.groups.values():
         await use(group[0])

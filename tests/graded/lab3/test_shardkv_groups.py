@@ -2,7 +2,7 @@
 
 from shardkv_helpers import LARGE, A, B, C, Service
 
-from labs.testing import A_WHILE, Cluster, graded, random_text
+from labs.testing import A_WHILE, Cluster, about, graded, random_text
 
 SUITE = "shardkv"
 
@@ -41,11 +41,12 @@ async def test_any_server_may_die(cluster: Cluster) -> None:
     long = random_text(cluster, LARGE)
     await service.put(ck, "long", long)
     if (sent := sum(map(cluster.bytes_to, service.masters))) >= LARGE:
-        raise AssertionError(f"the masters got {sent:,} bytes during a Put, but only groups may store values")
+        with about(servers=[ck.name, *service.masters]):
+            raise AssertionError(f"the masters got {sent:,} bytes during a Put, but only groups may store values")
     for number, group in enumerate(service.groups.values()):
         await cluster.kill(group[number])
     values = {key: key for key in service.keys} | {"long": long}
-    await service.check_all(await service.clerk("ck-2"), values, "two of the three servers of its group are alive")
+    await service.check_all(await service.clerk("ck-2"), values, "only one server of each group has died")
 
 
 @graded(part="B+", points=1, within=90.0, rules="B1 B8")
@@ -127,4 +128,5 @@ async def test_clerk_remembers_the_configuration(cluster: Cluster) -> None:
         await service.check(ck, "a", "1")
     count = sent() - before
     if count >= 200 and count > 3 * idle_rate * (cluster.now() - start):
-        raise AssertionError(f"ck-1 sent {count} requests to the masters for 200 Gets, although nothing had changed")
+        with about(servers=[ck.name, *service.masters]):
+            raise AssertionError(f"ck-1 sent {count} requests to the masters during 200 Gets in one configuration")

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from lab3_parameters import plain_changes
 from paxosrsm_helpers import CATCH_UP_WITHIN
-from shardkv_helpers import MEGABYTE, SETTLE_WITHIN, A, B, C, Service, shards_of
+from shardkv_helpers import MEGABYTE, SETTLE_WITHIN, A, B, C, Service, about_config, expect_value, owners, shards_of
 
 from common.protocol import Join, Move, Shards, shard_of
 from labs.testing import (
@@ -14,11 +14,12 @@ from labs.testing import (
     Clerk,
     Cluster,
     Faults,
-    check_appends,
+    about,
     expect_equal,
     graded,
     live_memory,
     random_text,
+    shown,
     token,
     until_freed,
 )
@@ -65,7 +66,7 @@ async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
     await service.expect_keys([3] * service.shards)
     for name in service.groups[A]:
         await cluster.kill(name)
-    await service.check_all(ck, values, f"group {B} had all shards before group {A} was shut down")
+    await service.check_all(ck, values, f"group {B} reported all keys before group {A} was killed")
 
 
 @graded(part="B+", points=0.5, within=150.0, rules="A14 B6", long=True)
@@ -130,8 +131,9 @@ async def test_any_key(cluster: Cluster) -> None:
     for key, value in values.items():
         shard = shard_of(key, service.shards)
         ck = clerks[config.shards[shard]]
-        what = f"Get({key!r}) by {ck.name}, which reaches only the group of this key's shard {shard},"
-        expect_equal(what, await service.answer(ck.get(key), what), value)
+        what = f"Get({key!r}) by {ck.name}, which reaches no group but {config.shards[shard]},"
+        with about(asked=ck.name, key=key):
+            expect_equal(what, await service.answer(ck.get(key), what), value)
 
 
 @graded(part="B+", points=1, within=90.0, rules="B4 B14")
@@ -174,7 +176,7 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
         await service.unanswered(append, 'Append("2", "+") by ck-2', "no group has its shard")
         await service.join(B)
         await service.finish(append, f'Append("2", "+") by ck-2, after group {B} had joined,')
-        expect_equal('Get("1") by ck-1', await service.finish(get, 'Get("1") by ck-1'), "1")
+        expect_value(ck, "1", await service.finish(get, 'Get("1") by ck-1'), "1")
         await service.settle()
     await service.check_all(ck, {key: key if key != "2" else "2" + "+" * len(turns) for key in service.keys})
 
@@ -204,19 +206,19 @@ async def test_group_starts_late(cluster: Cluster) -> None:
     await service.join(C)
     after = await service.config()
     given = [each for each in shards_of(after, C) if config.shards[each] == A]
-    assert given, f"expected group {C} to get a shard from group {A}, but {config.shards} changed to {after.shards}"
+    with about_config():
+        assert given, f"group {C} got no shard from group {A} when it joined: {owners(after)}"
     moved = service.keys[given[0]]
     await service.check(
-        await service.clerk("ck-3"), moved, f"{moved}+", f"group {A} had its shard, and can reach group {C}"
+        await service.clerk("ck-3"), moved, f"{moved}+", f"the Join of group {C} took its shard from group {A}"
     )
     for _ in range(2):
         await service.leave(B)
         await service.join(B)
     await cluster.sleep(A_WHILE / 2)  # time for a first try, which fails
     await service.start_group(B)
-    expect_equal(
-        f'Get("{service.keys[shard]}") by ck-2', await service.finish(get, f"Get at group {B}"), service.keys[shard]
-    )
+    value = await service.finish(get, f'Get("{service.keys[shard]}") by ck-2, after group {B} had started,')
+    expect_value(other, service.keys[shard], value, service.keys[shard])
     await service.settle()
     await service.check_all(
         ck, {key: key + ("+" if gid == A else "") for key, gid in zip(service.keys, config.shards, strict=True)}
@@ -257,7 +259,8 @@ async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     await service.finish(append, f'Append("{key}", "+") by ck-2, after the groups could reach each other again,')
     service.free(stale)
     value = await service.finish(get, f'Get("{key}") by ck-stale, which could reach all servers again,')
-    assert value in (key, values[key]), f'Get("{key}") by ck-stale gave {value!r}, which never was its value'
+    with about(asked=stale.name, key=key, values=[value]):
+        assert value in (key, values[key]), f'Get("{key}") by ck-stale gave {shown(value)}, which never was its value'
     await service.settle()
     await service.check_all(ck, values)
 
@@ -277,20 +280,20 @@ async def test_served_as_they_arrive(cluster: Cluster) -> None:
     await service.join(C)
     after = (await service.config()).shards
     of_a, of_b = ([s for s in range(service.shards) if (before[s], after[s]) == (gid, C)] for gid in (A, B))
-    assert of_a, (
-        f"expected group {C} to get a shard from each other group, but the shards changed from {before} to {after}"
-    )
-    assert of_b, (
-        f"expected group {C} to get a shard from each other group, but the shards changed from {before} to {after}"
-    )
+    with about_config():
+        for gid, given in (A, of_a), (B, of_b):
+            assert given, f"group {C} got no shard from group {gid} when it joined: the shards are at {after}"
     await service.until_leaving(of_a[0], A)
     get = cluster.spawn(other.get(service.keys[of_a[0]]))
     for shard in of_b:
-        await service.check(ck, service.keys[shard], service.keys[shard], f"group {B} can hand it over to group {C}")
+        await service.check(
+            ck, service.keys[shard], service.keys[shard], f"the Join of group {C} took its shard from group {B}"
+        )
     hint = f"its shard {of_a[0]} now belongs to group {C}, and group {A} could not hand it over"
     await service.unanswered(get, f'Get("{service.keys[of_a[0]]}") by ck-2', hint)
     service.part()
-    expect_equal("Get by ck-2", await service.finish(get, f"Get at group {C}"), service.keys[of_a[0]])
+    key = service.keys[of_a[0]]
+    expect_value(other, key, await service.finish(get, f'Get("{key}") by ck-2, after the partition had ended,'), key)
     await service.settle()
     await service.check_all(ck)
 
@@ -338,12 +341,7 @@ async def test_group_is_switched_off(cluster: Cluster) -> None:
     for name in (*service.groups[A], busiest[B], busiest[C]):
         await cluster.kill(name)
     for key, value in values.items():
-        await service.check(
-            ck,
-            key,
-            value,
-            f"group {A} had reported that this shard is gone, so a majority of its new group should have it",
-        )
+        await service.check(ck, key, value, f"a server of group {A} reported all shards as gone before it was killed")
 
 
 async def use_odd_sizes(cluster: Cluster, name: str, shards: int, masters: int, dies: int) -> None:
@@ -373,7 +371,8 @@ async def use_odd_sizes(cluster: Cluster, name: str, shards: int, masters: int, 
     await service.settle()
     await service.leave(first)
     config = await service.settle()
-    expect_equal("the shards", config.shards, [large] * shards, f"group {large} is the only one left")
+    with about_config(service.mck):
+        assert config.shards == [large] * shards, f"only group {large} is left, but {owners(config)}"
     await service.give_time(2 * A_WHILE)
     await cluster.kill(f"{name}-solo")
     await service.check_all(ck, {key: key for key in keys})
@@ -427,9 +426,8 @@ async def test_changes_pile_up(cluster: Cluster) -> None:
     for client, append in enumerate(appends):
         await service.finish(append, f"an Append that ck-{client} sent while the groups could not reach each other")
     for first in (0, 1):
-        value = await service.get(clerks[0], keys[first])
         counts = [2 if client % 2 == first else 0 for client in range(4)]
-        check_appends(f'Get("{keys[first]}") by ck-0', value, counts)
+        await service.check_tokens(clerks[0], keys[first], counts)
 
 
 @graded(part="B+", points=1, within=120.0, rules="B4 B8")
@@ -466,9 +464,8 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
         await service.finish(task, f"the last Append by ck-{client}", service.limit(2 * ANSWER_WITHIN))
     await service.settle()
     for first, shard in enumerate((one, other)):
-        value = await service.get(clerks[0], service.keys[shard])
         expected = [count if client % 2 == first else 0 for client, count in enumerate(counts)]
-        check_appends(f'Get("{service.keys[shard]}") by ck-0', value, expected)
+        await service.check_tokens(clerks[0], service.keys[shard], expected)
 
 
 @graded(part="B+", points=1, within=120.0, rules="B2")
@@ -502,7 +499,7 @@ async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
     for client, task in enumerate(busy):
         await service.finish(task, f"the last request of ck-{client}", service.limit(2 * ANSWER_WITHIN))
     await service.settle()
-    check_appends(f'Get("{service.keys[shard]}") by ck-0', await service.get(clerks[0], service.keys[shard]), counts)
+    await service.check_tokens(clerks[0], service.keys[shard], counts)
 
 
 @graded(part="B+", points=0.5, within=120.0, rules="B3 B8 B14")
@@ -539,10 +536,8 @@ async def test_changes_without_a_pause(cluster: Cluster) -> None:
         await service.finish(task, f"the last Append by ck-{client}", service.limit(3 * ANSWER_WITHIN))
     await service.settle(within=2 * SETTLE_WITHIN)
     for client in range(4):
-        value = await service.get(clerks[0], service.keys[client])
-        check_appends(
-            f'Get("{service.keys[client]}") by ck-0', value, [n if c == client else 0 for c, n in enumerate(counts)]
-        )
+        expected = [count if other == client else 0 for other, count in enumerate(counts)]
+        await service.check_tokens(clerks[0], service.keys[client], expected)
 
 
 # --- at most once ----------------------------------------------------------------------------------------------------
@@ -570,7 +565,7 @@ async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     await service.finish(append, f'Append("{service.keys[shard]}", "D") by ck-1')
     await service.settle()
     await service.check(
-        await service.clerk("ck-2"), service.keys[shard], "D", "there was one Append, which was retried"
+        await service.clerk("ck-2"), service.keys[shard], "D", "ck-1 did one Append, whose replies were lost at first"
     )
 
 
@@ -605,11 +600,11 @@ async def test_retry_after_several_moves(cluster: Cluster) -> None:
             await service.settle()
         service.free(ck)
         await service.finish(write, f'the write to "{key}" by {ck.name}')
-        await service.check(other, key, "D+", f"{ck.name} had written D before the +, and only retried that")
+        await service.check(other, key, "D+", f"the one write of {ck.name} had taken effect before the +")
     await cluster.kill("ck-append")
     await cluster.restart("ck-append")
     await service.append(clerks[1], keys[1], "!")
-    await service.check(other, keys[1], "D+!", "ck-append has restarted, so its first request is a new one")
+    await service.check(other, keys[1], "D+!", "ck-append appended the ! after its restart")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B5")
@@ -632,7 +627,7 @@ async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     for name in service.groups[A]:
         cluster.untap(name)
     await service.finish(append, f'Append("{service.keys[here]}", "D") by ck-1')
-    await service.check(ck, service.keys[here], "D", "there was one Append, which was retried")
+    await service.check(ck, service.keys[here], "D", "ck-1 did one Append, whose replies were lost at first")
     await service.check(ck, service.keys[there], "first")
 
 
@@ -665,10 +660,10 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
             append, f'Append("{key}", …) by ck-{client}, after the groups could reach each other again,'
         )
     await service.settle()
-    check_appends(f'Get("{key}") by ck-0', await service.get(clerks[0], key), [2] * 3)
+    await service.check_tokens(clerks[0], key, [2] * 3)
     await service.move(shard, A)
     await cluster.gather(*(ck.append(key, token(client, 2)) for client, ck in enumerate(clerks)))
-    check_appends(f'Get("{key}") by ck-0', await service.get(clerks[0], key), [3] * 3)
+    await service.check_tokens(clerks[0], key, [3] * 3)
 
 
 @graded(part="B+", points=1, within=90.0, rules="A13 B5")
@@ -688,13 +683,14 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
     cluster.hold(ck.name, first)
     before = cluster.calls(first)
     append = cluster.spawn(ck.append(key, token(0, 1)))
-    await cluster.until(
-        lambda: cluster.calls(first) > before,
-        ANSWER_WITHIN,
-        f"ck-1 to send its request to {first}, the only server that it reaches",
-    )
+    with about(asked=ck.name, key=key, servers=[first]):
+        await cluster.until(
+            lambda: cluster.calls(first) > before,
+            ANSWER_WITHIN,
+            f"ck-1 to send its request to {first}, the only server that it reaches",
+        )
     service.free(ck)
-    await service.finish(append, f'Append("{key}", …) by ck-1, to which {first} does not reply,')
+    await service.finish(append, f'Append("{key}", …) by ck-1, whose requests to {first} are held back,')
     for number, gid in enumerate((B, A)):
         await service.move(shard, gid)
         await service.settle()
@@ -703,4 +699,4 @@ async def test_late_request_after_return(cluster: Cluster) -> None:
         await service.append(other, key, token(1, number))
     cluster.release(ck.name, first)
     await cluster.sleep(A_WHILE)
-    check_appends(f'Get("{key}") by ck-2', await service.get(other, key), [3, 2])
+    await service.check_tokens(other, key, [3, 2])

@@ -5,10 +5,19 @@ and begins with the groups that the earlier tests left behind.
 """
 
 from lab3_parameters import shard_count
-from shardmaster_helpers import Change, Clerk, Masters, SharedClerk, said, shown
+from shardmaster_helpers import (
+    Change,
+    Clerk,
+    Masters,
+    SharedClerk,
+    expect_groups,
+    expect_servers,
+    expect_shards,
+    said,
+)
 
 from common.protocol import Join, Leave, Move
-from labs.testing import Cluster, expect_equal, graded
+from labs.testing import Cluster, graded
 
 SUITE = "shardmaster"
 
@@ -44,14 +53,17 @@ async def test_basic(cluster: Cluster) -> None:
     shards that are not divided evenly.
     """
     ck = await (await Masters.start(cluster)).clerk("mck")
-    expect_equal("the groups before the first Join", (await ck.query()).groups, {})
+    config = await ck.query()
+    with ck.about_config():
+        expect_groups(config, [])
     await ck.join(1, "x", "y", "z")
     await ck.check(1)
     await ck.join(2, "a", "b", "c")
     await ck.check(1, 2)
     await ck.join(2, "a", "b", "c")
     config = await ck.check(1, 2)
-    expect_equal("the servers", config.groups, {1: ["x", "y", "z"], 2: ["a", "b", "c"]})
+    with ck.about_config():
+        expect_servers(config, {1: ["x", "y", "z"], 2: ["a", "b", "c"]})
     await ck.leave(1)
     await ck.check(2)
     await ck.leave(1)
@@ -71,14 +83,10 @@ async def test_historical_queries(cluster: Cluster) -> None:
     for change in FIRST_CHANGES:
         await ck.do(change)
         seen.append(await ck.query())
-    expect_equal("the groups of the newest configuration", sorted(seen[-1].groups), [2])
+    with ck.about_config():
+        expect_groups(seen[-1], [2])
     for config in seen:
-        expect_equal(
-            f"Query({config.num})",
-            await ck.query(config.num),
-            config,
-            "the first Query for that number returned that, and a configuration never changes",
-        )
+        await ck.expect(config.num, config, "an earlier Query gave that")
 
 
 @graded(part="A", points=1, within=180.0, rules="A4", unhurried=True)
@@ -96,12 +104,13 @@ async def test_move(cluster: Cluster) -> None:
         before = await ck.query()
         await ck.do(move)
         if before.shards[move.shard] != move.gid and (after := await ck.query()).num <= before.num:
-            raise AssertionError(
-                f"{said(move)} made no new configuration: the newest number was {before.num} before it, "
-                f"and {after.num} after it"
-            )
-    wanted = [move.gid for move in moves(cluster)]
-    expect_equal("the shards after all Moves", (await ck.query()).shards, wanted, "a Move moves one shard only")
+            with ck.about_config(move.shard):
+                raise AssertionError(
+                    f"Query(-1) after {said(move)} gave configuration {after.num}, expected more than {before.num}"
+                )
+    config = await ck.query()
+    with ck.about_config():
+        expect_shards(config, [move.gid for move in moves(cluster)], "the only Move of this shard named that group")
     for gid in (503, 504):
         await ck.leave(gid)
 
@@ -148,9 +157,7 @@ async def test_min(cluster: Cluster) -> None:
     await ten_groups(masters)
     await ck.query()
     for name in masters.names:
-        await masters.until_forgotten(
-            name, 0, "all masters have applied the first decisions, and have to call Done() for them"
-        )
+        await masters.until_forgotten(name, 0, "does each master call Done()?")
 
 
 @graded(part="A", points=1, within=180.0, rules="A3", unhurried=True)
@@ -170,10 +177,11 @@ async def test_minimal_after_joins(cluster: Cluster) -> None:
     after = await ck.query()
     for shard, gid in enumerate(after.shards):
         if gid in old and gid != before.shards[shard]:
-            raise AssertionError(
-                f"shard {shard} moved from group {before.shards[shard]} to group {gid}, although only groups 11 to 15 "
-                f"joined: from {shown(before)} to {shown(after)}"
-            )
+            with ck.about_config(shard):
+                raise AssertionError(
+                    f"shard {shard} moved from group {before.shards[shard]} to group {gid}, although only groups 11 to "
+                    f"15 joined"
+                )
 
 
 @graded(part="A", points=1, within=180.0, rules="A3", unhurried=True)
@@ -197,10 +205,11 @@ async def test_minimal_after_leaves(cluster: Cluster) -> None:
     after = await ck.query()
     for shard, gid in enumerate(before.shards):
         if gid in old and gid != after.shards[shard]:
-            raise AssertionError(
-                f"shard {shard} moved from group {gid} to group {after.shards[shard]}, although only groups 11 to 15 "
-                f"left: from {shown(before)} to {shown(after)}"
-            )
+            with ck.about_config(shard):
+                raise AssertionError(
+                    f"shard {shard} moved from group {gid} to group {after.shards[shard]}, although only groups 11 to "
+                    f"15 left"
+                )
 
 
 @graded(part="A", points=1, within=300.0, rules="A3 A10", unhurried=True)
@@ -238,4 +247,7 @@ async def test_fresh_query(cluster: Cluster) -> None:
     await at[1].join(1001, "sm-1")
     config = await at[0].query()
     if 1001 not in config.groups:
-        raise AssertionError(f"Query(-1) at sm-0 gave {shown(config)}, but sm-1 had already answered Join(1001)")
+        with at[0].about_config():
+            raise AssertionError(
+                f"Query(-1) by {at[0].name} gave configuration {config.num} without group 1001, whose Join was answered"
+            )

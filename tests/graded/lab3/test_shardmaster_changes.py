@@ -1,10 +1,19 @@
 """The shard master: which configurations it makes when clerks ask for changes, one by one or at the same time."""
 
 from lab3_parameters import plain_changes, shard_count
-from shardmaster_helpers import Change, Clerk, Masters, Turns, check_shared_out, five_clerks, shown
+from shardmaster_helpers import (
+    Change,
+    Clerk,
+    Masters,
+    Turns,
+    check_shared_out,
+    expect_servers,
+    expect_shards,
+    five_clerks,
+)
 
 from common.protocol import NOBODY, Config, Join, Leave, Move
-from labs.testing import ANSWER_WITHIN, EVIL, UNRELIABLE, Cluster, expect_equal, graded
+from labs.testing import ANSWER_WITHIN, EVIL, UNRELIABLE, Cluster, graded
 
 SUITE = "shardmaster"
 
@@ -22,10 +31,10 @@ async def test_configuration_0(cluster: Cluster) -> None:
     nothing = Config(0, [NOBODY] * shard_count(cluster.parameters), {})
     for ck in await masters.clerk_each():
         for num in (-1, 0, 1, 1000):
-            expect_equal(f"Query({num}) by {ck.name}", await ck.query(num), nothing, "no group has joined")
+            await ck.expect(num, nothing, "no group has joined")
     await (await masters.clerk("mck")).join(1)
     for ck in await masters.clerk_each():
-        expect_equal(f"Query(0) by {ck.name}", await ck.query(0), nothing, "a configuration never changes")
+        await ck.expect(0, nothing, "a configuration never changes")
 
 
 @graded(part="A+", points=1, within=60.0, rules="A1 A5")
@@ -47,9 +56,9 @@ async def test_query_beyond_the_newest(cluster: Cluster) -> None:
             newest = await ck.query(num)
         else:
             newest = await masters.query_after_missing(asked, join, num)
-        what = f"the number of the newest configuration by {ck.name}"
-        expect_equal(what, newest.num, turn + 1, f"that many groups have joined, one after the other: {shown(newest)}")
-        check_shared_out(newest, range(1, turn + 2))
+        ck.expect_number(newest, turn + 1, f"Join({turn + 1}) had been answered", num)
+        with ck.about_config():
+            check_shared_out(newest, range(1, turn + 2))
 
 
 @graded(part="A+", points=1, within=60.0, rules="A5")
@@ -66,9 +75,9 @@ async def test_every_master_has_what_another_answered(cluster: Cluster) -> None:
         await at[gid % 5].join(gid)
         for ck in reversed(at):
             config = await ck.query()
-            expect_equal(f"the number of Query(-1) by {ck.name}", config.num, gid, f"Join({gid}) had been answered")
+            ck.expect_number(config, gid, f"Join({gid}) had been answered")
     config = await masters.query_after_missing(4, at[2].join(12))
-    expect_equal(f"the number of Query(-1) by {at[4].name}", config.num, 12, "Join(12) had been answered")
+    at[4].expect_number(config, 12, "Join(12) had been answered")
     await masters.check_all()
 
 
@@ -89,9 +98,9 @@ async def test_repeated_join_and_leave(cluster: Cluster) -> None:
         changes += [Leave(2), Leave(2)]
     for change in changes:
         await ck.change(change)
-    expect_equal(
-        "the group in configuration 1", (await ck.query(1)).groups, {1: ["x"]}, "group 1 joined with that server"
-    )
+    config = await ck.query(1)
+    with ck.about_config():
+        expect_servers(config, {1: ["x"]})
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A3 A16")
@@ -107,7 +116,8 @@ async def test_no_group_is_left(cluster: Cluster) -> None:
         await ck.change(Join(turn + 10, ["y"]))
         await ck.change(Leave(turn))
         config = await ck.change(Leave(turn + 10))
-        expect_equal("the shards without any group", config.shards, [NOBODY] * shard_count(cluster.parameters))
+        with ck.about_config():
+            expect_shards(config, [NOBODY] * shard_count(cluster.parameters), "all groups have left")
 
 
 @graded(part="A+", points=0.5, within=150.0, rules="A3 A6")
@@ -178,10 +188,11 @@ async def test_group_comes_again(cluster: Cluster) -> None:
     for letter in "bcd":
         await ck.change(Leave(1))
         config = await ck.change(Join(1, [letter, letter + letter]))
-        expect_equal(
-            "the servers of group 1", config.groups[1], [letter, letter + letter], "it joined again with these"
-        )
-    expect_equal("the servers of group 1 in configuration 1", (await ck.query(1)).groups, {1: ["a"]})
+        with ck.about_config():
+            expect_servers(config, config.groups | {1: [letter, letter + letter]})
+    config = await ck.query(1)
+    with ck.about_config():
+        expect_servers(config, {1: ["a"]})
 
 
 @graded(part="A+", points=0.5, within=150.0, rules="A3")
@@ -235,7 +246,9 @@ async def test_number_of_shards(cluster: Cluster) -> None:
     for shards in (1, 3, 16, 100):
         masters = await Masters.start(cluster, shards=shards, prefix=f"sm{shards}")
         ck = await masters.clerk(f"mck{shards}")
-        expect_equal("the shards of configuration 0", (await ck.query()).shards, [NOBODY] * shards)
+        config = await ck.query()
+        with ck.about_config():
+            expect_shards(config, [NOBODY] * shards, "no group has joined")
         for gid in (4, 2, 3, 1):
             config = await ck.change(Join(gid, [f"kv-{gid}"]))
         await ck.change(Move(shards - 1, 3 if config.shards[-1] == 1 else 1))

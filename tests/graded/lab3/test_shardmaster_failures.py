@@ -14,7 +14,9 @@ from shardmaster_helpers import (
     Masters,
     Turns,
     check_shared_out,
+    expect_config,
     expect_retries,
+    expect_shards,
     five_clerks,
     said,
 )
@@ -29,7 +31,7 @@ from labs.testing import (
     Faults,
     NotInTime,
     Storm,
-    expect_equal,
+    about,
     graded,
     live_memory,
     random_text,
@@ -77,12 +79,8 @@ async def test_late_retry_of_a_move(cluster: Cluster) -> None:
     before = await other.query()
     masters.corner(ck, 1)
     await masters.finish(move, "Move(0, 2) by mck-1, which could reach sm-1,")
-    expect_equal(
-        "the newest configuration",
-        await other.query(),
-        before,
-        "Move(0, 2) had been executed long before, and must not be executed again",
-    )
+    with about(shard=0, servers=[ck.name]):
+        await other.expect(-1, before, "the Move(0, 2) that mck-1 retried had taken effect long before")
     await masters.agreed()
 
 
@@ -115,12 +113,8 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
         before = await other.query()
         masters.corner(ck, asked)
         await masters.finish(retried, f"{what}, which could reach sm-{asked},")
-        expect_equal(
-            "the newest configuration",
-            await other.query(),
-            before,
-            f"{what} had been executed before, and must not be executed again",
-        )
+        with about(servers=[ck.name]):
+            await other.expect(-1, before, f"the {said(request)} that mck-1 retried had taken effect before")
     await masters.agreed()
 
 
@@ -153,7 +147,8 @@ async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
         await at_0.query()
         await cluster.sleep(A_WHILE / 2)
         for clerk in (at_0, other):
-            expect_equal(f"Query(-1) by {clerk.name}", await clerk.query(), before, "Move(0, 2) was already executed")
+            with about(shard=0, servers=[ck.name]):
+                await clerk.expect(-1, before, "all changes had been answered before an earlier Query gave that")
     await masters.agreed()
 
 
@@ -174,10 +169,9 @@ async def test_doubled_moves(cluster: Cluster) -> None:
         await clerks[turn // 2 % 2].move(0, 2 - turn % 2)
     await cluster.sleep(A_WHILE / 5)
     config = await clerks[0].query()
-    expect_equal("shard 0", config.shards[0], 1, "Move(0, 1) by mck-2 was the last")
-    expect_equal(
-        "the newest number", config.num, before.num + 40, "there were 40 Moves, and each of them moved the shard"
-    )
+    with clerks[0].about_config(shard=0):
+        expect_shards(config, [1, *config.shards[1:]], "the last change was Move(0, 1) by mck-2")
+        clerks[0].expect_number(config, before.num + 40, f"the clerks made 40 Moves since configuration {before.num}")
 
 
 @graded(part="A+", points=1, within=60.0, rules="A9")
@@ -212,10 +206,10 @@ async def test_long_outage(cluster: Cluster) -> None:
     await cluster.sleep(2 * A_WHILE)
     sent, passed = cluster.calls("sm-0", ck.name), cluster.now() - start
     if sent > BUSY_LOOP * passed:
-        raise AssertionError(
-            f"mck sent {sent} requests in {passed:.1f} s for one Join, expected {BUSY_LOOP} a second at most: it has "
-            f"to pause before it tries again"
-        )
+        with about(servers=[ck.name, "sm-0"]):
+            raise AssertionError(
+                f"mck sent {sent} requests in {passed:.1f} s for one Join, expected {BUSY_LOOP} a second at most"
+            )
     await retrying
     if cluster.world == "sim":
         await cluster.sleep(60.0)
@@ -244,14 +238,14 @@ async def test_minority_waits(cluster: Cluster) -> None:
     await at[1].leave(2)
     join, query = cluster.spawn(changer.ask(Join(2, ["x"]))), cluster.spawn(at[0].ask(NEWEST))
     await at[1].join(3)
-    hint = "sm-0 reaches no other master"
+    hint = "it knows only sm-0, which reaches no other master"
     await masters.unanswered(join, "Join(2) by mck-0", hint)
-    await masters.unanswered(query, "Query(-1) at sm-0", hint)
+    await masters.unanswered(query, f"Query(-1) by {at[0].name}", hint)
     await at[2].join(4)
-    check_shared_out(await at[1].query(), [1, 3, 4])
+    await at[1].check(1, 3, 4)
     masters.part("012")
     await masters.finish(join, "Join(2) by mck-0, after the partition had ended,")
-    await masters.finish(query, "Query(-1) at sm-0, after the partition had ended,")
+    await masters.finish(query, f"Query(-1) by {at[0].name}, after the partition had ended,")
     for ck in at:
         await ck.check(1, 2, 3, 4)
     await masters.check_all()
@@ -277,8 +271,7 @@ async def test_fresh_query_after_a_partition(cluster: Cluster) -> None:
         for gid in gids[:-1]:
             await at[cluster.random.choice(others)].leave(gid)
         masters.part("012")
-        config = await at[behind].query()
-        check_shared_out(config, range(5, 10 * turn + 6, 10))
+        await at[behind].check(*range(5, 10 * turn + 6, 10))
     await masters.check_all()
 
 
@@ -308,7 +301,8 @@ async def test_master_that_slept(cluster: Cluster) -> None:
         cluster.release(name, "sm-0")
     config = await masters.finish(query, "Query(-1) by mck-old, whose master had resumed,")
     assert config is not None
-    check_shared_out(config, [1, 2])
+    with old.about_config():
+        check_shared_out(config, [1, 2])
     await masters.check_all()
 
 
@@ -344,10 +338,11 @@ async def test_lagging_master_catches_up(cluster: Cluster) -> None:
             await (await masters.clerk_at(gid % 2)).join(gid)
 
     if not await catches_up(cluster, "sm-2", others, have_forgotten, join_more):
-        raise NotInTime(
-            f"long after sm-2 was connected again, Min() was {lowest[0]} at sm-0 and {lowest[1]} at sm-1, expected "
-            f"more than {before + 30}: sm-2 has to catch up by itself, so that the others can forget what it missed"
-        )
+        with about(servers=masters.names):
+            raise NotInTime(
+                f"long after sm-2 was connected again, Min() was {lowest[0]} at sm-0 and {lowest[1]} at sm-1, expected "
+                f"more than {before + 30}. Does sm-2 catch up by itself?"
+            )
 
 
 @graded(part="A+", points=0.5, within=60.0, rules="A10 A13")
@@ -422,9 +417,10 @@ async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
     query = cluster.spawn(at[1].ask(NEWEST))
     await cluster.finishes(query, 2 * A_WHILE)
     masters.part("012")
-    config = await masters.finish(query, "Query(-1) at sm-1, after the partition had ended,")
+    config = await masters.finish(query, f"Query(-1) by {at[1].name}, after the partition had ended,")
     assert config is not None
-    check_shared_out(config, [1, 2])
+    with at[1].about_config():
+        check_shared_out(config, [1, 2])
     await masters.restart_after_forgetting(2)
     for gid in (3, 4):
         await at[0].join(gid)
@@ -494,7 +490,8 @@ async def test_masters_in_a_storm(cluster: Cluster) -> None:
     over.set()
     for ck, task in zip(clerks, busy, strict=True):
         if not await cluster.finishes(task, 3 * ANSWER_WITHIN * cluster.patience):
-            raise NotInTime(f"the last request of {ck.name} was still not answered long after all failures had ended")
+            with next(each for each in reversed(masters.asked) if each.by == ck.name).about():
+                raise NotInTime(f"the last request of {ck.name} was not answered long after all failures had ended")
     await masters.check_all()
 
 
@@ -531,5 +528,8 @@ async def test_attack_without_rules(cluster: Cluster) -> None:
     await cluster.finishes(query, A_WHILE)
     cluster.cancel(query, *busy)
     told: dict[int, Config] = {}
-    for config in (asked.config for asked in masters.asked if asked.config is not None):
-        expect_equal(f"a Query for configuration {config.num}", config, told.setdefault(config.num, config))
+    for asked in masters.asked:
+        if asked.config is not None:
+            with asked.about():
+                first = told.setdefault(asked.config.num, asked.config)
+                expect_config(str(asked), asked.config, first, "another Query gave that")

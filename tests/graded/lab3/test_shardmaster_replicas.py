@@ -1,9 +1,9 @@
 """The shard master is replicated: a majority knows each answered change, and no single master is needed."""
 
-from shardmaster_helpers import Masters
+from shardmaster_helpers import Masters, expect_groups
 
 from common.protocol import Leave
-from labs.testing import A_WHILE, Cluster, Faults, expect_equal, graded
+from labs.testing import A_WHILE, Cluster, Faults, about, graded
 
 SUITE = "shardmaster"
 
@@ -22,9 +22,9 @@ async def test_any_master_may_die(cluster: Cluster) -> None:
         await cluster.kill(masters.names[number])
         ck = await masters.clerk(f"mck{number}-after")
         await ck.join(2)
-        expect_equal(
-            f"the groups after the death of {masters.names[number]}", sorted((await ck.query()).groups), [1, 2]
-        )
+        config = await ck.query()
+        with ck.about_config():
+            expect_groups(config, [1, 2])
 
 
 @graded(part="A+", points=1, within=90.0, rules="A5 A10")
@@ -81,12 +81,14 @@ async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
             await ck.join(gid)
         await cluster.sleep(A_WHILE)
         found.append(await masters.lowest("sm-0"))
-    expect_equal("the groups", sorted((await ck.query()).groups), [*range(1, 22)])
+    config = await ck.query()
+    with ck.about_config():
+        expect_groups(config, range(1, 22))
     if found[1] - found[0] >= 5:  # it may still pass the few instances that sm-2 had applied, because it may rise late
-        raise AssertionError(
-            f"Min() at sm-0 rose from {found[0]} to {found[1]} during ten more Joins, although sm-2 is dead and did "
-            f"not apply them"
-        )
+        with about(asked="sm-0", request="Min", servers=["sm-2"]):
+            raise AssertionError(
+                f"Min() at sm-0 rose from {found[0]} to {found[1]} during ten more Joins, although sm-2 is dead"
+            )
 
 
 @graded(part="A+", points=1, within=90.0, rules="A9 A11")

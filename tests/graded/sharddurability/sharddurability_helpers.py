@@ -4,10 +4,11 @@ from enum import IntEnum
 from typing import Final
 
 from durability_helpers import next_requests, restart_without_clerks, watch
-from shardkv_helpers import KEYS, Service, state_of
+from shardkv_helpers import KEYS, Service, about_config, expect_value, state_of
+from shardmaster_helpers import expect_config
 
-from common.protocol import DEFAULT_SHARDS, Move
-from labs.testing import A_WHILE, Clerk, Cluster, expect_equal, token
+from common.protocol import DEFAULT_SHARDS, Config, Move, Query
+from labs.testing import A_WHILE, Clerk, Cluster, token
 
 MOST_STEPS: Final = 20
 """A test that waits for a stage of a move delivers at most this many rounds of messages."""
@@ -75,6 +76,13 @@ class DurableShards(Service):
         has_keys = any(has.shard == shard and has.keys for each in new for has in each.shards)
         return Stage.PARTLY_THERE if has_keys else Stage.OFFERED
 
+    async def check_config(self, num: int, expected: Config, hint: str) -> None:
+        """Check that Query(num) returns this configuration."""
+        what = f"Query({num}) by {self.mck}"
+        config = await self.answer(self.cluster.call(self.mck, Query(num), timeout=None), what)
+        with about_config(self.mck):
+            expect_config(what, config, expected, hint)
+
     async def append_all(self, ck: Clerk) -> None:
         """Append a random number to one key in each shard."""
         for key in KEYS:
@@ -95,6 +103,6 @@ class DurableShards(Service):
         for number in range(rounds):
             await ck.append(key, token(client, number))
             expected += token(client, number)
-            expect_equal(f'Get("{key}") by {ck.name}', await ck.get(key), expected, "no other client writes that key")
+            expect_value(ck, key, await ck.get(key), expected, "no other client writes that key")
             await self.change(Move(random.randrange(DEFAULT_SHARDS), random.choice([*self.groups])), f"mck-{client}")
             await self.cluster.sleep(random.uniform(0.0, 0.03))

@@ -6,7 +6,6 @@ from durability_helpers import RECOVERY, drop_held, rage_with_deaths
 from sharddurability_helpers import DurableShards, Stage
 from shardkv_helpers import KEYS, SETTLE_WITHIN, A, B, change_at_random, state_of
 
-from common.protocol import Query
 from labs.testing import (
     A_WHILE,
     ANSWER_WITHIN,
@@ -14,8 +13,7 @@ from labs.testing import (
     Cluster,
     DiskFaults,
     Faults,
-    check_appends,
-    expect_equal,
+    about,
     graded,
     token,
     use_shared_keys,
@@ -45,8 +43,7 @@ async def test_masters_restart(cluster: Cluster) -> None:
         await service.restart(*service.masters)
         configs.append(await service.config())
         for num, config in enumerate(configs, configs[0].num):
-            found = await service.answer(cluster.call("mck", Query(num), timeout=None), f"Query({num}) by mck")
-            expect_equal(f"Query({num}) by mck", found, config, "all masters have restarted with their disks")
+            await service.check_config(num, config, "all masters have restarted with their disks")
 
 
 # --- a shard on its way ----------------------------------------------------------------------------------------------
@@ -71,7 +68,9 @@ async def die_during_moves(cluster: Cluster, *, old: bool = False, new: bool = F
         for name in service.servers():
             cluster.tap(name, Faults(reply_lost=1.0), sources=[writer.name])
         append = cluster.spawn(writer.append(key, token(0, number)))
-        await cluster.until(executed, ANSWER_WITHIN, f'Append("{key}", …) to be executed, although its reply is lost')
+        with about(asked=writer.name, key=key):
+            what = f'a Get to show Append("{key}", …) by ck-2, whose replies are lost'
+            await cluster.until(executed, ANSWER_WITHIN, what)
         service.corner(writer, *service.masters)
         for link in links:
             cluster.hold(*link)
@@ -87,9 +86,9 @@ async def die_during_moves(cluster: Cluster, *, old: bool = False, new: bool = F
         await service.restart(*victims)
         await service.settle()
         service.free(writer)
-        await service.finish(append, f'Append("{key}", …) by ck-2, after all servers had restarted,')
-    await service.check_all(ck, values, "all servers have restarted with their disks")
-    check_appends(f'Get("{key}") by ck-1', await service.get(ck, key), [len(Stage)])
+        await service.finish(append, f'Append("{key}", …) by ck-2, after the dead servers had restarted,')
+    await service.check_all(ck, values, "each server that died has restarted with its disk")
+    await service.check_tokens(ck, key, [len(Stage)])
 
 
 @graded(part="A+", points=0.5, within=180.0, rules="D2 D3")
@@ -143,13 +142,15 @@ async def test_kept_until_durable(cluster: Cluster) -> None:
     await service.move(shard, B)
     await service.until(
         lambda said: any(state_of(said[name], shard) == "gone" for name in service.groups[A] if name in said),
-        f"group {A} to delete shard {shard}, which has moved to group {B}",
+        f"group {A} to report shard {shard} as gone",
     )
     await service.kill(*service.everybody)
     for name in service.groups[B]:
         cluster.disturb_disk(name)
     await service.restart(*service.masters, *service.groups[B])
-    await service.check(ck, KEYS[shard], service.values[KEYS[shard]], f"group {A} has deleted its copy of this shard")
+    await service.check(
+        ck, KEYS[shard], service.values[KEYS[shard]], f"a server of group {A} reported its shard as gone"
+    )
 
 
 # --- lost disks, and everything at once ------------------------------------------------------------------------------
@@ -174,10 +175,10 @@ async def test_lost_disks(cluster: Cluster) -> None:
         await service.restart(*unlucky)
         await cluster.sleep(RECOVERY * cluster.patience)
         await service.settle()
-        await service.check_values(ck, f"only {', '.join(unlucky)} have lost their disks")
+        await service.check_values(ck, "only one server of each group at a time has lost its disk")
     await service.kill(*service.everybody)
     await service.restart(*service.everybody)
-    await service.check_values(ck, "a majority of each group had its disks at any time")
+    await service.check_values(ck, "only one server of each group at a time has lost its disk")
 
 
 @graded(part="A+", points=1, within=180.0, rules="D2 D3 D4")

@@ -4,8 +4,8 @@ from durability_helpers import RECOVERY, drop_held, replace_disk, restart_twice
 from sharddurability_helpers import DurableShards, Stage
 from shardkv_helpers import KEYS, A, B
 
-from common.protocol import Move, Query
-from labs.testing import A_WHILE, ANSWER_WITHIN, Clerk, Cluster, Faults, expect_equal, graded
+from common.protocol import Move
+from labs.testing import A_WHILE, ANSWER_WITHIN, Clerk, Cluster, Faults, about, graded
 
 SUITE = "sharddurability"
 
@@ -42,7 +42,7 @@ async def interrupt_moves(cluster: Cluster, *, back: bool) -> None:
         if put is not None:
             await service.finish(put, f'Put("{KEYS[shard]}", …) by ck-2')
             values[KEYS[shard]] = stage.name
-        await service.check_all(ck, values, "all servers have restarted with their disks")
+        await service.check_all(ck, values, "both groups have restarted with their disks")
         values[KEYS[shard]] = f"after {stage.name}"
         await service.put(ck, KEYS[shard], values[KEYS[shard]])
 
@@ -91,7 +91,7 @@ async def test_leaving_shard_keeps_its_requests(cluster: Cluster) -> None:
     await service.settle()
     service.corner(ck, *service.masters, *service.groups[B])
     await service.finish(append, f'Append("{KEYS[shard]}", "D") by ck-1, after the move,')
-    await service.check(ck, KEYS[shard], "D", f"group {A} had executed that Append before it died")
+    await service.check(ck, KEYS[shard], "D", f"a Get had shown the one Append of ck-1 before group {A} died")
 
 
 @graded(part="A+", points=1, within=120.0, rules="D4 D7 D8")
@@ -121,7 +121,7 @@ async def test_late_messages_on_new_disks(cluster: Cluster) -> None:
         cluster.untap(name)
     service.free(ck)
     await service.finish(append, f'Append("{KEYS[shard]}", "D") by ck-1, after group {B} had restarted,')
-    await service.check(other, KEYS[shard], "DE", "both Appends were executed before the disks were lost")
+    await service.check(other, KEYS[shard], "DE", "both Appends had taken effect before the disks were lost")
 
 
 @graded(part="A+", points=1, within=120.0, rules="D1 D7 D8")
@@ -145,7 +145,8 @@ async def test_late_move_on_new_disks(cluster: Cluster) -> None:
     async def executed() -> bool:
         return (await service.config()).shards[shard] == B
 
-    await cluster.until(executed, ANSWER_WITHIN, f"Move({shard}, {B}) to be executed, although its reply is lost")
+    with about(asked="mck-1", request="Move", shard=shard):
+        await cluster.until(executed, ANSWER_WITHIN, f"a Query to show Move({shard}, {B}), whose replies are lost")
     service.part_one_way(["mck-1"], service.masters)
     await service.move(shard, A)
     configs.append(await service.config())
@@ -156,5 +157,4 @@ async def test_late_move_on_new_disks(cluster: Cluster) -> None:
     service.part_one_way(["mck-1"], service.masters, up=True)
     await service.finish(move, f"Move({shard}, {B}) by mck-1, after the masters had restarted,")
     for num, config in zip((configs[0].num, -1), configs, strict=True):
-        found = await service.answer(cluster.call("mck", Query(num), timeout=None), f"Query({num}) by mck")
-        expect_equal(f"Query({num}) by mck", found, config, "both Moves were executed before the disks were lost")
+        await service.check_config(num, config, "a Query gave that before the disks were lost")

@@ -2,9 +2,9 @@
 
 from durability_helpers import expect_sync
 from sharddurability_helpers import DurableShards
-from shardkv_helpers import KEYS, A, B
+from shardkv_helpers import KEYS, A, B, about_config
 
-from labs.testing import A_WHILE, ANSWER_WITHIN, UNRELIABLE, Clerk, Cluster, DiskFaults, expect_equal, graded
+from labs.testing import A_WHILE, ANSWER_WITHIN, UNRELIABLE, Clerk, Cluster, DiskFaults, graded
 
 SUITE = "sharddurability"
 
@@ -22,7 +22,8 @@ async def test_only_disks_are_needed(cluster: Cluster) -> None:
     await service.put_all(await service.clerk("ck-1"))
     await service.join(B)
     moved = [shard for shard, gid in enumerate((await service.config()).shards) if gid == B]
-    expect_equal(f"counting the shards of group {B}", len(moved), len(KEYS) // 2)
+    with about_config():
+        assert len(moved) == len(KEYS) // 2, f"group {B} got {len(moved)} of {len(KEYS)} shards, expected half"
     await service.settle()
     await cluster.sleep(A_WHILE)
     for name in service.everybody:  # so the result does not depend on luck
@@ -31,7 +32,7 @@ async def test_only_disks_are_needed(cluster: Cluster) -> None:
     await service.restart(*service.masters, *service.groups[B])
     ck = await service.clerk("ck-after-restart")
     for shard in moved:
-        await service.check(ck, KEYS[shard], KEYS[shard], f"group {B} served shard {shard} before it died")
+        await service.check(ck, KEYS[shard], KEYS[shard], f"its shard moved to group {B} before all servers died")
 
 
 @graded(part="A+", points=1, within=60.0, rules="D1 D6")
@@ -128,4 +129,4 @@ async def test_duplicates_after_restart(cluster: Cluster) -> None:
         cluster.untap(name)
     service.free(ck)
     await service.finish(append, 'Append("k", "D") by ck-1, after the group had restarted,')
-    await service.check(other, "k", "D", "the group had executed that Append before it died")
+    await service.check(other, "k", "D", "a Get had shown the one Append of ck-1 before the group died")
