@@ -22,6 +22,15 @@ class Logs(StateTable):
     legend = "Under each index: the entry's term, marked if the peer has shown it as committed."
     facts = ("role", "term", "vote", "commit", "snapshot")
 
+    def __init__(self) -> None:
+        super().__init__()
+        self._highest = 0
+        """No row has an entry with a higher index."""
+
+    def row_group(self, server: str) -> str:
+        """Put all peers in one group. A failure then shows them all, because majorities matter."""
+        return "" if self.roles.get(server, "clerk") == "clerk" else "peers"
+
     def questions(self, server: str) -> Iterable[Request[Any]]:
         """Ask each real peer for its state."""
         return [] if self.roles[server] in ("clerk", "puppet") else [GetState()]
@@ -55,17 +64,20 @@ class Logs(StateTable):
         if call.method not in BETWEEN_PEERS or not self._is_current(peer, call.reply):
             return
         term, reply = call.reply["term"], call.reply
-        if term == call.request.get("term") and reply.get("granted", True):
+        is_same_term = term == call.request.get("term")
+        if is_same_term and (reply.get("granted") or reply.get("success")):
             self._enter(peer, term, "follower")
         elif term > self.number(peer, "term"):
             self._enter(peer, term, "")
+        elif is_same_term and call.method != "RequestVote" and self.row(peer).get("role") != Cell("follower"):
+            self._enter(peer, term, "")  # it should have given way to this leader, but the reply does not show it
         if reply.get("granted"):
             self.put(peer, "vote", call.request.get("candidate"))
         if reply.get("success"):
             self._holds(peer, call.request)
             if call.request.get("leader_commit") != self.number(peer, "commit"):
                 self.put(peer, "commit", None)
-        elif call.method == "InstallSnapshot" and term == call.request.get("term"):
+        elif call.method == "InstallSnapshot" and is_same_term:
             self._drop(peer, 0)  # the reply does not say what it has kept
             self.put(peer, "commit", None)
             self.put(peer, "snapshot", None)
@@ -94,7 +106,7 @@ class Logs(StateTable):
             self.put(peer, "role", Cell("(the test)", mark="faint"))
             return
         self.put(peer, "role", role or None)
-        self.label(peer, f"{role} of term {term}" if role else f"term {term}", "leads" if role == "leader" else "")
+        self.label(peer, f"{role} of term {term}" if role else f"in term {term}", "leads" if role == "leader" else "")
 
     def _holds(self, peer: str, request: Any) -> None:
         match request:
@@ -117,18 +129,26 @@ class Logs(StateTable):
 
     def _entry(self, peer: str, index: int, term: int, command: str = "") -> None:
         if index > 0:
+            self._highest = max(self._highest, index)
             is_committed = index <= self.number(peer, "commit") or self.row(peer).get(index, Cell("")).mark
             self.put(peer, index, Cell(str(term), term, "strong" if is_committed else "", command))
 
     def _commit(self, peer: str, commit: int) -> None:
+        for index in self._indexes(peer, self.number(peer, "commit") + 1, commit):
+            cell = self.row(peer)[index]
+            self.put(peer, index, Cell(cell.text, cell.colour, "strong", cell.detail))
         self.put(peer, "commit", commit)
-        for index, cell in list(self.row(peer).items()):
-            if isinstance(index, int) and index <= commit and not cell.mark:
-                self.put(peer, index, Cell(cell.text, cell.colour, "strong", cell.detail))
 
     def _drop(self, peer: str, first: int) -> None:
-        for index in [each for each in self.row(peer) if isinstance(each, int) and each >= first]:
+        for index in self._indexes(peer, first, self._highest):
             self.put(peer, index, None)
+
+    def _indexes(self, peer: str, first: int, last: int) -> list[int]:
+        """Return the indexes of a peer's entries in a range. Rows grow long, and a wrong peer may name a huge range."""
+        row = self.row(peer)
+        if last - first < len(row):
+            return [index for index in range(first, last + 1) if index in row]
+        return [index for index in row if isinstance(index, int) and first <= index <= last]
 
 
 TABLE: Final = Logs

@@ -8,7 +8,8 @@ import msgspec
 
 from common.host import CallRefused
 from labs.cluster import Cluster
-from labs.traces.events import LastAnswer
+from labs.traces.events import LastAnswer, Subject
+from labs.traces.state_table import NO_SUBJECT
 from labs.traces.tables import TableFeed, fields_of
 
 ASK_WITHIN: Final = 0.2
@@ -17,11 +18,11 @@ LARGEST: Final = 100_000
 """A reply with more bytes is left out."""
 
 
-async def last_look(cluster: Cluster) -> None:
+async def last_look(cluster: Cluster, subject: Subject = NO_SUBJECT) -> None:
     """Fill `cluster.last_answers`. Call this only when the outcome of the run is fixed."""
     if cluster.rules.table is None:
         return
-    feed = TableFeed(cluster.rules.table)
+    feed = TableFeed(cluster.rules.table, subject=subject)
     feed.table.roles = dict(cluster.started_as)
 
     async def ask(name: str) -> None:

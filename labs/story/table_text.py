@@ -1,19 +1,18 @@
 """Write a state table as lines for the terminal."""
 
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import pairwise
 from typing import Final
 
 from labs.course import Course
 from labs.traces.events import Event, Header, Subject
-from labs.traces.state_table import Cell, cut
-from labs.traces.tables import Grid, TableFeed, follow
+from labs.traces.state_table import NO_SUBJECT, Cell, Column, cut
+from labs.traces.tables import Grid, TableFeed, TableHistory, follow
 
 MOST_NUMBERS: Final = 16
 MOST_ROWS: Final = 12
 LONGEST_NAMES: Final = 27
-NO_SUBJECT: Final = Subject()
 
 
 def at_the_failure(
@@ -25,49 +24,77 @@ def at_the_failure(
     subject: Subject = NO_SUBJECT,
     servers: frozenset[str] = frozenset(),
 ) -> list[str]:
-    """Return the table at this time. The servers' answers after the test count if it has not changed in between."""
-    history, when = follow(header, events, course), ""
-    causes = (events[change.event] for change in history.changes) if history else ()
-    if any(event.t > time and event.kind != "verdict" for event in causes):
-        history, when = follow(header, [event for event in events if event.t <= time], course), f"at {time:.4f} s, "
-    return at_the_end(history.feed, width, when) if history else []
+    """Return the table at this time. The servers' answers after the test count if it has not changed in between.
+
+    The table keeps to the column of the `subject`, and to the `servers` of the story. Without `servers`, it has all.
+    """
+    history, when = follow(header, events, course, subject), ""
+    if history and _changes_after(time, history, events, servers):
+        before = [event for event in events if event.t <= time]
+        history, when = follow(header, before, course, subject), f"at {time:.4f} s, "
+    return at_the_end(history.feed, width, when, servers) if history else []
 
 
-def at_the_end(feed: TableFeed, width: int, when: str = "") -> list[str]:
+def _changes_after(time: float, history: TableHistory, events: Sequence[Event], servers: Collection[str]) -> bool:
+    """Whether an event after this time has changed a row that is shown."""
+    rows = {each.row for each in history.changes if (cause := events[each.event]).t > time and cause.kind != "verdict"}
+    return bool(history.feed.involved(rows, servers))
+
+
+def at_the_end(feed: TableFeed, width: int, when: str = "", servers: Collection[str] = ()) -> list[str]:
     """Return a heading, the table with as many columns as fit, and its legend. Empty if nothing is known."""
     for most in range(MOST_NUMBERS, 0, -1):
-        if (grid := feed.grid(most)) is None:
+        if (grid := feed.grid(most, servers)) is None:
             return []
-        lines = _aligned(grid, "  ")
+        if not grid.rows:
+            return textwrap.wrap(grid.legend, width)
+        rows = _rows(grid, feed)
+        lines = _aligned(rows, "  ")
         if any(len(line) > width for line in lines):
-            lines = _aligned(grid, " ")
+            lines = _aligned(rows, " ")
         if all(len(line) <= width for line in lines):
             break
     assert grid
-    asked = [name for name in grid.rows if name in feed.asked]
+    return [_heading(grid, feed.asked, when), *lines, *textwrap.wrap(grid.legend, width)]
+
+
+def _heading(grid: Grid, all_asked: Collection[str], when: str) -> str:
+    asked = [name for name in grid.rows if name in all_asked]
     if not asked:
-        source = f"{when}as messages last showed them"
-    elif asked == grid.rows:
-        source = "after the test"
-    else:
-        source = f"of {_names(asked)} after the test; the others as messages last showed them"
-    return [f"{grid.title} {source}", *lines, *textwrap.wrap(grid.legend, width)]
+        return f"{grid.title} {when}as messages last showed them"
+    if asked == grid.rows:
+        return f"{grid.title} after the test"
+    return f"{grid.title} of {_names(asked)} after the test; the others from messages"
 
 
-def _aligned(grid: Grid, gap: str) -> list[str]:
-    """Return the rows. Servers with equal cells share one."""
-    alike: dict[tuple[Cell | None, ...], list[str]] = {}
+def _rows(grid: Grid, feed: TableFeed) -> list[list[str]]:
+    """Return the texts of the columns' heads, and of each row. Servers of one group with equal cells share a row."""
+    alike: dict[tuple[str, object, tuple[str, ...]], list[str]] = {}
     for name, cells in zip(grid.rows, grid.cells, strict=True):
-        alike.setdefault(tuple(cells), []).append(name)
-    rows = [["", *map(str, grid.columns)], *([_names(names), *map(_text, cells)] for cells, names in alike.items())]
-    rows, more = rows[: MOST_ROWS + 1], len(alike) - MOST_ROWS
+        if any(cells):
+            colours = tuple(cell and cell.colour for cell in cells)  # they tell apart values with the same text
+            alike.setdefault((feed.group(name), colours, tuple(map(_text, cells))), []).append(name)
+    heads = ["", *(_head(column, feed) for column in grid.columns)]
+    return [heads, *([_names(names), *texts] for (_, _, texts), names in alike.items())]
+
+
+def _head(column: Column, feed: TableFeed) -> str:
+    return f"{feed.table.numbered_by} {column}" if column == feed.subject_column else str(column)
+
+
+def _aligned(rows: list[list[str]], gap: str) -> list[str]:
+    rows, left_out = rows[: MOST_ROWS + 1], rows[MOST_ROWS + 1 :]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     lines = [gap.join(map(str.ljust, row, widths)).rstrip() for row in rows]
-    return [*filter(None, lines), *[f"… and {more} more rows"] * (more > 0)]
+    if left_out:
+        lines.append(f"… and {len(left_out)} more rows")
+    return [line for line in lines if line]
 
 
 def _text(cell: Cell | None) -> str:
-    return "" if cell is None else cell.text + "*" * (cell.mark == "strong")
+    if cell is None:
+        return ""
+    return f"{cell.text}*" if cell.mark == "strong" else cell.text
 
 
 def _names(names: list[str]) -> str:

@@ -1,6 +1,6 @@
 """The small table in which a lab shows the state of its servers. See docs/authors/tables.md."""
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Any, Final, Literal
 
@@ -8,6 +8,7 @@ import msgspec
 
 from common.wire import Request
 from labs.support.text import visible
+from labs.traces.events import Subject
 
 Column = str | int
 RoleKind = Literal["leads", "follows", ""]
@@ -16,6 +17,7 @@ LONGEST_TEXT: Final = 16
 LONGEST_DETAIL: Final = 200
 PROCESS: Final = ""
 """The column in which the harness marks dead and paused servers."""
+NO_SUBJECT: Final = Subject()
 
 
 class Cell(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -73,9 +75,13 @@ class StateTable:
     title: str = "State"
     """The heading."""
     legend: str = ""
-    """A sentence or two on how to read the cells."""
+    """A short sentence on how to read the cells. If it is empty, `legend_for` is used."""
     facts: tuple[str, ...] = ()
     """The order of the columns that have names. Columns with numbers follow them."""
+    numbered_by: Literal["instance", "shard"] = "instance"
+    """What the numbered columns stand for. If a failure is about one of them, the table keeps to that column."""
+    failure_subject: Subject = NO_SUBJECT
+    """What the failure is about, with the fields of `about`. The harness sets it before the first message."""
 
     def __init__(self) -> None:
         self.roles: dict[str, str] = {}
@@ -100,10 +106,27 @@ class StateTable:
         """Take note that `call.dst` has replied. The reply may never arrive."""
 
     def returned(self, call: SeenCall) -> None:
-        """Take note that the reply has reached `call.src`."""
+        """Take note that the reply has reached `call.src`, unless the trace shows that it gave up or died."""
 
     def logged(self, server: str, line: str) -> None:
         """Take note of a line in a server's log."""
+
+    def row_group(self, server: str) -> str:
+        """Return the name of a server's group, or "". In the terminal, only servers of one group share a row."""
+        return ""
+
+    def shows_row(self, server: str, story: Collection[str]) -> bool:
+        """Whether a server has a row below a failure. By default, the story's servers and their groups have."""
+        group = self.row_group(server)
+        return server in story or (bool(group) and group in map(self.row_group, story))
+
+    def legend_for(self, shown: Collection[tuple[str | int, Cell]]) -> str:
+        """Return a legend that explains only these cells. Each comes with its column."""
+        return ""
+
+    def why_incomplete(self) -> str:
+        """Return a sentence on what a solution must do to fill the table, or "". It is shown even without rows."""
+        return ""
 
     def forget(self, server: str) -> None:
         """Empty a row. The harness calls this when the server starts again."""

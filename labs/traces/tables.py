@@ -1,8 +1,8 @@
 """Fill a lab's `StateTable` from the events of a run, and keep its changes."""
 
 import traceback
-from collections import OrderedDict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections import Counter, OrderedDict
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -15,11 +15,12 @@ from common.wire import Request
 from labs.course import Course, read_course
 from labs.support.usage import BadUsage
 from labs.traces.bodies import plain
-from labs.traces.events import HARNESS, Event, Header, LastAnswer, RunVerdict
+from labs.traces.events import HARNESS, Event, Header, LastAnswer, RunVerdict, Subject
 from labs.traces.naming import named
 from labs.traces.recorder import LEFT_OUT
 from labs.traces.state_table import (
     LONGEST_DETAIL,
+    NO_SUBJECT,
     PROCESS,
     Cell,
     Column,
@@ -64,6 +65,16 @@ class Grid(msgspec.Struct):
     cells: list[list[Cell | None]]
 
 
+@dataclass(slots=True)
+class _OpenCall:
+    """A call whose reply may still come."""
+
+    call: SeenCall
+    deaths: int
+    """How often the caller had died before it sent the request."""
+    has_failed: bool = False
+
+
 def fields_of(value: Any) -> Any:
     """Convert a message, or the named body of one, to the form that `SeenCall` describes."""
     match value:
@@ -83,15 +94,19 @@ def fields_of(value: Any) -> Any:
 class TableFeed:
     """Passes events and answers to a table. If the lab's code raises an exception, the table shows only that."""
 
-    def __init__(self, make: Callable[[], StateTable], course: Course | None = None) -> None:
+    def __init__(
+        self, make: Callable[[], StateTable], course: Course | None = None, subject: Subject = NO_SUBJECT
+    ) -> None:
         self.problem = ""
         self.asked: set[str] = set()
         """The servers that have answered a question."""
         self.table = StateTable()
         with self._guard():
             self.table = make()
+        self.table.failure_subject = subject
         self._course = course
-        self._calls: OrderedDict[int, SeenCall] = OrderedDict()
+        self._calls: OrderedDict[int, _OpenCall] = OrderedDict()
+        self._deaths: Counter[str] = Counter()
         self._labels: dict[str, tuple[RoleKind, str]] = {}
         self._shapes: list[Event] = []
         self._unnamed: list[Event] = []
@@ -126,7 +141,7 @@ class TableFeed:
     def see(self, event: Event) -> None:
         """Take note of the next event."""
         with self._guard():
-            if event.kind in ("request", "reply", "return"):
+            if event.kind in ("request", "reply", "return", "fail"):
                 self._see_message(event)
             elif event.kind in _STATES:
                 self._see_process(event)
@@ -144,6 +159,8 @@ class TableFeed:
                         self.hear(answer)
 
     def _see_process(self, event: Event) -> None:
+        if _STATES[event.kind] == "dead":
+            self._deaths[event.src] += 1
         if event.kind == "start":
             self._shapes = [event] if event.body else self._shapes
             self.table.roles[event.src] = event.text
@@ -154,18 +171,23 @@ class TableFeed:
     def _see_message(self, event: Event) -> None:
         if event.kind == "request":
             sent = SeenCall(event.src, event.dst, event.method, partial(self._fields, event), lambda: None)
-            self._calls[event.id] = sent
+            self._calls[event.id] = _OpenCall(sent, self._deaths[event.src])
             if len(self._calls) > REMEMBERED:
                 self._calls.popitem(last=False)
             self.table.sent(sent)
-        elif (call := self._calls.pop(event.id, None)) is None:
+        elif (pending := self._calls.pop(event.id, None)) is None:
             return
         elif event.kind == "return":
-            self.table.returned(call)
+            if not pending.has_failed and pending.deaths == self._deaths[event.src]:
+                self.table.returned(pending.call)
+        elif event.kind == "fail":
+            pending.has_failed = True
+            self._calls[event.id] = pending  # the request may still arrive, and the reply shows its receiver's state
         elif not event.text:
-            answered = SeenCall(call.src, call.dst, call.method, lambda: call.request, partial(self._fields, event))
-            self._calls[event.id] = answered
-            self.table.answered(answered)
+            call = pending.call
+            pending.call = SeenCall(call.src, call.dst, call.method, lambda: call.request, partial(self._fields, event))
+            self._calls[event.id] = pending
+            self.table.answered(pending.call)
 
     def questions(self, server: str) -> Iterator[Request[Any]]:
         """Yield the table's questions to a server."""
@@ -207,28 +229,69 @@ class TableFeed:
         numbers = sorted(each for each in columns if isinstance(each, int))
         return [name for name in names if name in rows], [*(each for each in facts if each in columns), *numbers]
 
-    def grid(self, most: int) -> Grid | None:
-        """Return the table as it is now, with at most `most` numbered columns. None if nothing is known."""
+    @property
+    def subject_column(self) -> int | None:
+        """The numbered column that the failure is about, or None."""
+        subject = self.table.failure_subject
+        return subject.shard if self.table.numbered_by == "shard" else subject.instance
+
+    def involved(self, rows: Iterable[str], story: Collection[str]) -> list[str]:
+        """Return the rows without those of bystanders. If `story` names no servers, there are no bystanders."""
         table = self.table
+        with self._guard():
+            return [name for name in rows if not story or name not in table.roles or table.shows_row(name, story)]
+        return []
+
+    def group(self, row: str) -> str:
+        """Return the name of a row's group, or ""."""
+        with self._guard():
+            return self.table.row_group(row) if row in self.table.roles else ""
+        return ""
+
+    def legend(self, shown: Collection[tuple[Column, Cell]]) -> str:
+        """Return the text below a table with these cells."""
+        with self._guard():
+            legend = (self.table.legend or self.table.legend_for(shown)) if shown else ""
+            return self.problem or " ".join(filter(None, [legend, self.table.why_incomplete()]))
+        return self.problem
+
+    def grid(self, most: int, story: Collection[str] = ()) -> Grid | None:
+        """Return the table as it is now, with at most `most` numbered columns. None if there is nothing to show."""
+        table = self.table
+        places = ((name, column) for name in self.involved(table._rows, story) for column in table.row(name))
+        rows, columns = self.ordered(places)
+        if columns in ([], [PROCESS]):
+            rows, columns = [], []
+        else:
+            numbers = self.by_importance(rows, [each for each in columns if isinstance(each, int)])[:most]
+            columns = [*(each for each in columns if isinstance(each, str)), *sorted(numbers)]
+        cells = [[printable(table.row(name).get(column)) for column in columns] for name in rows]
+        legend = self.legend([(at, cell) for row in cells for at, cell in zip(columns, row, strict=True) if cell])
         if self.problem:
             return Grid(table.title, self.problem, [], [], [])
-        rows, columns = self.ordered((name, column) for name, row in table._rows.items() for column in row)
-        if columns in ([], [PROCESS]):
-            return None
-        numbers = [each for each in columns if isinstance(each, int)]
-        kept = [*dict.fromkeys([*self._disputed(numbers), *reversed(numbers)])][:most]
-        columns = [each for each in columns if isinstance(each, str) or each in kept]
-        cells = [[printable(table.row(name).get(column)) for column in columns] for name in rows]
-        return Grid(table.title, table.legend, rows, columns, cells)
+        return Grid(table.title, legend, rows, columns, cells) if rows or legend else None
 
-    def _disputed(self, columns: list[int]) -> Iterator[int]:
-        """Yield the first column in which final cells differ, and the first in which any cells do."""
-        for marks in (["strong"], ["strong", ""]):
-            for column in columns:
-                cells = (row[column] for row in self.table._rows.values() if column in row)
-                if len({(cell.text, cell.colour) for cell in cells if cell.mark in marks}) > 1:
-                    yield column
-                    break
+    def by_importance(self, rows: list[str], columns: list[int]) -> list[int]:
+        """Return the numbered columns that are worth showing, the most important first.
+
+        If the failure is about one column, that one comes first, even if it is empty. Only a column in which final
+        cells differ can follow. Otherwise the order is: disagreements, the values in dispute, the newest columns.
+        """
+        cells = {at: [row[at] for row in map(self.table.row, rows) if at in row] for at in columns}
+        conflict = _first_disputed(cells, ["strong"])
+        if self.subject_column is not None:
+            return [*dict.fromkeys([self.subject_column, *conflict])]
+        values = [value for value in self.table.failure_subject.values if value]
+        named = [at for at in reversed(columns) if any(value in cell.text for cell in cells[at] for value in values)]
+        return [*dict.fromkeys([*conflict, *named, *_first_disputed(cells, ["strong", ""]), *reversed(columns)])]
+
+
+def _first_disputed(columns: dict[int, list[Cell]], marks: list[str]) -> list[int]:
+    """Return the first column in which cells with these marks differ. Empty if there is none."""
+    for column, cells in columns.items():
+        if len({(cell.text, cell.colour) for cell in cells if cell.mark in marks}) > 1:
+            return [column]
+    return []
 
 
 @dataclass(slots=True)
@@ -246,16 +309,35 @@ class TableHistory:
             found.setdefault(change.event, []).append(change)
         return found
 
-    def for_page(self) -> dict[str, Any] | None:
-        """Return the data from which the report draws the table. None if it was always empty."""
-        rows, columns = self.feed.ordered((each.row, each.column) for each in self.changes)
-        if columns in ([], [PROCESS]) and not self.roles and not self.feed.problem:
+    def for_page(self, story: Collection[str] = ()) -> dict[str, Any] | None:
+        """Return the data from which the report draws the table. None if it was always empty.
+
+        The table keeps to the failure's column and the servers of its `story`. The labels are those of all servers.
+        """
+        feed = self.feed
+        changes = self._about_the_subject(story)
+        rows, columns = feed.ordered((each.row, each.column) for each in changes)
+        is_empty = columns in ([], [PROCESS])
+        legend = feed.legend([] if is_empty else {(each.column, each.cell) for each in changes if each.cell})
+        if is_empty and not self.roles and not legend:
             return None
-        words = {"title": self.feed.table.title, "legend": self.feed.problem or self.feed.table.legend}
-        return {**words, "rows": rows, "columns": columns, "changes": self.changes, "roles": self.roles}
+        words = {"title": feed.table.title, "legend": legend}
+        return {**words, "rows": rows, "columns": columns, "changes": changes, "roles": self.roles}
+
+    def _about_the_subject(self, story: Collection[str]) -> list[Change]:
+        rows = self.feed.involved({each.row for each in self.changes}, story)
+        changes = [each for each in self.changes if each.row in rows]
+        if self.feed.subject_column is None:
+            return changes
+        numbers = self.feed.by_importance(
+            rows, sorted({each.column for each in changes if isinstance(each.column, int)})
+        )
+        return [each for each in changes if isinstance(each.column, str) or each.column in numbers]
 
 
-def follow(header: Header, events: Sequence[Event], course: Course | None = None) -> TableHistory | None:
+def follow(
+    header: Header, events: Sequence[Event], course: Course | None = None, subject: Subject = NO_SUBJECT
+) -> TableHistory | None:
     """Return the table of a run through time, or None if its lab has none in this course or the default one."""
     try:
         course = course or read_course("")
@@ -264,7 +346,7 @@ def follow(header: Header, events: Sequence[Event], course: Course | None = None
         return None
     if make is None:
         return None
-    history = TableHistory(feed := TableFeed(make, course))
+    history = TableHistory(feed := TableFeed(make, course, subject))
     for place, event in enumerate(events):
         feed.see(event)
         if feed.table._before:

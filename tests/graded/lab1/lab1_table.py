@@ -1,7 +1,7 @@
 """The state table of lab 1: who holds which view."""
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import Any, Final
 
 from common.protocol import GetView, View
@@ -16,17 +16,22 @@ class Views(StateTable):
     """The view of the view service, and the newest one that it has told each server and clerk."""
 
     title = "Views"
-    legend = "Servers and clerks: the newest view that has reached them, and the number in their last Ping."
+    legend = "Each server and clerk has the newest view that has reached it."
     facts = ("view", "primary", "backup", "last Ping")
 
     def questions(self, server: str) -> Iterable[Request[Any]]:
         return [GetView()] if self.roles[server] == "viewserver" else []
+
+    def shows_row(self, server: str, story: Collection[str]) -> bool:
+        """Always show the view service, which has the current view."""
+        return self.roles[server] == "viewserver" or server in story
 
     def sent(self, call: SeenCall) -> None:
         if call.method == "Ping":
             match call.request:
                 case {"viewnum": int(number)}:
                     self.put(self._caller(call), "last Ping", Cell(str(number), number))
+                    self._label(self._caller(call))
 
     def answered(self, call: SeenCall) -> None:
         for view in self._views(call):
@@ -40,9 +45,9 @@ class Views(StateTable):
 
     def logged(self, server: str, line: str) -> None:
         """Read views from logs, too, because a trace of real processes may lack the Pings."""
-        if (said := LOGGED.search(line)) and int(said[1]) > self.number(server, "view"):
-            primary, backup = ("" if name.lower() in NOBODY else name.strip("'\"") for name in said.groups()[1:])
-            self._show(server, View(int(said[1]), primary, backup))
+        if (found := LOGGED.search(line)) and int(found[1]) > self.number(server, "view"):
+            primary, backup = ("" if name.lower() in NOBODY else name.strip("'\"") for name in found.groups()[1:])
+            self._show(server, View(int(found[1]), primary, backup))
 
     def _caller(self, call: SeenCall) -> str:
         """Return the sender of a request, or the server that the test plays."""
@@ -59,18 +64,26 @@ class Views(StateTable):
                         yield View(number, primary, backup)
 
     def _show(self, name: str, view: View) -> None:
-        number, primary, backup = view.viewnum, view.primary or "none", view.backup or "none"
-        self.put(name, "view", Cell(str(number), number))
-        self.put(name, "primary", primary)
-        self.put(name, "backup", backup)
-        if name == view.primary:
-            self.label(name, f"primary of view {number}", "leads")
-        elif name == view.backup:
-            self.label(name, f"backup of view {number}", "follows")
-        elif number and self.roles.get(name) == "viewserver":
+        self.put(name, "view", Cell(str(view.viewnum), view.viewnum))
+        self.put(name, "primary", view.primary or "none")
+        self.put(name, "backup", view.backup or "none")
+        self._label(name)
+
+    def _label(self, name: str) -> None:
+        """Label a server by its row. A reply only names it. Its own Ping shows that it has entered the view."""
+        number, role = self.number(name, "view"), self.roles.get(name)
+        if number <= 0 or role == "clerk":
+            return
+        primary, backup = self.row(name)["primary"].text, self.row(name)["backup"].text
+        prefix = "" if self.number(name, "last Ping") == number else "named "
+        if role == "viewserver":
             self.label(name, f"view {number}: primary {primary}, backup {backup}")
-        elif number and self.roles.get(name) != "clerk":
-            self.label(name, f"neither in view {number}")
+        elif name == primary:
+            self.label(name, f"{prefix}primary of view {number}", "leads")
+        elif name == backup:
+            self.label(name, f"{prefix}backup of view {number}", "follows")
+        else:
+            self.label(name, f"not named in view {number}")
 
 
 TABLE: Final = Views

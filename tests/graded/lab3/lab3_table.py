@@ -1,6 +1,6 @@
 """The state table of lab 3: shards by the servers of each group, with their configurations."""
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any, Final
 
 from common.protocol import NOBODY, GetShards
@@ -14,19 +14,43 @@ class Shards(StateTable):
     """The newest configuration that each server has seen, and the states of its shards if it reports them."""
 
     title = "Shards"
-    legend = (
-        "seen: the newest configuration in the server's messages. Under each shard: its owner in that one,"
-        " or what the server reports (on: serving, in: arriving, out: leaving, -: gone)."
-    )
     facts = ("seen", "applied")
+    numbered_by = "shard"
 
     def __init__(self) -> None:
         super().__init__()
         self._seen: dict[str, int] = {}
         self._gids: dict[str, int] = {}
+        self._has_reports = False
 
     def questions(self, server: str) -> Iterable[Request[Any]]:
         return [GetShards()] if self.roles[server] == "shardkv" else []  # a Query would add to the masters' log
+
+    def row_group(self, server: str) -> str:
+        """Return the group of a key/value server. The tests call the servers of group 100 kv-100-0, and so on."""
+        return server.rpartition("-")[0] if self.roles.get(server) == "shardkv" else ""
+
+    def shows_row(self, server: str, story: Collection[str]) -> bool:
+        """Also show each group that has the failure's shard."""
+        shard, group = self.failure_subject.shard, self.row_group(server)
+        if shard is not None and group:
+            cells = (self.row(name).get(shard) for name in self.roles if self.row_group(name) == group)
+            if any(cell and cell.mark != "faint" for cell in cells):
+                return True
+        return super().shows_row(server, story)
+
+    def legend_for(self, shown: Collection[tuple[str | int, Cell]]) -> str:
+        texts = {cell.text for column, cell in shown if isinstance(column, int)}
+        states = ", ".join(f"{word}: {state}" for state, word in WORDS.items() if word in texts)
+        parts = [f"{states}."] if states else []
+        if texts - set(WORDS.values()):
+            parts.append("Numbers: owners in the configuration seen.")
+        return " ".join(parts)
+
+    def why_incomplete(self) -> str:
+        servers = [name for name, role in self.roles.items() if role == "shardkv"]
+        is_known = self._has_reports or any(name in self._seen for name in servers)
+        return "Answer GetShards to see your groups here." if servers and not is_known else ""
 
     def forget(self, server: str) -> None:
         super().forget(server)
@@ -46,7 +70,10 @@ class Shards(StateTable):
         self._search(call.src, call.reply)
 
     def _reported(self, server: str, number: int, shards: list[Any]) -> None:
+        self._has_reports = True
         self.put(server, "applied", Cell(str(number), number))
+        if number >= self.number(server, "seen"):
+            self.put(server, "seen", None)  # it adds nothing, and would keep equal servers in separate rows
         for each in shards:
             match each:
                 case {"shard": int(shard), "state": str(state), "keys": int(keys)} if state in WORDS:
@@ -73,12 +100,10 @@ class Shards(StateTable):
 
     def _sees(self, server: str, number: int, owners: list[Any]) -> None:
         self._seen[server] = number
-        self.label(server, f"configuration {number}")
-        if self.roles[server] == "clerk":
+        self.label(server, f"has seen configuration {number}")
+        if self.roles[server] == "clerk" or number <= self.number(server, "applied"):
             return
         self.put(server, "seen", Cell(str(number), number))
-        if number <= self.number(server, "applied"):
-            return
         self.put(server, "applied", None)  # its last report is about to become false
         for shard, gid in enumerate(owners):
             if isinstance(gid, int):
