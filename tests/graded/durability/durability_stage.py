@@ -1,5 +1,6 @@
 """The key/value service with disks as the stage of a sweep."""
 
+from types import MappingProxyType
 from typing import Final, Self
 
 from durability_helpers import A_MOMENT, RECOVERY, DurableService
@@ -15,6 +16,18 @@ SLOWER_THAN_AN_AGREEMENT: Final = DiskFaults(delay=0.07)
 
 class DurableStore(Store):
     """Three servers with disks."""
+
+    episode_rules = MappingProxyType(
+        {
+            "the_sender_crashes": "D1 D10",
+            "the_receiver_crashes": "D1 D3 D10",
+            "all_servers_crash": "D1 D2 D3",
+            "the_peers_crash_and_go_on_alone": "D1 D14",
+            "a_rival_answers_and_its_voter_crashes_twice": "D1 D16",
+            "a_rival_with_a_slow_disk_answers_and_crashes": "D1",
+            "a_rival_answers_and_its_voter_loses_its_disk": "D6 D7 D15",
+        }
+    )
 
     @classmethod
     @fixture
@@ -39,7 +52,10 @@ class DurableStore(Store):
     # --- meanwhile ---------------------------------------------------------------------------------------------------
 
     async def a_rival_with_a_slow_disk_answers_and_crashes(self) -> None:
-        """Its voter is cut off afterwards, so the change must be on the rival's own disk."""
+        """Let a rival with a slow disk make a change, and crash. Its voter is cut off, so only its own disk counts.
+
+        Catches: a proposer that counts its own promise or vote before it is synced.
+        """
         slow, rival, witness = self._cast
         self.cluster.partition([slow], [rival, witness])
         self.cluster.disturb_disk(rival, SLOWER_THAN_AN_AGREEMENT)
@@ -51,6 +67,10 @@ class DurableStore(Store):
         await self.read(self.at[slow], SOON)
 
     async def a_rival_answers_and_its_voter_loses_its_disk(self) -> None:
+        """Let the two other servers make a change. Cut its proposer off, and restart the voter with an empty disk.
+
+        Catches: a server that votes again after it has lost its disk, or that recovers from a single other server.
+        """
         slow, _, witness = self._cast
         await self._change_unannounced()
         await self.cluster.kill(witness)

@@ -1,6 +1,7 @@
 """The primary/backup service as the stage of a sweep, and all that can happen while a step is stopped."""
 
 import math
+from types import MappingProxyType
 from typing import Final, Self
 
 from pbservice_helpers import VIEW_WITHIN, Service
@@ -34,6 +35,22 @@ class Pair(StoreStage):
     ck: Clerk
     writer: Clerk
     reader: Clerk
+    episode_rules = MappingProxyType(
+        {
+            "the_clerks_go_on": "B2 B3 B9",
+            "the_primary_is_replaced_without_knowing": "B3 B4 B9",
+            "the_primary_is_replaced_and_its_backup_is_backup_again": "B4 B9",
+            "the_primary_is_replaced_and_hears_of_it": "B3 B8 B9",
+            "primary_and_backup_swap_roles": "B4 B5 B9",
+            "primary_and_backup_swap_roles_twice": "B5 B9",
+            "the_backup_is_replaced": "B3 B5 B9",
+            "the_backup_leaves_and_returns": "B5 B8 B9",
+            "the_backup_restarts": "B5 B9 B11",
+            "the_primary_restarts": "B2 B5 B9",
+            "ten_seconds_pass": "B2 B3 B6",
+            "the_caller_is_cut_off_for_ten_seconds": "B2 B3 B6",
+        }
+    )
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
@@ -157,6 +174,11 @@ class Pair(StoreStage):
     # --- meanwhile ---------------------------------------------------------------------------------------------------
 
     async def the_clerks_go_on(self) -> None:
+        """Let ck-1 repeat its request if it still waits, and let all clerks write and read.
+
+        Catches: a retry or a late message that is executed again; a primary that answers before its backup has
+        confirmed.
+        """
         await self._retry()
         await self._write_and_read()
         if await self.is_answered(self.ck.name, SOON):
@@ -164,10 +186,19 @@ class Pair(StoreStage):
             await self.write(self.ck, OTHER_KEY, SOON)
 
     async def the_primary_is_replaced_without_knowing(self) -> None:
+        """Cut the primary off from the view service. Then write and read.
+
+        Catches: an old primary that answers without its backup's confirmation; a server that obeys a message from an
+        older view.
+        """
         await self._cut_off((await self._view()).primary)
         await self._write_and_read()
 
     async def the_primary_is_replaced_and_its_backup_is_backup_again(self) -> None:
+        """Replace the primary, and write. Then let the new primary and its new backup swap roles.
+
+        Catches: a backup that obeys a message from the primary of an older view, because it is backup again.
+        """
         await self.service.add_server()
         await self._cut_off((await self._view()).primary)
         await self._settle(SOON)
@@ -176,6 +207,10 @@ class Pair(StoreStage):
         await self.primary_and_backup_swap_roles()
 
     async def the_primary_is_replaced_and_hears_of_it(self) -> None:
+        """Replace the primary and begin a write. Then let the old primary learn of the new view.
+
+        Catches: a server that waits for a reply, and then goes on with the view or the data from before.
+        """
         await self.service.add_server()
         old = (await self._view()).primary
         await self._cut_off(old)
@@ -184,20 +219,36 @@ class Pair(StoreStage):
         await self._until_pinged(old, 1, SOON)
 
     async def primary_and_backup_swap_roles(self) -> None:
+        """Let a late Ping(0) make the backup primary, and the primary its backup. Then write and read.
+
+        Catches: a server that still uses state, or obeys a message, from its earlier role.
+        """
         await self._swap()
         await self._write_and_read()
 
     async def primary_and_backup_swap_roles_twice(self) -> None:
+        """Swap the roles twice, so that a later view has the same primary and backup.
+
+        Catches: a message or a reply from an older view that counts because the same servers have the same roles again.
+        """
         await self.primary_and_backup_swap_roles()
         await self._settle(2 * SOON)
         await self.primary_and_backup_swap_roles()
 
     async def the_backup_is_replaced(self) -> None:
+        """Start another server, and cut the backup off from the view service. Then write and read.
+
+        Catches: a reply of the old backup that counts for the new one; an operation that the new backup never gets.
+        """
         await self.service.add_server()
         await self._cut_off((await self._view()).backup)
         await self._write_and_read()
 
     async def the_backup_leaves_and_returns(self) -> None:
+        """Write while the backup is out of the view. Then let it return, and write and read.
+
+        Catches: old data that replaces newer data; a backup that returns and does not get all data again.
+        """
         view = await self._view()
         await self._cut_off(view.backup)
         await self.write(self.writer, KEY, SOON)
@@ -206,11 +257,21 @@ class Pair(StoreStage):
         await self._write_and_read()
 
     async def the_backup_restarts(self) -> None:
+        """Restart the backup. Then write and read.
+
+        Catches: a message or a reply from before the restart that still counts; a restarted backup that does not get
+        all data again.
+        """
         await self._restart((await self._view()).backup)
         await self._until_pinged((await self._view()).primary, 1, SOON)
         await self._write_and_read()
 
     async def the_primary_restarts(self) -> None:
+        """Let ck-1 repeat its request if it still waits, and restart the primary. Then write and read.
+
+        Catches: a backup that takes over without all operations or their duplicate table; a message from before the
+        restart that still counts.
+        """
         await self._retry()
         view = await self._view()
         if view.viewnum > 1 or self.cluster.parameters.get("restarts_in_view_1", True):

@@ -131,17 +131,32 @@ class Replicas(Stage, ABC):
     # --- meanwhile ---------------------------------------------------------------------------------------------------
 
     async def others_write_and_read(self) -> None:
+        """Make a change at another replica, and read at the two others.
+
+        Catches: a replica that skips or repeats an operation, or answers from an old state, when another operation
+        takes its instance.
+        """
         slow, rival, witness = self._cast
         await self.write(self.at[rival], SOON)
         await self.read(self.at[witness], SOON)
         await self.read(self.at[slow], MOMENT)
 
     async def the_clerk_reads_elsewhere(self) -> None:
+        """Let the clerk turn to the other replicas, and read there. Then others write and read.
+
+        Catches: a repeated request that takes effect twice; a read that is answered with the result of an earlier
+        request.
+        """
         await self._go_elsewhere()
         await self.read(self.swept_clerk, SOON)
         await self.others_write_and_read()
 
     async def the_clerk_writes_elsewhere_and_returns(self) -> None:
+        """Let the clerk turn to the other replicas and make another change there. Then it reads at the slow one.
+
+        Catches: an old request that takes effect after a newer one of its clerk; a request that is answered with the
+        result of an earlier one.
+        """
         slow, rival, _ = self._cast
         await self._go_elsewhere()
         await self.write(self.at[rival], SOON)
@@ -150,6 +165,10 @@ class Replicas(Stage, ABC):
         await self.read(self.swept_clerk, 3 * MOMENT)
 
     async def the_clerk_restarts(self) -> None:
+        """Restart the clerk, and let it make a change at the other replicas. Then others write and read.
+
+        Catches: a restarted clerk whose new requests are mistaken for those from before its restart.
+        """
         self.abandon(self.swept_clerk)
         await self._restart(self.swept_clerk)
         await self._go_elsewhere()
@@ -157,12 +176,21 @@ class Replicas(Stage, ABC):
         await self.others_write_and_read()
 
     async def the_slow_server_restarts(self) -> None:
+        """Restart the replica whose step is stopped, without its memory. Then others write and read.
+
+        Catches: a replica that votes although it has lost its memory, or that the others go on waiting for.
+        """
         self._restarted = self._cast[0]
         await self._restart(self._restarted)
         await self.release()
         await self.others_write_and_read()
 
     async def many_requests_pile_up(self) -> None:
+        """Send the slow replica more requests, while the others get six changes.
+
+        Catches: a replica that takes another operation for its own, or that loses or repeats a waiting one while it
+        catches up.
+        """
         slow, rival, witness = self._cast
         await self.write(self.at[slow], MOMENT)
         self.hang_up(self.swept_clerk)
@@ -171,14 +199,27 @@ class Replicas(Stage, ABC):
             await self.write(self.at[name], SOON)
 
     async def a_rival_answers_and_is_cut_off(self) -> None:
+        """Let the two other replicas make a change, and cut its proposer off before it can announce the decision.
+
+        Catches: a message from an old ballot that replaces a decided operation; a replica that applies what it proposed
+        instead of what was decided.
+        """
         await self._change_unannounced()
         await self._go_on_without_the_rival()
 
     async def a_rival_answers_with_the_slow_servers_vote(self) -> None:
+        """Like `a_rival_answers_and_is_cut_off`, but the second vote comes from the slow replica.
+
+        Catches: a proposer that goes on with its old ballot as if its own acceptor had not promised a higher one since.
+        """
         await self._change_unannounced(by_slow_server=True)
         await self._go_on_without_the_rival()
 
     async def a_rival_answers_and_its_voter_restarts(self) -> None:
+        """Let the two other replicas make a change. Cut its proposer off, and restart the voter without its memory.
+
+        Catches: a replica that votes, or answers from its empty state, although it has lost its memory.
+        """
         slow, _, self._restarted = self._cast
         await self._change_unannounced()
         await self._restart(self._restarted)
@@ -187,21 +228,42 @@ class Replicas(Stage, ABC):
         await self.read(self.at[self._restarted], MOMENT)
 
     async def the_sender_crashes(self) -> None:
+        """Crash the sender of the stopped message. Then others write and read.
+
+        Catches: a message that is sent before the sync that it relies on.
+        """
         await self.crash(self.ends_with_disks()[0])
         await self.release()
         await self.others_write_and_read()
 
     async def the_receiver_crashes(self) -> None:
+        """Crash the receiver of the stopped message. Then others write and read.
+
+        Catches: a restarted replica that has forgotten a promise, a vote or an executed request.
+        """
         await self.crash(self.ends_with_disks()[1])
         await self.others_write_and_read()
 
     async def all_servers_crash(self) -> None:
+        """Crash all replicas, and let two of them go on without the slow one.
+
+        Catches: an answer before a majority has synced; a vote or an executed request that a restarted replica has
+        forgotten.
+        """
         await self._crash_and_go_on_without_the_slow_server(*self.names)
 
     async def the_peers_crash_and_go_on_alone(self) -> None:
+        """Crash the two other replicas, and let them go on without the slow one.
+
+        Catches: a promise or a vote that is sent before its sync, or that is not read back from the disk.
+        """
         await self._crash_and_go_on_without_the_slow_server(*self._cast[1:])
 
     async def a_rival_answers_and_its_voter_crashes_twice(self) -> None:
+        """Let the two other replicas make a change. Cut its proposer off, and crash the voter twice.
+
+        Catches: a promise or a vote that is not synced, or that is missing in a snapshot.
+        """
         slow, _, witness = self._cast
         await self._change_unannounced()
         await self.crash_twice(witness)

@@ -6,6 +6,7 @@ on. At the end it reads at each server. All answers must be linearizable.
 """
 
 from collections.abc import Sequence
+from types import MappingProxyType
 from typing import Self
 
 from kvpaxos_helpers import Service
@@ -18,6 +19,22 @@ SUITE = "kvpaxos"
 
 class Store(Replicas):
     """Three servers. A change is an Append to the only key."""
+
+    episode_rules = MappingProxyType(
+        {
+            "others_write_and_read": "B1 B2 B7",
+            "the_clerk_reads_elsewhere": "B7 B8",
+            "the_clerk_writes_elsewhere_and_returns": "B8",
+            "the_clerk_restarts": "B8",
+            "the_slow_server_restarts": "B6",
+            "many_requests_pile_up": "B1 B2 B8",
+            "a_rival_answers_and_is_cut_off": "A2 B1 B10",
+            "a_rival_answers_with_the_slow_servers_vote": "A2 A3 A8",
+            "a_rival_answers_and_its_voter_restarts": "B6",
+            "ten_seconds_pass": "B8 B9 B11",
+            "the_caller_is_cut_off_for_ten_seconds": "B8 B9 B11",
+        }
+    )
 
     @classmethod
     @fixture

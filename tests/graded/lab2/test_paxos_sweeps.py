@@ -10,6 +10,7 @@ import math
 from collections.abc import Sequence
 from functools import partial
 from itertools import product
+from types import MappingProxyType
 from typing import Final, Self
 
 from paxos_helpers import Peers
@@ -25,6 +26,22 @@ SOON: Final = 0.15
 
 class Agreement(Stage):
     """Three or five peers. px-0 proposes. Its rival is the last peer."""
+
+    episode_rules = MappingProxyType(
+        {
+            "a_rival_decides_and_is_cut_off": "A2 A3 A8",
+            "a_rival_gets_promises": "A2 A8",
+            "a_rival_decides_and_its_voter_restarts": "B6",
+            "a_rival_goes_on_to_the_next_instance": "A2 A8 A10",
+            "the_proposer_restarts": "A1 B6",
+            "the_instance_is_forgotten": "A12",
+            "a_rival_decides_with_the_proposers_vote": "A2 A3 A8",
+            "ballots_reach_only_some_peers_and_a_loser_retries": "A3 A5",
+            "ballots_reach_only_some_peers_and_a_voter_proposes": "A2 A3",
+            "ten_seconds_pass": "A5 A9",
+            "the_caller_is_cut_off_for_ten_seconds": "A5 A9",
+        }
+    )
 
     def __init__(self, peers: Peers) -> None:
         super().__init__(peers.cluster)
@@ -81,6 +98,11 @@ class Agreement(Stage):
     # --- meanwhile ---------------------------------------------------------------------------------------------------
 
     async def a_rival_decides_and_is_cut_off(self) -> None:
+        """Let the rival decide without px-0, and cut it off before it can tell anyone. Then its voter proposes.
+
+        Catches: an acceptor that obeys a lower ballot than it has promised; a proposer that ignores an accepted value,
+        or counts a reply that is out of date.
+        """
         self._cut_off_rival(await self._rival_proposes(SEQ))
         await self.release()
         await self._hope_for("px-0", SEQ)
@@ -88,6 +110,10 @@ class Agreement(Stage):
         await self._hope_for(self._rivals_side[0], SEQ)
 
     async def a_rival_gets_promises(self) -> None:
+        """Let the rival get its promises, and hold its next requests back while px-0 goes on.
+
+        Catches: an acceptor that does not keep its promise; a proposer that counts a reply to another ballot.
+        """
         rival = self._rivals_side[-1]
         accepts = await self._rival_proposes(SEQ, rounds=1)
         await self.release()
@@ -97,12 +123,20 @@ class Agreement(Stage):
         news.release()
 
     async def a_rival_decides_and_its_voter_restarts(self) -> None:
+        """Let the rival decide without px-0, cut it off, and restart one of its voters.
+
+        Catches: a peer that votes although it has lost its memory.
+        """
         self._cut_off_rival(await self._rival_proposes(SEQ))
         await self.peers.restart(self.names.index(self._rivals_side[0]))
         await self.release()
         await self._hope_for("px-0", SEQ)
 
     async def a_rival_goes_on_to_the_next_instance(self) -> None:
+        """Let the rival decide and propose in the next two instances, while its first announcements are held back.
+
+        Catches: a promise, a vote or an announcement that counts for another instance or ballot than its own.
+        """
         rival = self._rivals_side[-1]
         news = await self._rival_proposes(SEQ)
         news.close()  # its first announcements stay held
@@ -114,12 +148,20 @@ class Agreement(Stage):
         await self._hope_for("px-0", SEQ + 2)
 
     async def the_proposer_restarts(self) -> None:
+        """Restart px-0, and let it propose another value.
+
+        Catches: a restarted peer that uses a ballot again, or that votes although it has lost its memory.
+        """
         await self.peers.restart(0)
         await self._propose("px-0", SEQ)
         await self.release()
         await self._hope_for("px-0", SEQ)
 
     async def the_instance_is_forgotten(self) -> None:
+        """Let the rival propose, and call Done at all peers that know the decision. Then each peer proposes again.
+
+        Catches: a late message that lowers Min, or that brings back a forgotten instance.
+        """
         rival = self._rivals_side[-1]
         await self._propose(rival, SEQ)
         await self._hope_for(rival, SEQ)
@@ -130,6 +172,10 @@ class Agreement(Stage):
             await self._hope_for(name, seq, SOON / 5)
 
     async def a_rival_decides_with_the_proposers_vote(self) -> None:
+        """Let the rival propose to a bare majority that includes px-0, and cut it off.
+
+        Catches: a proposer that goes on with its old ballot as if its own acceptor had not promised a higher one since.
+        """
         rivals = self._rivals_side[1:]
         news = await self._rival_proposes(SEQ, side=["px-0", *rivals])
         self.cluster.partition(rivals, [name for name in self.names if name not in rivals])
@@ -138,11 +184,20 @@ class Agreement(Stage):
         await self._hope_for("px-0", SEQ)
 
     async def ballots_reach_only_some_peers_and_a_loser_retries(self) -> None:
+        """Let two ballots reach different peers. Then cut px-0 off, so that the other proposer has to try again.
+
+        Catches: a proposer that retries with its earlier value, instead of the one with the highest ballot among the
+        new promises.
+        """
         accepts = await self._two_partial_ballots(self._rivals_side)
         accepts.drop()
         await self._hope_for(self._rivals_side[-1], SEQ, 2 * SOON)
 
     async def ballots_reach_only_some_peers_and_a_voter_proposes(self) -> None:
+        """Let two ballots reach different peers. Then cut px-0 off, and let a third peer propose.
+
+        Catches: a proposer that adopts an accepted value, but not the one with the highest ballot.
+        """
         side = self.names[len(self.names) // 2 + 1 : 0 : -1]  # a solution may treat peers by their order
         await self._two_partial_ballots(side)
         await self._propose(side[0], SEQ)

@@ -6,6 +6,7 @@ on. At the end it submits at each replica. All lists must agree with each other,
 """
 
 from collections.abc import Sequence
+from types import MappingProxyType
 from typing import Self
 
 import paxosrsm_helpers
@@ -18,6 +19,17 @@ SUITE = "paxosrsm"
 
 class Lists(Replicas):
     """Three replicas. They have no clerks, so the test itself is the caller. Each change submits the same text."""
+
+    episode_rules = MappingProxyType(
+        {
+            "others_write_and_read": "B1 B2",
+            "many_requests_pile_up": "B1 B2 B3",
+            "a_rival_answers_and_is_cut_off": "A2 B1 B10",
+            "a_rival_answers_with_the_slow_servers_vote": "A2 A3 A8",
+            "ten_seconds_pass": "B1 B9",
+            "the_caller_is_cut_off_for_ten_seconds": "B1 B9",
+        }
+    )
 
     def __init__(self, replicas: paxosrsm_helpers.Replicas) -> None:
         super().__init__(replicas.cluster, replicas.names)
