@@ -37,7 +37,7 @@ def test_without_b12_the_next_primary_may_answer_for_one_that_waits(tmp_path):
 def test_with_b12_the_failure_names_the_server_that_answered(tmp_path):
     said = output(tmp_path, [BLOCKING_PRIMARY], "pbservice::test_silent_backup", status=1)
     assert 'pb-2 answered Put("alone", "1")' in said
-    assert "Pings must continue" in said
+    assert "Do Pings continue" in said
     assert "pb-1, the primary, answered" not in said
 
 
