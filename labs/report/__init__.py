@@ -1,16 +1,19 @@
-"""The report of a run: one page that shows every failure, with a picture of the messages that led to it.
+"""The report of a run: one page that shows every failure, with a sequence diagram of its story.
 
 * `gathering`: Collects the results, failures and traces of a run.
 * `columns`: Packs a trace, so that the page stays small and opens fast.
+* `sequence`: Lays out the story of a failure as a sequence diagram, which `sequence.html` draws.
 * `page`: Writes the page.
 * `showing`: `lab show` makes the report and opens it in a browser.
 * `browser`: Controls a browser, for tests and measurements.
 
-The picture is drawn by the scripts in `static`:
+Below the story, a picture shows the whole run. It is drawn by the scripts in `static`:
 
-* `model`: Turns events into lanes, arrows and operations, and finds the answer on which the test failed.
+* `model`: Turns events into lanes, arrows and operations, and links the story to them.
 * `painter`: Draws the part of the picture that is visible.
 * `diagram`: Lets the user move, zoom and select. It uses `list` and `details`.
+* `table`, `timeline`: Draw the state table, and move it through time.
+* `sequence`: Lets the user choose a row of the story.
 * `report`: The script of the page itself.
 * `dom`: Creates elements.
 

@@ -9,7 +9,7 @@ import shlex
 from base64 import b64encode
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -18,14 +18,27 @@ import msgspec
 from labs.course import Course
 from labs.report.columns import columns, meanings
 from labs.report.gathering import FailedTest, ReportedRun
-from labs.story import telling as story
+from labs.report.sequence import Figure, figure_of
+from labs.story.telling import Story, story_of
 from labs.support.html import render
 from labs.support.paths import LABS, command, short
 from labs.traces import events, tables
 from labs.traces.events import Event, Header
 from labs.traces.naming import named_run
 
-MODULES: Final = ("dom", "model", "labels", "painter", "list", "details", "diagram", "table", "timeline", "report")
+MODULES: Final = (
+    "dom",
+    "model",
+    "labels",
+    "painter",
+    "list",
+    "details",
+    "diagram",
+    "table",
+    "timeline",
+    "sequence",
+    "report",
+)
 """The modules of the script. Each comes after the modules that it imports."""
 MOST: Final = 48 * 1024**2
 """The maximum size of all traces in one page, in bytes on disk. Failures are added first."""
@@ -49,7 +62,9 @@ class Section:
     data: str = ""
     problem: str = ""
     command: str = ""
-    story: list[str] = field(default_factory=list)
+    heading: str = ""
+    figure: Figure | None = None
+    """The sequence diagram of the story, if the run has one."""
     parting: str = ""
     """A random delay or fault without which the run passes."""
 
@@ -87,14 +102,22 @@ def _sections(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[S
         else:
             room -= size
             try:
-                header, found = events.read(scene.trace)
-                found = named_run(found, course)
-                told = story.story_of(header, found, course)
-                section.data, section.story = pack(header, found, told, course), told.rows
-                section.parting = found[-1].body.get("parting", "") if section.story else ""
+                _fill(section, scene.trace, course)
             except (events.Unreadable, OSError) as error:
                 section.problem = f"The trace cannot be shown: {error}"
         yield section
+
+
+def _fill(section: Section, trace: Path, course: Course | None) -> None:
+    """Add a trace and its story to a section. Raises `Unreadable` and `OSError`."""
+    header, found = events.read(trace)
+    found = named_run(found, course)
+    story = story_of(header, found, course)
+    section.data = pack(header, found, story, course)
+    if story.lines:
+        section.heading = getattr(story, "heading", "What happened")
+        section.figure = figure_of(story.lines, found)
+        section.parting = found[-1].body.get("parting", "")
 
 
 def _name(scene: FailedTest) -> str:
@@ -113,10 +136,20 @@ def _script() -> str:
     return f'"use strict";\n{{\n{"".join(parts)}}}\n'
 
 
-def pack(header: Header, found: list[Event], told: story.Story, course: Course | None) -> str:
+def pack(header: Header, found: list[Event], story: Story, course: Course | None) -> str:
     """Return a trace as base64 text, which is safe inside HTML."""
     history = tables.follow(header, found, course)
-    lines = [{"t": line.time, "calls": line.calls} for line in told.lines]
-    data = {"header": header, "columns": columns(found) | meanings(found), "story": {"end": told.end, "lines": lines}}
+    lines = [
+        {
+            "t": line.time,
+            "calls": line.calls,
+            "event": line.event,
+            "kind": line.kind,
+            "fate": line.fate,
+            "dst": line.dst,
+        }
+        for line in story.lines
+    ]
+    data = {"header": header, "columns": columns(found) | meanings(found), "story": {"end": story.end, "lines": lines}}
     whole = msgspec.json.encode(data | {"table": history and history.for_page()})
     return b64encode(gzip.compress(whole, COMPRESSION, mtime=0)).decode()

@@ -162,7 +162,7 @@ def test_the_server_that_answered_while_cut_off_is_marked(opened: Open) -> None:
 
 def test_the_diagram_opens_with_all_that_the_text_tells(opened: Open) -> None:
     page = opened(*old_primary())
-    times = [float(line[:9]) for line in page.locator(".story").inner_text().splitlines() if line[:9].strip()]
+    times = [float(time) for time in page.locator(".story .time").all_inner_texts()]
     since, until_ = view(page)
     assert since < times[0] < times[-1] < until_
     assert until_ - since < 1.1 * (times[-1] - times[0])
@@ -242,8 +242,9 @@ def test_bands_show_faults_and_their_duration(opened: Open) -> None:
     ]
 
 
-def test_the_event_that_the_verdict_mentions_is_marked(opened: Open) -> None:
+def test_without_a_story_the_event_that_the_verdict_mentions_is_marked(opened: Open) -> None:
     header, found = old_primary()
+    header.complete = False
     crash, verdict = Event(0.906, "crash", "pb-2", text="exit status 1"), found[-1]
     for text, events_, marked in (
         ("pb-2 ended by itself", [*found[:-1], crash], 19),
@@ -256,6 +257,7 @@ def test_the_event_that_the_verdict_mentions_is_marked(opened: Open) -> None:
 
 def test_events_can_be_added_in_small_groups(opened: Open) -> None:
     header, found = made_up(COUNT)
+    header.complete = False  # a trace that still grows has no story
     page = opened(header, found)
     history = tables.follow(header, named_run(found))
     assert history
@@ -361,6 +363,7 @@ def test_the_mouse_wheel_zooms_and_dragging_moves(opened: Open) -> None:
     page = opened(*made_up(COUNT))
     page.evaluate("report.diagram.fit()")
     before = view(page)
+    page.locator(".stage canvas").scroll_into_view_if_needed()
     box = page.locator(".stage canvas").bounding_box()
     assert box
     x, y = box["x"] + box["width"] * 0.7, box["y"] + 100

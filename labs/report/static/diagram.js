@@ -9,7 +9,7 @@
  * It needs diagram.css and the colours of labs/support/html.py, but no network and no library.
  */
 
-import {GROUPS, HARNESS, KINDS, Trace, groupOf} from "./model.js";
+import {GROUPS, HARNESS, KINDS, Trace, groupOf, lastEvent} from "./model.js";
 import {AXIS, Painter, Plan, culpritText, paintOverview} from "./painter.js";
 import {EventList} from "./list.js";
 import {details} from "./details.js";
@@ -126,17 +126,16 @@ export class Diagram {
     this.draw();
   }
 
-  /** Shows a line of the story closely. Returns the event with which it ends. */
-  toLine({t, calls: [call]}) {
+  /** Shows a line of the story closely. */
+  toLine({calls: [call]}) {
     if (!call) {
       this.select(-1);
-      return this.trace.upTo(t);
+      return;
     }
-    const last = Math.max(call.request, call.arrived, call.replied, call.returned, call.lost, call.failed);
+    const last = lastEvent(call);
     const from = this.plan.at[call.request], until = this.plan.at[last], margin = Math.max(until - from, this.logical ? 4 : 1e-3);
     this._look(from - margin, until + margin);
     this.select(call.request);
-    return last;
   }
 
   /** Leaves out the messages of the layer below the lab, or shows them. */
@@ -698,7 +697,7 @@ const LEGEND = [
   [(c, p) => role(c, p.primary, [0], 6), "thick line: the server believes that it is the primary or leader"],
   [(c, p) => role(c, p.backup, [-2, 2], 1.6), "double line: the server believes that it is the backup"],
   [(c, p) => flag(c, p.primary), "the server shows a new role or state; the text says which"],
-  [(c, p) => letter(c, p), "a message of \"What happened\", with the letter of its line; other messages are pale"],
+  [(c, p) => letter(c, p), "a message of the story, with the letter of its row, on its sender's lane; other messages are pale"],
   [(c, p, patterns) => strip(c, p.cut, patterns.cut), "✂ cut links: the text names the other end"],
   [(c, p, patterns) => strip(c, p.cut, patterns.deaf), "∅ deaf: the server's socket file is deleted, so nobody can call it"],
   [(c, p, patterns) => strip(c, p.cut, patterns.held), "⋯ requests are held back"],

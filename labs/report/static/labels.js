@@ -1,9 +1,9 @@
-/** Finds room for the labels of arrows, so that they cover neither each other nor other text. */
+/** Finds room for the labels of arrows. A label stays on its sender's lane, and covers no other text. */
 
 export const LABEL_HEIGHT = 15;
 const SPACE = 5;
-/** How far a label may move away from its arrow, in pixels. */
-const SHIFTS = [0, 16, -16, 32, -32, 48, -48, 64, -64];
+/** The distances from its arrow that a label may have, in pixels, if it must be shown. */
+const DISTANCES = Array.from({length: 24}, (_, step) => SPACE + 8 * step);
 
 export class Labels {
   /** `bounds` and each of `taken` are boxes: `{left, right, top, bottom}`. */
@@ -13,16 +13,17 @@ export class Labels {
   }
 
   /**
-   * Reserves a box beside an arrow. Returns it with the point `x`, `y` of the arrow that it belongs to, or null if
-   * there is no room. With `insist`, the box may be further away.
+   * Reserves a box beside the start of an arrow, between `lane.top` and `lane.bottom`. Returns it with the point `x`,
+   * `y` that it belongs to, or null if there is no room. With `insist`, the box may be further to the left or right.
    */
-  place({x0, y0, x1, y1}, width, insist) {
-    for (const shift of insist ? SHIFTS : [0]) {
-      for (const share of insist ? [0.5, 0.3, 0.7, 0.15, 0.85, 0, 1] : [0.5]) {
-        const x = x0 + (x1 - x0) * share, y = y0 + (y1 - y0) * share, top = y + shift - LABEL_HEIGHT / 2;
-        const away = SPACE + Math.abs(shift) / 3;
-        for (const left of insist ? [x + away, x - away - width] : [x + away]) {
-          const box = {left, right: left + width, top, bottom: top + LABEL_HEIGHT, x, y};
+  place({x0, y0, y1}, lane, width, insist) {
+    const above = Math.max(lane.top, Math.min(y0, lane.line) - LABEL_HEIGHT - 3);
+    const below = Math.min(lane.bottom - LABEL_HEIGHT, Math.max(y0, lane.line) + 3);
+    const tops = y1 > y0 ? [below, above] : [above, below];
+    for (const away of insist ? DISTANCES : [SPACE]) {
+      for (const top of insist ? tops : tops.slice(0, 1)) {
+        for (const left of insist ? [x0 + away, x0 - away - width] : [x0 + away]) {
+          const box = {left, right: left + width, top, bottom: top + LABEL_HEIGHT, x: x0, y: y0};
           if (!this._isFree(box)) continue;
           this.taken.push(box);
           return box;

@@ -71,7 +71,7 @@ export class Trace {
     this.folded = true;
     /** Whether the picture shows all calls of the test itself, or only those of the story. */
     this.showsHarness = false;
-    /** The lines of "What happened", and the time at which they end. */
+    /** The lines of the story, and the time at which they end. */
     this.story = {lines: [], end: Infinity};
 
     this.lanes = [];
@@ -125,16 +125,26 @@ export class Trace {
     this._open();
   }
 
-  /** Sets the story. Each line with messages gets a letter. Of repeated calls, the first and the last stand for all. */
+  /**
+   * Sets the story. Each line with messages gets a letter. Of repeated calls, the first and the last stand for all.
+   * A line's `moment` is the event at which the state table shows it.
+   */
   setStory({lines, end}) {
     let lettered = 0;
-    this.story = {end, lines: lines.map(({t, calls: ids}) => {
-      const all = ids.map((id) => this.callOf.get(id)).filter(Boolean).sort((one, other) => one.number - other.number);
-      const calls = [...Map.groupBy(all, (call) => `${call.from} ${call.to}`).values()].flatMap((same) => [same[0], same.at(-1)]);
-      const line = {t, calls, letter: calls.length ? String.fromCharCode(65 + lettered++) : ""};
+    this.story = {end, lines: lines.map((line) => {
+      const all = line.calls.map((id) => this.callOf.get(id)).filter(Boolean).sort((one, other) => one.number - other.number);
+      const links = [...Map.groupBy(all, (call) => `${call.from} ${call.to}`).values()];
+      const calls = links.flatMap((same) => [same[0], same.at(-1)]), event = line.event >= 0 ? line.event : this.upTo(line.t);
       for (const call of calls) call.isTold = true;
-      return line;
+      const last = line.fate === "held" ? event : Math.max(event, ...links.map(([first]) => lastEvent(first)));
+      return {...line, event, calls, last, letter: calls.length ? String.fromCharCode(65 + lettered++) : ""};
     })};
+    // A reply can come after later lines. The table must not show their effects yet.
+    this.story.lines.forEach((line, place, all) => {
+      const next = all[place + 1]?.event ?? Infinity;
+      line.moment = line.kind === "failure" ? this.failure : Math.max(line.event, Math.min(line.last, next - 1));
+    });
+    this._open();
   }
 
   isFolded(event) {
@@ -430,7 +440,9 @@ export class Trace {
   }
 
   _open() {
-    this.culprit = this.verdict ? findCulprit(this) : null;
+    const last = this.story.lines.at(-1);
+    if (last) this.culprit = culpritOf(this, last);
+    else this.culprit = this.verdict ? findCulprit(this) : null;
   }
 
   // --- asking -------------------------------------------------------------------------------------------------------
@@ -562,7 +574,21 @@ function eachOf(columns, each) {
   }
 }
 
-/** Guesses the event on which the test failed: a server that ended by itself, or an answer that the verdict mentions. */
+/** Returns the last recorded event of a call. */
+export function lastEvent(call) {
+  return Math.max(call.request, call.arrived, call.replied, call.returned, call.lost, call.failed);
+}
+
+/** Returns the event on which the test failed, as the last line of the story has it: a crash, or a server's answer. */
+function culpritOf(trace, {event, calls, dst = []}) {
+  if (trace.kind[event] === CODE.crash) return {event, lane: trace.lane[event], operation: null, call: null, states: []};
+  const operation = trace.operations[trace.operation[event]] ?? null;
+  const call = calls.findLast((each) => each.replied >= 0 && each.returned >= 0 && dst.includes(trace.lanes[each.to].name));
+  if (call && dst.length === 1) return {event: call.replied, lane: call.to, operation, call, states: trace.stateAt(call.to, call.replied)};
+  return operation && {event: -1, lane: -1, operation, call: null, states: []};
+}
+
+/** For a run without a story, guesses the event on which the test failed: a server that ended by itself, or an answer that the verdict mentions. */
 function findCulprit(trace) {
   const {verdict} = trace;
   if (!verdict || verdict.status === "passed") return null;

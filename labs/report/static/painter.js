@@ -4,7 +4,7 @@ import {FAILED, KINDS, LOST, OK, PENDING, operationText} from "./model.js";
 import {LABEL_HEIGHT, Labels} from "./labels.js";
 
 export const AXIS = 28;
-const SERVER_LANE = 62, CLIENT_LANE = 54, ROW = 24, BAR = 19;
+const LANE = 62, ROW = 24, BAR = 19;
 /** Lanes shrink so that all are visible, but to no less than this share of their height. */
 const CLOSEST = 0.78;
 /** Up to this many arrows are drawn one by one. If there are more, one arrow stands for several neighbours. */
@@ -142,10 +142,10 @@ export class Painter {
     this.rows = trace.lanes.map(() => null);
     const shown = trace.drawnLanes;
     const place = (lane) => (lane.isHarness ? 2 : lane.isClient ? 1 : 0), ordered = shown.sort((a, b) => place(a) - place(b));
-    const heights = ordered.map((lane) => (lane.isClient ? CLIENT_LANE + ROW * (lane.rows - 1) : SERVER_LANE));
-    const share = Math.max(CLOSEST, Math.min(1, (room - AXIS) / heights.reduce((sum, each) => sum + each, 0)));
-    ordered.forEach((lane, place) => {
-      const height = lane.isClient ? heights[place] - CLIENT_LANE * (1 - share) : SERVER_LANE * share;
+    const extra = (lane) => ROW * (lane.rows - 1), extras = ordered.reduce((sum, lane) => sum + extra(lane), 0);
+    const share = Math.max(CLOSEST, Math.min(1, (room - AXIS - extras) / (LANE * ordered.length)));
+    ordered.forEach((lane) => {
+      const height = LANE * share + extra(lane);
       this.rows[lane.number] = {top: y, height, line: y + 32 * share, lane};
       y += height;
     });
@@ -202,6 +202,12 @@ export class Painter {
   line(lane) {
     const row = this.rows[lane];
     return row ? row.line - this.view.top : null;
+  }
+
+  /** Returns the heights on the canvas of a lane's top, line and bottom. */
+  extent(lane) {
+    const {top, line, height} = this.rows[lane], scrolled = this.view.top;
+    return {top: top - scrolled, line: line - scrolled, bottom: top + height - scrolled};
   }
 
   _isHidden(row) {
@@ -307,9 +313,9 @@ export class Painter {
       if (!row || this._isHidden(row)) return;
       const left = Math.max(this.labels, this.x(plan.from(band))), right = Math.min(this.width, this.x(plan.until(band)));
       if (right - left < 1) return;
-      const y = row.line - view.top, leads = band.role === "leads";
+      const y = row.line - view.top, leads = band.role === "leads", drop = row.lane.isClient ? 20 : 15;
       c.fillStyle = colours.primary;
-      if (left > this.labels) c.fillRect(left - 1, y, 2, 18);
+      if (left > this.labels) c.fillRect(left - 1, y, 2, drop + 2);
       if (leads || band.role === "follows") {
         c.strokeStyle = leads ? colours.primary : colours.backup;
         c.lineWidth = leads ? 6 : 1.6;
@@ -321,8 +327,8 @@ export class Painter {
         c.stroke();
       }
       const text = leads ? `★ ${band.text}` : band.text, font = leads ? `bold ${SANS}` : SANS;
-      this.labelled.push([text, left + 4, y + 19, right - left - 6, leads ? colours.primary : colours.ink, font]);
-      this.strips.push({left, right, top: y - 4, bottom: y + 24, band});
+      this.labelled.push([text, left + 4, y + drop, right - left - 6, leads ? colours.primary : colours.ink, font]);
+      this.strips.push({left, right, top: y - 4, bottom: y + drop + 3, band});
     });
   }
 
@@ -440,26 +446,29 @@ export class Painter {
     }
   }
 
-  /** Labels one arrow of each line of the story with its letter, and with its method if there is room. The last come first. */
+  /** Labels one request of each line of the story with its letter, and with its method if there is room. The last come first. */
   _story(labels) {
-    const told = this.arrows.filter(({arrow}) => arrow.call.isTold).sort((one, other) => one.arrow.state - other.arrow.state);
+    const {context: c} = this;
+    const requests = this.arrows.filter(({arrow}) => arrow.call.isTold && arrow.forward).sort((one, other) => one.arrow.state - other.arrow.state);
     for (const {letter, calls} of this.plan.trace.story.lines.toReversed()) {
-      const arrows = told.filter(({arrow}) => calls.includes(arrow.call));
+      const arrows = requests.filter(({arrow}) => calls.includes(arrow.call));
       [true, false].some((isNamed) => arrows.some((drawn) => {
-        const {arrow} = drawn, text = isNamed ? `${arrow.forward ? "" : "reply to "}${arrow.call.method}` : "";
-        const box = labels.place(drawn, LABEL_HEIGHT + (text ? text.length * CHARACTER + 6 : 0), true);
+        const {arrow} = drawn, text = isNamed ? arrow.call.method : "";
+        const box = labels.place(drawn, this.extent(arrow.from), LABEL_HEIGHT + (text ? text.length * CHARACTER + 6 : 0), true);
         return box && this.tags.push({...box, letter, text, arrow});
       }));
     }
+    c.strokeStyle = this.colours.ink;
+    c.lineWidth = 1;
+    strokes(c, this.tags.map(({left, right, top, x, y}) => [x, y, x < left ? left : right, top + LABEL_HEIGHT / 2]));
     for (const tag of this.tags) this._tag(tag);
   }
 
-  _tag({left, right, top, x, y, letter, text, arrow}) {
+  _tag({left, right, top, letter, text, arrow}) {
     const {context: c, colours} = this;
     c.globalAlpha = this._importance(arrow) === "dim" ? 0.4 : 1;
     c.strokeStyle = colours.ink;
     c.lineWidth = 1;
-    strokes(c, [[x, y, x < left ? left : right, top + LABEL_HEIGHT / 2]]);
     c.fillStyle = colours.paper;
     c.fillRect(left, top, right - left, LABEL_HEIGHT);
     c.strokeRect(left, top, right - left, LABEL_HEIGHT);
@@ -481,7 +490,7 @@ export class Painter {
     for (const drawn of this.arrows.toSorted((one, other) => first(one) - first(other))) {
       const {arrow, y0, y1} = drawn, importance = this._importance(arrow);
       if (!arrow.forward || arrow.call.isTold || Math.abs(y1 - y0) < 26 || importance === "dim") continue;
-      const box = labels.place(drawn, (arrow.call.method.length + 2) * CHARACTER, false);
+      const box = labels.place(drawn, this.extent(arrow.from), (arrow.call.method.length + 2) * CHARACTER, false);
       if (!box) continue;
       const x = box.left, y = box.top + 11;
       c.lineWidth = 3;
@@ -686,11 +695,13 @@ export class Painter {
     c.stroke();
     c.save();
     c.beginPath();
-    c.rect(0, AXIS, this.labels - 3, this.height);
+    c.rect(0, AXIS, this.labels - 1, this.height);
     c.clip();
     for (const lane of this.ordered) {
       const row = this.rows[lane.number], y = row.line - this.view.top;
       if (this._isHidden(row)) continue;
+      c.fillStyle = this.ordered.indexOf(lane) % 2 === 0 ? colours.stripe : colours.paper;
+      c.fillRect(0, row.top - this.view.top, this.labels, row.height);
       c.fillStyle = colours.ink;
       c.font = "bold 13px system-ui, sans-serif";
       c.fillText(lane.name, 8, y + 2);

@@ -1,7 +1,8 @@
 /** The page of a run. It shows one view at a time, and makes each picture when it is first shown. */
 
 import {Diagram} from "./diagram.js";
-import {copy, el} from "./dom.js";
+import {copy} from "./dom.js";
+import {Sequence} from "./sequence.js";
 import {Timeline} from "./timeline.js";
 
 const COPIED = 1500;
@@ -17,20 +18,26 @@ async function unpacked(name) {
 function fill(view, diagram, {header, columns, table, story}) {
   diagram.load(header, columns, {roles: table?.roles, story});
   const {trace} = diagram;
-  const timeline = table?.rows.length ? new Timeline(view.querySelector(".servers"), table, trace, (event) => diagram.point(event)) : null;
-  const moveTo = (event) => {
-    timeline?.show(event);
-    diagram.point(event);
-  };
-  diagram.options.onSelect = (event) => event >= 0 && timeline && moveTo(event);
-  diagram.options.onFailure = () => timeline?.show(trace.failure);
-  linkStory(view.querySelector(".story"), trace.story.lines, (line) => moveTo(diagram.toLine(line)));
-}
+  const figure = view.querySelector(".story");
+  const sequence = figure && new Sequence(figure, trace.story.lines, (line) => {
+    diagram.toLine(line);
+    moveTo(line.moment);
+  });
+  const timeline = table?.rows.length ? new Timeline(view.querySelector(".servers"), table, trace, moveTo) : null;
 
-/** Turns each line of the story into a button. A line begins with its time, and its further rows are indented. */
-function linkStory(element, lines, onPick) {
-  element?.replaceChildren(...element.textContent.split(/\n(?! {11})/).map((text, place) => (lines[place]
-    ? el("button", {type: "button", "data-letter": lines[place].letter || null, onclick: () => onPick(lines[place])}, text) : text)));
+  function show(event) {
+    timeline?.show(event);
+    sequence?.show(event);
+  }
+
+  function moveTo(event) {
+    show(event);
+    diagram.point(event);
+  }
+
+  diagram.options.onSelect = (event) => event >= 0 && timeline && moveTo(event);
+  diagram.options.onFailure = () => show(trace.failure);
+  sequence?.show(trace.failure);
 }
 
 class Report {

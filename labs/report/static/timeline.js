@@ -4,18 +4,14 @@ import {el} from "./dom.js";
 import {StateTable} from "./table.js";
 
 export class Timeline {
-  /** `history.changes` has `[event, row, column, cell]`, in order. `onMove(event)` is called when the reader moves. */
+  /** `history.changes` has `[event, row, column, cell]`, in order. `onMove(event)` must `show` the reader's choice. */
   constructor(element, history, trace, onMove) {
     this.history = history;
     this.trace = trace;
     this.table = new StateTable(element);
     /** The events at which the slider stops. */
     this.stops = [...new Set([0, trace.failure, ...history.changes.map(([event]) => event)])].sort((one, other) => one - other);
-    const move = (event) => {
-      if (event === undefined) return;
-      this.show(event);
-      onMove(event);
-    };
+    const move = (event) => event !== undefined && onMove(event);
     const button = (text, label, find) => el("button", {type: "button", title: label, "aria-label": label, onclick: () => move(find())}, text);
     this.slider = el("input", {type: "range", min: 0, max: this.stops.length - 1, "aria-label": "the time of the table",
       oninput: () => move(this.stops[this.slider.value])});

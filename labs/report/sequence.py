@@ -1,0 +1,187 @@
+"""Lay out a story as a sequence diagram: a lane for each of its servers, and a row for each of its lines.
+
+Time runs down. All positions are pixels from the left edge of the first lane. `sequence.html` draws the result.
+"""
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from labs.story.lines import Line
+from labs.support.text import visible
+from labs.traces.events import HARNESS, Event
+
+MOST_LANES: Final = 7
+"""If a story has more servers and clerks, groups of them share a lane."""
+NARROWEST: Final = 46
+WIDEST: Final = 76
+"""The limits of a lane's width. A name that needs more room is wrapped."""
+ROOM: Final = 300
+"""Few lanes spread out over this width."""
+CHARACTER: Final = 6.7
+"""The width of a character of a lane's name."""
+PADDING: Final = 12
+SHORT_OF_LANE: Final = 15
+"""A message that does not arrive ends this far before its lane."""
+
+_NUMBERED: Final = re.compile(r"(.*\D)\d+")
+
+
+class Lane(NamedTuple):
+    """The vertical line of one server, or of a group."""
+
+    name: str
+    members: tuple[str, ...]
+    x: int
+    width: int
+    is_client: bool
+
+
+class Tip(NamedTuple):
+    """An end of an arrow."""
+
+    x: int
+    direction: int
+    """1 if the arrow points to the right, and -1 if it points to the left."""
+
+
+class Arrow(NamedTuple):
+    """A message from one lane to any number of lanes."""
+
+    start: int
+    tips: list[Tip]
+    has_loop: bool
+    """Whether a receiver is on the sender's lane: the sender itself, or another server of its group."""
+
+
+class Row(NamedTuple):
+    """A line of the story in the diagram."""
+
+    line: Line
+    text: str
+    arrow: Arrow | None
+    marked: list[int]
+    """Without an arrow, the positions of the lanes that the line is about."""
+    dead_before: set[int]
+    dead_after: set[int]
+    """The positions of the lanes whose servers are all dead, above and below the row's sign."""
+
+
+class Figure(NamedTuple):
+    """The sequence diagram of a story."""
+
+    lanes: list[Lane]
+    rows: list[Row]
+
+    @property
+    def width(self) -> int:
+        """The width of all lanes together."""
+        return sum(lane.width for lane in self.lanes)
+
+
+def figure_of(lines: Sequence[Line], events: Sequence[Event]) -> Figure:
+    """Return the diagram of a story. `events` are those of its trace."""
+    roles = {event.src: event.text for event in events if event.kind == "start"}
+    lanes = _lanes(_groups(lines, roles), roles)
+    lane_of = {name: lane for lane in lanes for name in lane.members}
+    lives = [(index, event) for index, event in enumerate(events) if event.kind in ("start", "kill", "crash")]
+    rows: list[Row] = []
+    for line in lines:
+        dead = _dead_servers(lives, line)
+        dead_after = {lane.x for lane in lanes if dead.issuperset(lane.members)}
+        dead_before = rows[-1].dead_after if rows else set()
+        arrow = _arrow(line, lane_of) if line.src and line.dst else None
+        marked = [] if arrow else sorted({lane_of[name].x for name in _names(line)})
+        rows.append(Row(line, _text(line, lane_of), arrow, marked, dead_before, dead_after))
+    return Figure(lanes, rows)
+
+
+def _names(line: Line) -> tuple[str, ...]:
+    return (line.src, *line.dst) if line.src else line.dst
+
+
+def _is_client(name: str, roles: Mapping[str, str]) -> bool:
+    return name == HARNESS or roles.get(name, "").endswith("clerk")
+
+
+def _in_order(names: Iterable[str], roles: Mapping[str, str]) -> list[str]:
+    """Sort the lanes: the test, the clerks, and then the servers, each in the order in which they were started."""
+    started = {name: place for place, name in enumerate(roles)}
+    return sorted(
+        names, key=lambda name: (name != HARNESS, not _is_client(name, roles), started.get(name, len(started)), name)
+    )
+
+
+def _stem(name: str) -> str:
+    """Return a name without the number at its end."""
+    numbered = _NUMBERED.fullmatch(name)
+    return numbered[1] if numbered else name
+
+
+def _groups(lines: Sequence[Line], roles: Mapping[str, str]) -> list[list[str]]:
+    """Return the servers of each lane. Groups are merged one by one, until there are few enough lanes."""
+    names = _in_order({name for line in lines for name in _names(line)}, roles)
+    lanes = {name: [name] for name in names}
+    for group in _mergeable(names, lines, roles):
+        if len(lanes) <= MOST_LANES:
+            break
+        lanes[group[0]] = group
+        for name in group[1:]:
+            del lanes[name]
+    return list(lanes.values())
+
+
+def _mergeable(names: Iterable[str], lines: Sequence[Line], roles: Mapping[str, str]) -> list[list[str]]:
+    """Return the groups that may share a lane. Servers come before clerks, and groups that hide few arrows first.
+
+    A group that has most of the story's arrows inside it keeps its lanes, or the diagram would show only loops.
+    """
+    groups: dict[tuple[str, str], list[str]] = {}
+    for name in names:
+        groups.setdefault((roles.get(name, ""), _stem(name)), []).append(name)
+    arrows = [line for line in lines if line.src]
+
+    def hidden(group: list[str]) -> int:
+        return sum(line.src in group and not set(line.dst).isdisjoint(group) for line in arrows)
+
+    allowed = [group for group in groups.values() if 2 * hidden(group) <= len(arrows)]
+    return sorted(allowed, key=lambda group: (_is_client(group[0], roles), hidden(group)))
+
+
+def _lanes(groups: Sequence[list[str]], roles: Mapping[str, str]) -> list[Lane]:
+    lanes, left = [], 0
+    for group in groups:
+        name = _title(group)
+        width = min(WIDEST, max(NARROWEST, ROOM // len(groups), round(len(name) * CHARACTER) + PADDING))
+        lanes.append(Lane(name, tuple(group), left + width // 2, width, _is_client(group[0], roles)))
+        left += width
+    return lanes
+
+
+def _title(group: Sequence[str]) -> str:
+    if len(group) > 1:
+        return f"{visible(_stem(group[0]))}*"
+    return "the test" if group[0] == HARNESS else visible(group[0])
+
+
+def _dead_servers(lives: Iterable[tuple[int, Event]], line: Line) -> set[str]:
+    """Return the servers that are dead after a line. `lives` are the starts and ends, with their indexes."""
+    latest = {}
+    for index, event in lives:
+        # In the simulation, many events have the same time. Only their indexes show which came first.
+        if event.t < line.time or (event.t == line.time and (line.kind == "death" or index <= line.event)):
+            latest[event.src] = event.kind
+    return {name for name, kind in latest.items() if kind != "start"}
+
+
+def _arrow(line: Line, lane_of: Mapping[str, Lane]) -> Arrow:
+    start, ends = lane_of[line.src].x, {lane_of[name].x for name in line.dst}
+    gap = SHORT_OF_LANE if line.fate in ("lost", "held") else 0
+    tips = [Tip(x - gap, 1) if x > start else Tip(x + gap, -1) for x in sorted(ends - {start})]
+    return Arrow(start, tips, start in ends)
+
+
+def _text(line: Line, lane_of: Mapping[str, Lane]) -> str:
+    """Return the text of a row. It names the servers, unless an arrow shows exactly who they are."""
+    is_exact = line.src and line.dst and all(len(lane_of[name].members) == 1 for name in _names(line))
+    return visible(line.label if is_exact and line.label else line.text)
