@@ -74,7 +74,7 @@ async def write_much(service: Service, *numbers: int) -> None:
         await service.put(ck, "much", random_text(service.cluster, 1000))
 
 
-@graded(part="E", points=1.5, within=90.0, rules="E1", essential=True)
+@graded(part="E", points=1.5, within=90.0, rules="E1", essential=True, symptom="wrong")
 async def test_old_leader_answers_no_get(cluster: Cluster) -> None:
     """A leader that is cut off returns no old value.
 
@@ -96,7 +96,7 @@ async def test_old_leader_answers_no_get(cluster: Cluster) -> None:
         expect_equal(what, value, "new", "that was put before the Get began (§8)")
 
 
-@graded(part="E", points=1.5, within=90.0, rules="E2")
+@graded(part="E", points=1.5, within=90.0, rules="E2", symptom="wrong")
 async def test_index_is_taken(cluster: Cluster) -> None:
     """An operation whose index goes to another one is not reported as done.
 
@@ -123,7 +123,7 @@ async def test_index_is_taken(cluster: Cluster) -> None:
         check_appends('Get("k") by ck-other', await service.get(other, "k"), [1, 1, 1])
 
 
-@graded(part="E", points=1, within=90.0, rules="E3")
+@graded(part="E", points=1, within=90.0, rules="E3", symptom="wrong")
 async def test_late_copies(cluster: Cluster) -> None:
     """A late copy of an old Append has no effect.
 
@@ -140,7 +140,7 @@ async def test_late_copies(cluster: Cluster) -> None:
         check_appends('Get("k") by ck-1', await service.get(ck, "k"), [5])
 
 
-@graded(part="E", points=1, within=180.0, rules="E3 E4")
+@graded(part="E", points=1, within=180.0, rules="E3 E4", symptom="wrong")
 async def test_retry_after_a_snapshot(cluster: Cluster) -> None:
     """A retry is still a duplicate after a snapshot and a restart of all servers.
 

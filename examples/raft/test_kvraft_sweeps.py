@@ -6,6 +6,7 @@ on. At the end it reads at each server. All answers must be linearizable.
 """
 
 from collections.abc import Sequence
+from types import MappingProxyType
 from typing import Final, Self
 
 from kvpaxos_helpers import Service
@@ -25,6 +26,14 @@ MOMENT: Final = 0.03
 
 class Store(StoreStage):
     """Three servers with disks, a clerk at each, and ck-1, whose steps are swept. `leader` is the first leader."""
+
+    episode_rules = MappingProxyType(
+        {
+            "the_leader_is_replaced": "E1 E2 E3",
+            "all_servers_crash": "C1 E3",
+            "the_leader_misses_a_snapshot": "D2 E2 E4",
+        }
+    )
 
     def __init__(self, cluster: Cluster, at: dict[str, Clerk], leader: str) -> None:
         super().__init__(cluster)
@@ -60,10 +69,19 @@ class Store(StoreStage):
         return [self.the_leader_is_replaced, self.all_servers_crash, self.the_leader_misses_a_snapshot]
 
     async def the_leader_is_replaced(self) -> None:
+        """Cut the leader off, and write on both sides. Then ck-1 turns to another server.
+
+        Catches: a waiting request that is reported as done although another one has its index; a retry that is executed
+        again.
+        """
         await self._replace_leader()
         await self._clerk_goes_on()
 
     async def all_servers_crash(self) -> None:
+        """Crash all servers, and let the followers go on without the old leader.
+
+        Catches: an answer before the entry is committed and synced; a retry that is executed again after a restart.
+        """
         await self.write(self.at[self.leader], "k", MOMENT)
         for name in self.at:
             self.cluster.disturb_disk(name, FORGETFUL)
@@ -75,6 +93,11 @@ class Store(StoreStage):
         await self._clerk_goes_on()
 
     async def the_leader_misses_a_snapshot(self) -> None:
+        """Cut the leader off, and write so much that the others take a snapshot.
+
+        Catches: a waiting request that is reported as done, or is never answered, after a snapshot has replaced its
+        entry.
+        """
         await self._replace_leader()
         end = self.cluster.now() + ELECTION
         for _ in range(50):  # rule E4 asks for a snapshot after 100 entries

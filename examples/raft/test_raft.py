@@ -54,7 +54,7 @@ async def test_no_leader_without_a_majority(cluster: Cluster) -> None:
         await group.leader()
 
 
-@graded(part="A", points=2, within=120.0, rules="A1 A2 A3")
+@graded(part="A", points=2, within=120.0, rules="A1 A2 A3", symptom="hang")
 async def test_many_elections(cluster: Cluster) -> None:
     """Seven peers have a leader while any three are cut off.
 
@@ -73,7 +73,7 @@ async def test_many_elections(cluster: Cluster) -> None:
 # --- one peer among puppets ------------------------------------------------------------------------------------------
 
 
-@graded(part="A", points=2, within=60.0, rules="A2 A3")
+@graded(part="A", points=2, within=60.0, rules="A2 A3", symptom="wrong")
 async def test_one_vote_in_each_term(cluster: Cluster) -> None:
     """A peer has one vote in each term.
 
@@ -160,7 +160,7 @@ async def test_late_votes(cluster: Cluster) -> None:
         )
 
 
-@graded(part="A", points=2, within=60.0, rules="A1")
+@graded(part="A", points=2, within=60.0, rules="A1", symptom="wrong")
 async def test_half_of_the_votes(cluster: Cluster) -> None:
     """Two of four votes are no majority.
 
@@ -178,7 +178,7 @@ async def test_half_of_the_votes(cluster: Cluster) -> None:
             assert (await it.state()).role != "leader", f"{REAL} leads with two of four votes (§5.2)"
 
 
-@graded(part="A", points=1, within=60.0, rules="A2 A3")
+@graded(part="A", points=1, within=60.0, rules="A2 A3", symptom="wrong")
 async def test_candidate_yields(cluster: Cluster) -> None:
     """A candidate that hears from the leader of its term follows it, and keeps its vote.
 
@@ -195,7 +195,7 @@ async def test_candidate_yields(cluster: Cluster) -> None:
             )
 
 
-@graded(part="A", points=1, within=60.0, rules="A3")
+@graded(part="A", points=1, within=60.0, rules="A3", symptom="hang")
 async def test_stepping_down(cluster: Cluster) -> None:
     """A higher term in a reply ends a leadership.
 

@@ -51,7 +51,7 @@ async def cost(group: Group, count: Callable[[str], int], work: Callable[[str], 
     return used
 
 
-@graded(part="B", points=1, within=60.0, rules="B8")
+@graded(part="B", points=1, within=60.0, rules="B8", symptom="wrong")
 async def test_bytes(cluster: Cluster) -> None:
     """Each command is sent to each follower about once.
 
@@ -69,7 +69,7 @@ async def test_bytes(cluster: Cluster) -> None:
         assert sent <= 200_000, f"ten commands of 5,000 bytes took {sent:,} bytes, and 200,000 are allowed (§5.3)"
 
 
-@graded(part="B", points=1, within=60.0, rules="B8")
+@graded(part="B", points=1, within=60.0, rules="B8", symptom="wrong")
 async def test_calls(cluster: Cluster) -> None:
     """The peers send few requests.
 
@@ -164,7 +164,7 @@ async def test_long_wrong_logs(cluster: Cluster) -> None:
 # --- a follower among puppets ----------------------------------------------------------------------------------------
 
 
-@graded(part="B", points=1.5, within=60.0, rules="B2")
+@graded(part="B", points=1.5, within=60.0, rules="B2", symptom="wrong")
 async def test_logs_are_compared(cluster: Cluster) -> None:
     """A follower refuses whatever does not continue its log.
 
@@ -192,7 +192,7 @@ async def test_logs_are_compared(cluster: Cluster) -> None:
                 )
 
 
-@graded(part="B", points=1.5, within=60.0, rules="B2")
+@graded(part="B", points=1.5, within=60.0, rules="B2", symptom="wrong")
 async def test_late_request(cluster: Cluster) -> None:
     """A late request removes no entries, and a conflict removes all that follow it.
 
@@ -209,7 +209,7 @@ async def test_late_request(cluster: Cluster) -> None:
         await it.expect_log("abx", "a conflict removes the entry and all after it (Figure 2, AppendEntries, step 3)")
 
 
-@graded(part="B", points=2, within=60.0, rules="B3")
+@graded(part="B", points=2, within=60.0, rules="B3", symptom="wrong")
 async def test_follower_commits_what_it_has_compared(cluster: Cluster) -> None:
     """A follower commits only as far as the request goes.
 
@@ -231,7 +231,7 @@ async def test_follower_commits_what_it_has_compared(cluster: Cluster) -> None:
             assert index == 2, f"{REAL} has commit_index {index} after leader_commit={late}, expected 2 (rule B3)"
 
 
-@graded(part="B", points=2, within=60.0, rules="B4")
+@graded(part="B", points=2, within=60.0, rules="B4", symptom="wrong")
 async def test_votes_need_a_log_that_is_up_to_date(cluster: Cluster) -> None:
     """A vote compares the last terms of the logs first, and then their lengths.
 
@@ -243,7 +243,7 @@ async def test_votes_need_a_log_that_is_up_to_date(cluster: Cluster) -> None:
             await it.expect_vote(last, granted, "its own ends at index 3 with term 3 (§5.4.1)")
 
 
-@graded(part="B", points=1, within=60.0, rules="A4 B4")
+@graded(part="B", points=1, within=60.0, rules="A4 B4", symptom="hang")
 async def test_refused_candidate_does_not_restart_the_timer(cluster: Cluster) -> None:
     """A candidate with an old log does not keep a better one from trying.
 
@@ -261,7 +261,7 @@ async def test_refused_candidate_does_not_restart_the_timer(cluster: Cluster) ->
         await cluster.until(campaigns, ELECTION_WITHIN, what, 4 * POLL)
 
 
-@graded(part="B", points=1, within=60.0, rules="A4")
+@graded(part="B", points=1, within=60.0, rules="A4", symptom="wrong")
 async def test_mismatch_restarts_the_timer(cluster: Cluster) -> None:
     """A follower whose log is being repaired starts no election.
 
@@ -283,7 +283,7 @@ def has_entry_of(term: int, call: Call) -> bool:
     return isinstance(call.request, AppendEntries) and any(entry.term == term for entry in call.request.entries)
 
 
-@graded(part="B", points=2, within=60.0, rules="B5")
+@graded(part="B", points=2, within=60.0, rules="B5", symptom="wrong")
 async def test_figure_8(cluster: Cluster) -> None:
     """Figure 8: an entry of an earlier term is not committed by counting its copies.
 
@@ -319,7 +319,7 @@ async def hold_first_request_with(it: Stage, command: str, log: list[Entry]) -> 
     return found()[0]
 
 
-@graded(part="B", points=2, within=60.0, rules="B6")
+@graded(part="B", points=2, within=60.0, rules="B6", symptom="wrong")
 async def test_reply_covers_only_its_request(cluster: Cluster) -> None:
     """A reply acknowledges only the entries of its request.
 
@@ -335,7 +335,7 @@ async def test_reply_covers_only_its_request(cluster: Cluster) -> None:
         await it.group.expect_unapplied("second", "no follower has acknowledged it (Figure 2, Leaders)", MOMENT)
 
 
-@graded(part="B", points=2, within=60.0, rules="A5 B6")
+@graded(part="B", points=2, within=60.0, rules="A5 B6", symptom="wrong")
 async def test_reply_of_an_earlier_term(cluster: Cluster) -> None:
     """A reply from an earlier leadership acknowledges nothing.
 
@@ -356,7 +356,7 @@ async def test_reply_of_an_earlier_term(cluster: Cluster) -> None:
         await it.group.expect_unapplied("new", f"the only replies were for entries of term {first} (§5.4.2)", MOMENT)
 
 
-@graded(part="B", points=1, within=60.0, rules="B5 B6")
+@graded(part="B", points=1, within=60.0, rules="B5 B6", symptom="wrong")
 async def test_new_leadership_forgets_matches(cluster: Cluster) -> None:
     """A leader that is elected again knows nothing about the logs of the others.
 
@@ -375,7 +375,7 @@ async def test_new_leadership_forgets_matches(cluster: Cluster) -> None:
         await it.group.expect_unapplied("new", "only two of five peers have it (Figure 2: matchIndex is reset)", MOMENT)
 
 
-@graded(part="B", points=1, within=60.0, rules="A5 B6")
+@graded(part="B", points=1, within=60.0, rules="A5 B6", symptom="wrong")
 async def test_refusal_about_the_term(cluster: Cluster) -> None:
     """A refusal of an old term says nothing about the logs.
 
@@ -399,7 +399,7 @@ async def test_refusal_about_the_term(cluster: Cluster) -> None:
                 )
 
 
-@graded(part="B", points=1, within=90.0, rules="B7")
+@graded(part="B", points=1, within=90.0, rules="B7", symptom="wrong")
 async def test_backing_up(cluster: Cluster) -> None:
     """The leader skips a whole term of wrong entries at a time.
 

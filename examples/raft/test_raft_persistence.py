@@ -157,7 +157,7 @@ async def test_storm_with_a_bad_network(cluster: Cluster) -> None:
 # --- one peer among puppets ------------------------------------------------------------------------------------------
 
 
-@graded(part="C", points=1, within=60.0, rules="C1")
+@graded(part="C", points=1, within=60.0, rules="C1", symptom="wrong")
 async def test_vote_survives(cluster: Cluster) -> None:
     """A peer that restarts still knows its term and its vote.
 
@@ -179,7 +179,7 @@ async def test_vote_survives(cluster: Cluster) -> None:
             )
 
 
-@graded(part="C", points=1.5, within=60.0, rules="C1")
+@graded(part="C", points=1.5, within=60.0, rules="C1", symptom="wrong")
 async def test_acknowledged_entries_survive(cluster: Cluster) -> None:
     """A follower that restarts has all entries that it has acknowledged.
 
@@ -209,7 +209,7 @@ async def test_acknowledged_entries_survive(cluster: Cluster) -> None:
         await it.expect_log("axyz", hint)
 
 
-@graded(part="C", points=1, within=60.0, rules="C1")
+@graded(part="C", points=1, within=60.0, rules="C1", symptom="wrong")
 async def test_candidate_saves_before_it_asks(cluster: Cluster) -> None:
     """A candidate saves its term and its own vote before it asks for others.
 
@@ -227,7 +227,7 @@ async def test_candidate_saves_before_it_asks(cluster: Cluster) -> None:
             )
 
 
-@graded(part="C", points=1, within=60.0, rules="C1 C3")
+@graded(part="C", points=1, within=60.0, rules="C1 C3", symptom="wrong")
 async def test_leader_saves_before_it_counts_itself(cluster: Cluster) -> None:
     """A leader commits an entry only if its own copy is on the disk, or it does not count that copy.
 
@@ -250,7 +250,7 @@ async def test_leader_saves_before_it_counts_itself(cluster: Cluster) -> None:
         )
 
 
-@graded(part="C", points=1, within=120.0, rules="C2")
+@graded(part="C", points=1, within=120.0, rules="C2", symptom="wrong")
 async def test_death_while_saving(cluster: Cluster) -> None:
     """A peer that dies while it saves keeps what it had before.
 
@@ -263,7 +263,7 @@ async def test_death_while_saving(cluster: Cluster) -> None:
             assert log[:2] == ["a", "b"], f"the log of {REAL} no longer begins with a and b. It died {moment}"
 
 
-@graded(part="C", points=1, within=60.0, rules="B1 C3")
+@graded(part="C", points=1, within=60.0, rules="B1 C3", symptom="wrong")
 async def test_slow_disk_applies_once(cluster: Cluster) -> None:
     """Requests that wait for a slow disk together apply each entry once.
 
@@ -277,7 +277,7 @@ async def test_slow_disk_applies_once(cluster: Cluster) -> None:
         await cluster.sleep(MOMENT)
 
 
-@graded(part="C", points=1, within=60.0, rules="A3 C3")
+@graded(part="C", points=1, within=60.0, rules="A3 C3", symptom="wrong")
 async def test_deposed_while_saving(cluster: Cluster) -> None:
     """A leader that is deposed while it waits for its disk sends nothing in the new term.
 

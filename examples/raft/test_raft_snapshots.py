@@ -120,7 +120,7 @@ async def expect_after_snapshot(it: Stage, index: int, commands: str, hint: str)
     )
 
 
-@graded(part="D", points=1.5, within=60.0, rules="D3")
+@graded(part="D", points=1.5, within=60.0, rules="D3", symptom="wrong")
 async def test_old_snapshot(cluster: Cluster) -> None:
     """A late snapshot does not move a peer backwards.
 
@@ -169,7 +169,7 @@ async def test_entries_around_a_snapshot(cluster: Cluster) -> None:
             await it.expect_vote(last, granted, "its own snapshot ends at index 9 with term 2 (§5.4.1)")
 
 
-@graded(part="D", points=1, within=60.0, rules="B6 D2")
+@graded(part="D", points=1, within=60.0, rules="B6 D2", symptom="hang")
 async def test_reply_covers_only_its_snapshot(cluster: Cluster) -> None:
     """A reply acknowledges only the snapshot of its request.
 

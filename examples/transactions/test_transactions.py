@@ -51,7 +51,7 @@ async def use_every_operation(store: Store, a: str, b: str, c: str) -> None:
     await store.until_unlocked()
 
 
-@graded(part="A", points=4, within=60, rules="T1 T13")
+@graded(part="A", points=4, within=60, rules="T1 T13", symptom="wrong")
 async def test_one_group(cluster: Cluster) -> None:
     """Transactions within one group.
 
@@ -91,7 +91,7 @@ async def test_opposite_orders(cluster: Cluster) -> None:
     async def read() -> None:
         for _ in range(12):
             one, other = await multi_get(store.ck, b, z)
-            with about(asked=store.ck.name, request="MultiGet", values=[one, other]):
+            with about(asked=store.ck.name, key=b, values=[one, other]):
                 assert one == other, f"a MultiGet gave {one!r} and {other!r}, but {b!r} and {z!r} are written together"
 
     store.tap_between(A, B, Faults(delay=0.01))
@@ -252,7 +252,7 @@ async def test_one_death_each(cluster: Cluster) -> None:
     await store.expect({a: "y", b: "z", c: "x"})
 
 
-@graded(part="C", points=3, within=60, rules="T9")
+@graded(part="C", points=3, within=60, rules="T9", symptom="hang")
 async def test_coordinator_dies_undecided(cluster: Cluster) -> None:
     """A coordinator's server and the clerk die before the decision.
 
@@ -291,7 +291,7 @@ async def test_coordinator_dies_committing(cluster: Cluster) -> None:
     await store.expect(dict.fromkeys(keys, "x"))
 
 
-@graded(part="C", points=3, within=60, rules="T6 T8 T9")
+@graded(part="C", points=3, within=60, rules="T6 T8 T9", symptom="hang")
 async def test_coordinator_dies_aborting(cluster: Cluster) -> None:
     """A yes vote is lost, and the coordinator's server dies while it aborts.
 
@@ -370,7 +370,7 @@ async def test_participant_dies_committing(cluster: Cluster) -> None:
 # --- part D: late and doubled messages -------------------------------------------------------------------------------
 
 
-@graded(part="D", points=4, within=60, rules="T10 T8")
+@graded(part="D", points=4, within=60, rules="T10 T8", symptom="hang")
 async def test_late_prepare(cluster: Cluster) -> None:
     """A Prepare that arrives after its Abort locks nothing.
 
@@ -438,7 +438,7 @@ async def test_doubled_requests(cluster: Cluster) -> None:
     await store.expect({a: "new", b: "new"})
 
 
-@graded(part="D", points=2, within=60, rules="T10")
+@graded(part="D", points=2, within=60, rules="T10", symptom="hang")
 async def test_attempts_end_out_of_order(cluster: Cluster) -> None:
     """A late Prepare locks nothing, even while an older attempt is undecided.
 
@@ -463,7 +463,7 @@ async def test_attempts_end_out_of_order(cluster: Cluster) -> None:
     await store.until_unlocked()
 
 
-@graded(part="D", points=2, within=60, rules="T3")
+@graded(part="D", points=2, within=60, rules="T3", symptom="wrong")
 async def test_doubled_swap(cluster: Cluster) -> None:
     """A doubled Swap within one group is executed once, whichever key comes first.
 
@@ -532,7 +532,7 @@ async def test_coordinator_leaves(cluster: Cluster) -> None:
     await store.expect({a: "2", b: "1"})
 
 
-@graded(part="E", points=2.5, within=60, rules="T3")
+@graded(part="E", points=2.5, within=60, rules="T3", symptom="wrong")
 async def test_retry_after_move(cluster: Cluster) -> None:
     """A Swap whose reply was lost is not executed again by the next coordinator.
 
@@ -556,7 +556,7 @@ async def test_retry_after_move(cluster: Cluster) -> None:
     await store.expect({a: "2", b: "1"})
 
 
-@graded(part="E", points=1.5, within=60, rules="T8")
+@graded(part="E", points=1.5, within=60, rules="T8", symptom="wrong")
 async def test_shard_on_its_way(cluster: Cluster) -> None:
     """A participant does not vote yes for a shard that has not arrived.
 
@@ -573,7 +573,7 @@ async def test_shard_on_its_way(cluster: Cluster) -> None:
     await store.expect({a: "2", b: "1"})
 
 
-@graded(part="E", points=1.5, within=60, rules="T11 T9")
+@graded(part="E", points=1.5, within=60, rules="T11 T9", symptom="hang")
 async def test_coordinator_leaves_and_dies(cluster: Cluster) -> None:
     """A coordinator that has left takes over the attempts of its dead server.
 

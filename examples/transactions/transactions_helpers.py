@@ -54,7 +54,7 @@ async def swap(ck: Clerk, first: str, second: str) -> None:
 def expect_values(clerk: str, keys: Sequence[str], values: Sequence[str], expected: Sequence[str]) -> None:
     """Check the values that a clerk's latest MultiGet has returned. The message has the first wrong one."""
     for key, value, right in zip(keys, values, expected, strict=True):
-        with about(asked=clerk, request="MultiGet", key=key):
+        with about(asked=clerk, key=key):
             expect_equal(f'for "{key}", MultiGet of {list(keys)} by {clerk}', value, right)
 
 
@@ -87,15 +87,18 @@ class Store(Service):
 
     async def write(self, values: dict[str, str]) -> None:
         """Do a MultiPut."""
-        await self.answer(multi_put(self.ck, values), f"MultiPut of {list(values)}")
+        with about(asked=self.ck.name, key=next(iter(values))):
+            await self.answer(multi_put(self.ck, values), f"MultiPut of {list(values)} by {self.ck.name}")
 
     async def read(self, *keys: str) -> list[str]:
         """Do a MultiGet."""
-        return await self.answer(multi_get(self.ck, *keys), f"MultiGet of {list(keys)}")
+        with about(asked=self.ck.name, key=keys[0]):
+            return await self.answer(multi_get(self.ck, *keys), f"MultiGet of {list(keys)} by {self.ck.name}")
 
     async def swap(self, first: str, second: str) -> None:
         """Do a Swap."""
-        await self.answer(swap(self.ck, first, second), f"Swap of {first!r} and {second!r}")
+        with about(asked=self.ck.name, key=first):
+            await self.answer(swap(self.ck, first, second), f"Swap of {first!r} and {second!r} by {self.ck.name}")
 
     async def expect(self, values: dict[str, str]) -> None:
         """Do a MultiGet that must return these values."""
@@ -104,7 +107,7 @@ class Store(Service):
     async def expect_in_any_order(self, keys: Sequence[str], expected: Sequence[str]) -> None:
         """Do a MultiGet that must return these values, for whichever keys."""
         values = await self.read(*keys)
-        with about(asked=self.ck.name, request="MultiGet"):
+        with about(asked=self.ck.name, key=keys[0]):
             assert sorted(values) == sorted(expected), (
                 f"MultiGet of {list(keys)} by {self.ck.name} gave {shown(values)}, expected {expected} in any order"
             )

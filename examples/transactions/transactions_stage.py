@@ -2,6 +2,7 @@
 
 from collections.abc import Coroutine, Sequence
 from functools import wraps
+from types import MappingProxyType
 from typing import Any, Final, Self
 
 from shardkv_helpers import A, B, C
@@ -34,6 +35,20 @@ Operation = Coroutine[Any, Any, object]
 
 class Transactions(StoreStage):
     """One master and three groups. Each group has two keys in different shards, and group A has the smallest."""
+
+    episode_rules = MappingProxyType(
+        {
+            "others_use_the_keys": "T4 T7 T8",
+            "later_transactions_overtake_it": "T7 T10",
+            "the_coordinator_leaves": "T7 T11",
+            "a_participant_leaves": "T10 T11",
+            "the_smallest_key_moves": "T3 T5 T11",
+            "the_largest_key_moves": "T3 T5 T11",
+            "the_groups_are_apart_for_long": "T7 T8 T9",
+            "the_caller_and_the_clerk_die": "T4 T9",
+            "the_called_server_is_cut_off": "T2 T4 T9",
+        }
+    )
 
     watch: Watch
 
@@ -145,12 +160,16 @@ class Transactions(StoreStage):
     # --- meanwhile ---------------------------------------------------------------------------------------------------
 
     async def others_use_the_keys(self) -> None:
-        """Rivals need a key of the action after a free one: within a group, as participant, and as coordinator."""
+        """Rivals need a key of the action after a free one: within a group, as participant, and as coordinator.
+
+        Catches: code that checks or locks only one of its keys or shards; a late message that undoes newer locks or
+        writes.
+        """
         at_a, at_b = (max(self._keys_in(gid) or self.keys) for gid in (A, B))
         was_locked = self.watch.must_hold_locks(A)
         swapper = await self._free_clerk()
         if await self.attempt(swapper.name, swap(swapper, self._spare_key(A), at_a), f"Swap with {at_a!r}", MOMENT):
-            with about(asked=swapper.name, request="Swap", key=at_a):
+            with about(asked=swapper.name, key=at_a):
                 assert not (was_locked and self.watch.must_hold_locks(A)), (
                     f"a Swap with {at_a!r} was answered while group {A} had to protect that key (rule T7)"
                 )
@@ -160,7 +179,10 @@ class Transactions(StoreStage):
         await self.write(await self._free_clerk(), at_b, MOMENT)
 
     async def later_transactions_overtake_it(self) -> None:
-        """They use other keys of the same shards. Then copies of all Prepares arrive."""
+        """Let later transactions use other keys of the same shards. Then copies of all Prepares arrive.
+
+        Catches: an attempt that is forgotten because later ones have ended; a late Prepare that locks its keys again.
+        """
         passing = self.cluster.spawn(self._let_others_pass())
         for gids in [(B, C), (A, C), *[(A, B)] * 12]:
             ck, keys = await self._free_clerk(), [self._spare_key(gid) for gid in gids]
@@ -171,21 +193,43 @@ class Transactions(StoreStage):
         await self._deliver_again(self.watch.requests(self.watch.seen, "Prepare"))
 
     async def the_coordinator_leaves(self) -> None:
+        """Let group A leave, and write one of its keys.
+
+        Catches: a shard that moves while a key in it is locked; a group that drops its attempts when it has left.
+        """
         await self.store.leave(A)
         await self._use_moved(max(self._keys_in(A)))
 
     async def a_participant_leaves(self) -> None:
+        """Let group B leave, and write one of its keys.
+
+        Catches: a shard that moves while a key in it is locked; an attempt that is forgotten because the configuration
+        has changed.
+        """
         await self.store.leave(B)
         await self._use_moved(max(self._keys_in(B)))
 
     async def the_smallest_key_moves(self) -> None:
+        """Move the shard of the smallest key to group C, and let the clerk retry.
+
+        Catches: a retry that the next coordinator executes again, or answers without its values; a shard that moves
+        while a key in it is locked.
+        """
         await self._move_and_retry(min(self.keys))
 
     async def the_largest_key_moves(self) -> None:
+        """Move the shard of the largest key to group C, and let the clerk retry.
+
+        Catches: an operation that is executed again when its retry needs another group; a shard that moves while a key
+        in it is locked.
+        """
         await self._move_and_retry(max(self.keys))
 
     async def the_groups_are_apart_for_long(self) -> None:
-        """All messages between groups are lost. Only a Swap of B and C still gets its vote, so it owes a Commit."""
+        """All messages between groups are lost. Only a Swap of B and C still gets its vote, so it owes a Commit.
+
+        Catches: a coordinator that aborts too early or too late, or stops sending its decision; locks that expire.
+        """
 
         def is_lost(message: Message) -> bool:
             is_spared = message.src in self.store.groups[B] and phase_of(message.method) == "Prepare"
@@ -208,6 +252,10 @@ class Transactions(StoreStage):
         outage.drop()
 
     async def the_caller_and_the_clerk_die(self) -> None:
+        """Kill the clerk, and the caller of the stopped step if its group has other servers.
+
+        Catches: an attempt that only one server knows, or that only the clerk's retry completes.
+        """
         assert self.caught
         self.abandon(self.store.ck.name)
         await self.cluster.kill(self.store.ck.name)
@@ -215,7 +263,10 @@ class Transactions(StoreStage):
             await self.cluster.kill(self.caught.src)
 
     async def the_called_server_is_cut_off(self) -> None:
-        """The clerk tries the other servers. A key is written there, and then read at the server that is cut off."""
+        """The clerk tries the other servers. A key is written there, and then read at the server that is cut off.
+
+        Catches: a vote or an answer that only one server knows; a read from a replica that is out of date.
+        """
         assert self.caught
         store, alone = self.store, self.caught.dst
         keys, writer = self.keys_at[store.group_of(alone)], await self._free_clerk()

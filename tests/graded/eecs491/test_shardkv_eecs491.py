@@ -115,7 +115,7 @@ async def test_concurrent_moves_unreliable(cluster: Cluster) -> None:
     await run_clients(service)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3")
+@graded(part="B+", points=1, within=90.0, rules="B3", symptom="hang")
 async def test_change_is_complete_when_it_returns(cluster: Cluster) -> None:
     """A Join, Move or Leave is complete when it returns.
 

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Sequence
+from types import MappingProxyType
 from typing import Final, Self
 
 from shardkv_helpers import A, B, Service, has_state, shards_of
@@ -23,6 +24,22 @@ class Groups(StoreStage):
 
     A group has three servers if its steps are swept, and otherwise one.
     """
+
+    episode_rules = MappingProxyType(
+        {
+            "others_write_and_read": "B1 B2",
+            "the_shard_moves_and_its_old_copy_stays": "B2 B4 B5",
+            "the_groups_exchange_shards": "B2 B4 B5",
+            "the_clerk_goes_on_and_the_shard_moves_away_and_back": "B2 B5",
+            "the_clerk_goes_on_with_other_shards": "B4 B5",
+            "the_shard_begins_to_move_back": "B3 B4 B6",
+            "the_shard_moves_back_and_begins_to_leave_again": "B3 B4 B6",
+            "the_last_group_leaves_and_one_joins": "B4 B7",
+            "a_server_restarts": "B6 B11",
+            "ten_seconds_pass": "B4 B5 B12",
+            "the_caller_is_cut_off_for_ten_seconds": "B5 B6 B12",
+        }
+    )
 
     ck: Clerk
     writer: Clerk
@@ -147,10 +164,20 @@ class Groups(StoreStage):
     # --- meanwhile ---------------------------------------------------------------------------------------------------
 
     async def others_write_and_read(self) -> None:
+        """Write to the swept key at another server, and read it at the slow one.
+
+        Catches: a server that answers from an old state, or that takes another operation in the log for its own.
+        """
         await self._write(self.key)
         await self._read_at_slow_server()
 
     async def the_shard_moves_and_its_old_copy_stays(self) -> None:
+        """Move the shard, but hold back all that follows its arrival. Then others write and read.
+
+        Catches: a request that is executed on the copy of a shard that is leaving; a retry that the new group executes
+        again.
+        """
+
         async def has_arrived() -> bool:
             return has_state(await self.service.look(*self.service.groups[A]), self.shard, "serving")
 
@@ -160,12 +187,22 @@ class Groups(StoreStage):
         await self.others_write_and_read()
 
     async def the_groups_exchange_shards(self) -> None:
+        """Move a shard to group 100, and the swept shard to the other group. Then others write and read.
+
+        Catches: a request or a transfer that takes effect in a later configuration than it was meant for; two groups
+        that wait for each other.
+        """
         await self.service.begin_move(self.other, A)
         await self._write(self.service.keys[self.other], A)
         await self._move()
         await self.others_write_and_read()
 
     async def the_clerk_goes_on_and_the_shard_moves_away_and_back(self) -> None:
+        """Let ck-1 turn to other servers, and write to another shard. Then the shard moves twice, and gets writes.
+
+        Catches: an old request that is executed after its shard has returned; a table of executed requests that loses
+        an entry in a move.
+        """
         self.confine(self.ck.name, *self.service.masters, *self.service.servers(self._slow))
         await self.is_answered(self.ck.name, SOON)
         await self.write(self.ck, self.service.keys[self.other], SOON)
@@ -175,7 +212,11 @@ class Groups(StoreStage):
         await self._read_at_slow_server()
 
     async def the_clerk_goes_on_with_other_shards(self) -> None:
-        """It writes at both groups. The shard moves away and back, and each time copies of these requests arrive."""
+        """Let ck-1 write at both groups. The shard moves away and back, and each time copies of its requests arrive.
+
+        Catches: a table of executed requests that loses an entry when shards come and go; a late message that undoes
+        newer writes.
+        """
         servers = self.service.servers(self._slow)
         requests = self.cluster.trap(self.ck.name, servers, count=math.inf, holds=False)
         self.confine(self.ck.name, *self.service.masters, *servers)
@@ -196,15 +237,28 @@ class Groups(StoreStage):
         await self.others_write_and_read()
 
     async def the_shard_begins_to_move_back(self) -> None:
+        """Write at the shard's new group, and begin to move the shard back.
+
+        Catches: a late message of the first move that is taken for one of the second; a group that serves its old copy
+        again.
+        """
         await self._write(self.key)
         await self._begin_move()
 
     async def the_shard_moves_back_and_begins_to_leave_again(self) -> None:
+        """Move the shard back, and begin to move it away again. It gets a write at each group.
+
+        Catches: data or a confirmation from an earlier move of a shard that is taken for that of a later one.
+        """
         await self._write(self.key)
         await self._move()
         await self.the_shard_begins_to_move_back()
 
     async def the_last_group_leaves_and_one_joins(self) -> None:
+        """Let both groups leave, and the shard's first group join again. Then others write and read.
+
+        Catches: a shard that is lost, or goes back to an old copy, when all groups leave during its move.
+        """
         await self._write(self.key)
         last, self._home = self._home, A + B - self._home
         await self.service.leave(self._home, last)
@@ -213,7 +267,11 @@ class Groups(StoreStage):
         await self.others_write_and_read()
 
     async def a_server_restarts(self) -> None:
-        """The server of the stopped step loses its memory, or else another one of its group."""
+        """Restart the server of the stopped step without its memory, or else another one of its group.
+
+        Catches: a move that depends on the memory of one server; a restarted server that answers from an incomplete
+        state.
+        """
         await self._write(self.key)
         group = self.service.groups[self.replicated]
         self._restarted = next(name for name in (self._slow, *group) if name in group and name != self.stalled)

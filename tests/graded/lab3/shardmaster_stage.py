@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from itertools import count
+from types import MappingProxyType
 from typing import Self
 
 from replica_stage import CLERK, SOON, Operation, Replicas
@@ -13,6 +14,22 @@ from labs.testing import A_WHILE, Cluster, fixture
 
 class Configurations(Replicas):
     """Three masters. A change is the Join of a new group, except for one that undoes the swept request."""
+
+    episode_rules = MappingProxyType(
+        {
+            "others_write_and_read": "A5 A6",
+            "the_clerk_reads_elsewhere": "A5 A9",
+            "the_clerk_writes_elsewhere_and_returns": "A5 A9",
+            "the_clerk_restarts": "A9",
+            "the_slow_server_restarts": "A10 A11",
+            "many_requests_pile_up": "A5 A6 A9",
+            "a_rival_answers_and_is_cut_off": "A5 A10",
+            "a_rival_answers_with_the_slow_servers_vote": "A5 A10",
+            "a_rival_answers_and_its_voter_restarts": "A11",
+            "ten_seconds_pass": "A9 A12",
+            "the_caller_is_cut_off_for_ten_seconds": "A9 A12",
+        }
+    )
 
     def __init__(self, masters: Masters) -> None:
         super().__init__(masters.cluster, masters.names)
@@ -50,6 +67,7 @@ class Configurations(Replicas):
         """Restart the clerk where it can reach the two other masters, because it may query them before it serves.
 
         They may be waiting for the stopped step. The clerk then does nothing, and starts when the step goes on.
+        Catches: a restarted clerk whose new requests are mistaken for those from before its restart.
         """
         self.abandon(CLERK)
         await self.cluster.kill(CLERK)

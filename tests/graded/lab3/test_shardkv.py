@@ -35,7 +35,7 @@ async def test_shards_really_move(cluster: Cluster) -> None:
     await move_half(await Service.start(cluster, GROUPS))
 
 
-@graded(part="B", points=3, within=150.0, rules="B4 B8", unhurried=True)
+@graded(part="B", points=3, within=150.0, rules="B4 B8", unhurried=True, symptom="hang")
 async def test_dead_replicas(cluster: Cluster) -> None:
     """Reconfiguration with some dead replicas.
 

@@ -59,7 +59,7 @@ async def move_by_few(service: Service, shard: int, givers: Collection[str], tak
 # --- servers that missed a move --------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=90.0, rules="B2")
+@graded(part="B+", points=1, within=90.0, rules="B2", symptom="wrong")
 async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     """A server that was cut off while its shard moved returns no old values.
 
@@ -89,7 +89,7 @@ async def test_cut_off_server_of_the_old_group(cluster: Cluster) -> None:
     expect_value(old, key, value, "2", "the Get started after the Put by ck-new was answered")
 
 
-@graded(part="B+", points=1, within=90.0, rules="A13 B2")
+@graded(part="B+", points=1, within=90.0, rules="A13 B2", symptom="wrong")
 async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     """A server that was paused while its shard moved returns no old values.
 
@@ -122,7 +122,7 @@ async def test_server_slept_while_its_shard_moved(cluster: Cluster) -> None:
     expect_value(old, key, value, "2", "the Get started after the Put by ck-new was answered")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3 B4")
+@graded(part="B+", points=1, within=90.0, rules="B3 B4", symptom="wrong")
 async def test_lagging_server_hands_nothing_over(cluster: Cluster) -> None:
     """A server that has missed the last writes does not hand over its shard.
 
@@ -234,7 +234,7 @@ async def test_receiver_without_one(cluster: Cluster) -> None:
     await move_without_one(cluster, B)
 
 
-@graded(part="B+", points=1, within=120.0, rules="A13 B11")
+@graded(part="B+", points=1, within=120.0, rules="A13 B11", symptom="wrong")
 async def test_server_without_memory(cluster: Cluster) -> None:
     """A server that lost its memory gives no wrong answer.
 
@@ -328,7 +328,7 @@ async def test_server_that_missed_configurations(cluster: Cluster) -> None:
         service.part()
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="A15 B3 B13")
+@graded(part="B+", points=0.5, within=90.0, rules="A15 B3 B13", symptom="hang")
 async def test_group_that_missed_configurations(cluster: Cluster) -> None:
     """A group that was cut off during many changes catches up at once.
 
@@ -358,7 +358,7 @@ async def test_group_that_missed_configurations(cluster: Cluster) -> None:
 # --- masters ---------------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
+@graded(part="B+", points=0.5, within=120.0, rules="A13 B8", symptom="hang")
 async def test_master_cut_off(cluster: Cluster) -> None:
     """A master that is cut off from the others holds up nothing.
 
@@ -383,7 +383,7 @@ async def test_master_cut_off(cluster: Cluster) -> None:
     await service.check_all(ck)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="A13 B8")
+@graded(part="B+", points=0.5, within=120.0, rules="A13 B8", symptom="hang")
 async def test_masters_sleep_and_die(cluster: Cluster) -> None:
     """Two of three masters are enough.
 
@@ -405,7 +405,7 @@ async def test_masters_sleep_and_die(cluster: Cluster) -> None:
     await service.check_all(ck)
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B10")
+@graded(part="B+", points=0.5, within=60.0, rules="B10", symptom="hang")
 async def test_no_master_is_needed(cluster: Cluster) -> None:
     """While the configuration stays the same, no master is needed.
 
@@ -423,7 +423,7 @@ async def test_no_master_is_needed(cluster: Cluster) -> None:
     await service.check_all(ck, {key: f"{key}+" for key in service.keys})
 
 
-@graded(part="B+", points=0.5, within=60.0, rules="B10")
+@graded(part="B+", points=0.5, within=60.0, rules="B10", symptom="hang")
 async def test_clerk_retries_without_masters(cluster: Cluster) -> None:
     """A clerk that cannot reach the masters survives a short outage of its group.
 
@@ -636,7 +636,7 @@ async def test_late_messages_of_a_move(cluster: Cluster) -> None:
         await service.check(ck, service.keys[shard], "new", "that was put between the first move and the last")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B3 B4")
+@graded(part="B+", points=1, within=90.0, rules="B3 B4", symptom="wrong")
 async def test_shard_returns_at_once(cluster: Cluster) -> None:
     """A shard that moves back at once has the values that were written in between.
 
@@ -676,7 +676,7 @@ async def test_shard_returns_at_once(cluster: Cluster) -> None:
     expect_value(ck, key, value, "new", f"ck-2 put that between the Move to group {B} and the Move back")
 
 
-@graded(part="B+", points=1, within=90.0, rules="A13 B1 B4 B16")
+@graded(part="B+", points=1, within=90.0, rules="A13 B1 B4 B16", symptom="wrong")
 async def test_late_data_of_a_shard(cluster: Cluster) -> None:
     """A second copy of a shard's data replaces no newer value.
 
@@ -777,7 +777,7 @@ async def share_keys(
     return clerks
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B1 B4")
+@graded(part="B+", points=0.5, within=120.0, rules="B1 B4", symptom="wrong")
 async def test_shared_keys(cluster: Cluster) -> None:
     """Clients that share keys while shards move.
 
@@ -788,7 +788,7 @@ async def test_shared_keys(cluster: Cluster) -> None:
     await share_keys(service, 1, lambda: cluster.sleep(4.0))
 
 
-@graded(part="B+", points=0.5, within=150.0, rules="B1 B5")
+@graded(part="B+", points=0.5, within=150.0, rules="B1 B5", symptom="wrong")
 async def test_shared_keys_evil(cluster: Cluster) -> None:
     """Clients that share keys while shards move; lost, doubled and reordered messages.
 

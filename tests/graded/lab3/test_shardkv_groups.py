@@ -7,7 +7,7 @@ from labs.testing import A_WHILE, Cluster, about, graded, random_text
 SUITE = "shardkv"
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B1 B3")
+@graded(part="B+", points=0.5, within=90.0, rules="B1 B3", symptom="hang")
 async def test_one_group(cluster: Cluster) -> None:
     """One group serves all shards.
 
@@ -49,7 +49,7 @@ async def test_any_server_may_die(cluster: Cluster) -> None:
     await service.check_all(await service.clerk("ck-2"), values, "only one server of each group has died")
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B8")
+@graded(part="B+", points=1, within=90.0, rules="B1 B8", symptom="wrong")
 async def test_server_is_cut_off_after_answering(cluster: Cluster) -> None:
     """An answered Append is kept when its server is cut off.
 
@@ -62,7 +62,7 @@ async def test_server_is_cut_off_after_answering(cluster: Cluster) -> None:
     await scenarios.leader_is_cut_off()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B8")
+@graded(part="B+", points=1, within=90.0, rules="B1 B8", symptom="wrong")
 async def test_server_returns_with_an_older_request(cluster: Cluster) -> None:
     """An Append that waited in a minority replaces no answered Append.
 
@@ -75,7 +75,7 @@ async def test_server_returns_with_an_older_request(cluster: Cluster) -> None:
     await scenarios.minority_missed_a_change()
 
 
-@graded(part="B+", points=1, within=90.0, rules="B1 B8")
+@graded(part="B+", points=1, within=90.0, rules="B1 B8", symptom="wrong")
 async def test_servers_hear_nothing(cluster: Cluster) -> None:
     """A server that hears nothing from the others answers no Append.
 
@@ -104,7 +104,7 @@ async def test_groups_alone(cluster: Cluster) -> None:
     await service.check_each_alone(await service.settle())
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B10")
+@graded(part="B+", points=0.5, within=90.0, rules="B10", symptom="wrong")
 async def test_clerk_remembers_the_configuration(cluster: Cluster) -> None:
     """A clerk does not ask the masters before each operation.
 

@@ -30,7 +30,7 @@ SUITE = "shardkv"
 # --- where the data is -----------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2")
+@graded(part="B+", points=1, within=60.0, rules="B2", symptom="wrong")
 async def test_nobody_serves_at_first(cluster: Cluster) -> None:
     """Operations wait until a group joins.
 
@@ -69,7 +69,7 @@ async def test_moved_shards_are_deleted(cluster: Cluster) -> None:
     await service.check_all(ck, values, f"group {B} reported all keys before group {A} was killed")
 
 
-@graded(part="B+", points=0.5, within=150.0, rules="A14 B6", long=True)
+@graded(part="B+", points=0.5, within=150.0, rules="A14 B6", long=True, symptom="wrong")
 async def test_memory_of_moved_shards(cluster: Cluster) -> None:
     """Memory does not grow with the number of moves.
 
@@ -136,7 +136,7 @@ async def test_any_key(cluster: Cluster) -> None:
             expect_equal(what, await service.answer(ck.get(key), what), value)
 
 
-@graded(part="B+", points=1, within=90.0, rules="B4 B14")
+@graded(part="B+", points=1, within=90.0, rules="B4 B14", symptom="wrong")
 async def test_group_comes_back(cluster: Cluster) -> None:
     """A group that left and joins again has the newest values.
 
@@ -181,7 +181,7 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
     await service.check_all(ck, {key: key if key != "2" else "2" + "+" * len(turns) for key in service.keys})
 
 
-@graded(part="B+", points=0.5, within=90.0, rules="B4 B8 B14 B15 B16")
+@graded(part="B+", points=0.5, within=90.0, rules="B4 B8 B14 B15 B16", symptom="hang")
 async def test_group_starts_late(cluster: Cluster) -> None:
     """A group whose servers start late gets its shards then.
 
@@ -265,7 +265,7 @@ async def test_untouched_shards_go_on(cluster: Cluster) -> None:
     await service.check_all(ck, values)
 
 
-@graded(part="B+", points=0.5, within=120.0, rules="B4 B8 B15 B16")
+@graded(part="B+", points=0.5, within=120.0, rules="B4 B8 B15 B16", symptom="hang")
 async def test_served_as_they_arrive(cluster: Cluster) -> None:
     """A shard is served as soon as it has arrived.
 
@@ -430,7 +430,7 @@ async def test_changes_pile_up(cluster: Cluster) -> None:
         await service.check_tokens(clerks[0], keys[first], counts)
 
 
-@graded(part="B+", points=1, within=120.0, rules="B4 B8")
+@graded(part="B+", points=1, within=120.0, rules="B4 B8", symptom="hang")
 async def test_groups_give_to_each_other(cluster: Cluster) -> None:
     """Two groups give shards to each other at the same time.
 
@@ -468,7 +468,7 @@ async def test_groups_give_to_each_other(cluster: Cluster) -> None:
         await service.check_tokens(clerks[0], service.keys[shard], expected)
 
 
-@graded(part="B+", points=1, within=120.0, rules="B2")
+@graded(part="B+", points=1, within=120.0, rules="B2", symptom="wrong")
 async def test_requests_behind_a_configuration(cluster: Cluster) -> None:
     """A request that arrives before its shard moves is not executed after the move.
 
@@ -543,7 +543,7 @@ async def test_changes_without_a_pause(cluster: Cluster) -> None:
 # --- at most once ----------------------------------------------------------------------------------------------------
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2 B5")
+@graded(part="B+", points=1, within=60.0, rules="B2 B5", symptom="wrong")
 async def test_retry_where_the_shard_has_moved(cluster: Cluster) -> None:
     """A retry that comes to the shard's new group is still a duplicate.
 
@@ -607,7 +607,7 @@ async def test_retry_after_several_moves(cluster: Cluster) -> None:
     await service.check(other, keys[1], "D+!", "ck-append appended the ! after its restart")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B5")
+@graded(part="B+", points=1, within=60.0, rules="B5", symptom="wrong")
 async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     """A duplicate table that arrives with a shard does not replace newer entries.
 
@@ -631,7 +631,7 @@ async def test_arriving_notes_replace_none(cluster: Cluster) -> None:
     await service.check(ck, service.keys[there], "first")
 
 
-@graded(part="B+", points=1, within=60.0, rules="B2")
+@graded(part="B+", points=1, within=60.0, rules="B2", symptom="wrong")
 async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     """A refused request is executed once the group has the shard.
 
@@ -666,7 +666,7 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     await service.check_tokens(clerks[0], key, [3] * 3)
 
 
-@graded(part="B+", points=1, within=90.0, rules="A13 B5")
+@graded(part="B+", points=1, within=90.0, rules="A13 B5", symptom="wrong")
 async def test_late_request_after_return(cluster: Cluster) -> None:
     """A late copy of an executed request does nothing, even after its shard has moved away and back.
 

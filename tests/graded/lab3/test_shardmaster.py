@@ -45,7 +45,7 @@ async def start_with_group_2(cluster: Cluster) -> Clerk:
     return ck
 
 
-@graded(part="A", points=1.5, within=180.0, rules="A1 A3", unhurried=True)
+@graded(part="A", points=1.5, within=180.0, rules="A1 A3", unhurried=True, symptom="wrong")
 async def test_basic(cluster: Cluster) -> None:
     """Basic leave/join.
 
@@ -70,7 +70,7 @@ async def test_basic(cluster: Cluster) -> None:
     await ck.check(2)
 
 
-@graded(part="A", points=1, within=180.0, rules="A2", unhurried=True)
+@graded(part="A", points=1, within=180.0, rules="A2", unhurried=True, symptom="wrong")
 async def test_historical_queries(cluster: Cluster) -> None:
     """Historical queries.
 
@@ -89,7 +89,7 @@ async def test_historical_queries(cluster: Cluster) -> None:
         await ck.expect(config.num, config, "an earlier Query gave that")
 
 
-@graded(part="A", points=1, within=180.0, rules="A4", unhurried=True)
+@graded(part="A", points=1, within=180.0, rules="A4", unhurried=True, symptom="wrong")
 async def test_move(cluster: Cluster) -> None:
     """Move.
 
@@ -127,7 +127,7 @@ async def ten_groups(masters: Masters) -> None:
     await masters.cluster.gather(*map(join_and_leave, range(1, 11)))
 
 
-@graded(part="A", points=1.5, within=180.0, rules="A3 A6", unhurried=True)
+@graded(part="A", points=1.5, within=180.0, rules="A3 A6", unhurried=True, symptom="wrong")
 async def test_concurrent(cluster: Cluster) -> None:
     """Concurrent leave/join.
 
@@ -140,7 +140,7 @@ async def test_concurrent(cluster: Cluster) -> None:
     await ck.check(*range(1, 11))
 
 
-@graded(part="A", points=0.5, within=180.0, rules="A8", unhurried=True)
+@graded(part="A", points=0.5, within=180.0, rules="A8", unhurried=True, symptom="hang")
 async def test_min(cluster: Cluster) -> None:
     """Min advances after joins.
 
@@ -160,7 +160,7 @@ async def test_min(cluster: Cluster) -> None:
         await masters.until_forgotten(name, 0, "does each master call Done()?")
 
 
-@graded(part="A", points=1, within=180.0, rules="A3", unhurried=True)
+@graded(part="A", points=1, within=180.0, rules="A3", unhurried=True, symptom="wrong")
 async def test_minimal_after_joins(cluster: Cluster) -> None:
     """Minimal transfers after joins.
 
@@ -184,7 +184,7 @@ async def test_minimal_after_joins(cluster: Cluster) -> None:
                 )
 
 
-@graded(part="A", points=1, within=180.0, rules="A3", unhurried=True)
+@graded(part="A", points=1, within=180.0, rules="A3", unhurried=True, symptom="wrong")
 async def test_minimal_after_leaves(cluster: Cluster) -> None:
     """Minimal transfers after leaves.
 
@@ -233,7 +233,7 @@ async def test_concurrent_and_failure(cluster: Cluster) -> None:
     await ck.check(*range(1, 21))
 
 
-@graded(part="A", points=1.5, within=180.0, rules="A5", unhurried=True)
+@graded(part="A", points=1.5, within=180.0, rules="A5", unhurried=True, symptom="wrong")
 async def test_fresh_query(cluster: Cluster) -> None:
     """Query() returns latest configuration.
 

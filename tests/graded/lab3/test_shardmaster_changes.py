@@ -37,7 +37,7 @@ async def test_configuration_0(cluster: Cluster) -> None:
         await ck.expect(0, nothing, "a configuration never changes")
 
 
-@graded(part="A+", points=1, within=60.0, rules="A1 A5")
+@graded(part="A+", points=1, within=60.0, rules="A1 A5", symptom="wrong")
 async def test_query_beyond_the_newest(cluster: Cluster) -> None:
     """Query beyond the newest configuration gives the newest.
 
@@ -61,7 +61,7 @@ async def test_query_beyond_the_newest(cluster: Cluster) -> None:
             check_shared_out(newest, range(1, turn + 2))
 
 
-@graded(part="A+", points=1, within=60.0, rules="A5")
+@graded(part="A+", points=1, within=60.0, rules="A5", symptom="wrong")
 async def test_every_master_has_what_another_answered(cluster: Cluster) -> None:
     """After one master has answered a change, every other knows it.
 
@@ -81,7 +81,7 @@ async def test_every_master_has_what_another_answered(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A7")
+@graded(part="A+", points=0.5, within=60.0, rules="A7", symptom="wrong")
 async def test_repeated_join_and_leave(cluster: Cluster) -> None:
     """A Join of a group that is there, or a Leave of one that is not, changes nothing.
 
@@ -103,7 +103,7 @@ async def test_repeated_join_and_leave(cluster: Cluster) -> None:
         expect_servers(config, {1: ["x"]})
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A3 A16")
+@graded(part="A+", points=0.5, within=60.0, rules="A3 A16", symptom="wrong")
 async def test_no_group_is_left(cluster: Cluster) -> None:
     """When the last group leaves, the shards belong to no group, and the next group gets all.
 
@@ -120,7 +120,7 @@ async def test_no_group_is_left(cluster: Cluster) -> None:
             expect_shards(config, [NOBODY] * shard_count(cluster.parameters), "all groups have left")
 
 
-@graded(part="A+", points=0.5, within=150.0, rules="A3 A6")
+@graded(part="A+", points=0.5, within=150.0, rules="A3 A6", symptom="wrong")
 async def test_fewest_moves(cluster: Cluster) -> None:
     """Joins and Leaves divide the shards evenly, with the fewest moves.
 
@@ -143,7 +143,7 @@ async def test_fewest_moves(cluster: Cluster) -> None:
     await masters.agreed_without_each()
 
 
-@graded(part="A+", points=0.5, within=150.0, rules="A3 A4")
+@graded(part="A+", points=0.5, within=150.0, rules="A3 A4", symptom="wrong")
 async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
     """A Join or Leave after Moves makes the shares even again, with the fewest moves.
 
@@ -175,7 +175,7 @@ async def test_fewest_moves_after_moves(cluster: Cluster) -> None:
     await masters.agreed()
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A1 A3")
+@graded(part="A+", points=0.5, within=60.0, rules="A1 A3", symptom="wrong")
 async def test_group_comes_again(cluster: Cluster) -> None:
     """A group that left may join again, with other servers.
 
@@ -195,7 +195,7 @@ async def test_group_comes_again(cluster: Cluster) -> None:
         expect_servers(config, {1: ["a"]})
 
 
-@graded(part="A+", points=0.5, within=150.0, rules="A3")
+@graded(part="A+", points=0.5, within=150.0, rules="A3", symptom="wrong")
 async def test_more_groups_than_shards(cluster: Cluster) -> None:
     """With more groups than shards, a group without a shard gets the next free one.
 
@@ -215,7 +215,7 @@ async def test_more_groups_than_shards(cluster: Cluster) -> None:
     await masters.agreed_without_each()
 
 
-@graded(part="A+", points=0.5, within=60.0, rules="A7")
+@graded(part="A+", points=0.5, within=60.0, rules="A7", symptom="wrong")
 async def test_move_to_nowhere(cluster: Cluster) -> None:
     """A Move that is impossible or unnecessary changes nothing.
 
@@ -236,7 +236,7 @@ async def test_move_to_nowhere(cluster: Cluster) -> None:
         await ck.change(Move(4, gid))
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A3 A15")
+@graded(part="A+", points=0.5, within=90.0, rules="A3 A15", symptom="wrong")
 async def test_number_of_shards(cluster: Cluster) -> None:
     """The number of shards is the one that the masters are started with.
 
@@ -280,7 +280,7 @@ async def many_clerks(cluster: Cluster, masters: Masters) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A5 A6")
+@graded(part="A+", points=0.5, within=90.0, rules="A5 A6", symptom="wrong")
 async def test_many_clerks(cluster: Cluster) -> None:
     """Many clerks at all masters.
 
@@ -291,7 +291,7 @@ async def test_many_clerks(cluster: Cluster) -> None:
     await many_clerks(cluster, await Masters.start(cluster))
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A9")
+@graded(part="A+", points=0.5, within=120.0, rules="A9", symptom="wrong")
 async def test_many_clerks_unreliable(cluster: Cluster) -> None:
     """Many clerks, unreliable RPC.
 
@@ -304,7 +304,7 @@ async def test_many_clerks_unreliable(cluster: Cluster) -> None:
     await many_clerks(cluster, masters)
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A9")
+@graded(part="A+", points=0.5, within=120.0, rules="A9", symptom="wrong")
 async def test_many_clerks_evil(cluster: Cluster) -> None:
     """Many clerks; lost, doubled and reordered messages.
 

@@ -52,7 +52,7 @@ async def two_groups(masters: Masters, ck: Clerk) -> None:
     await ck.move(0, 1)
 
 
-@graded(part="A+", points=1, within=60.0, rules="A9")
+@graded(part="A+", points=1, within=60.0, rules="A9", symptom="wrong")
 async def test_late_retry_of_a_move(cluster: Cluster) -> None:
     """A Move that is retried late does not undo a newer one.
 
@@ -84,7 +84,7 @@ async def test_late_retry_of_a_move(cluster: Cluster) -> None:
     await masters.agreed()
 
 
-@graded(part="A+", points=1, within=60.0, rules="A9")
+@graded(part="A+", points=1, within=60.0, rules="A9", symptom="wrong")
 async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
     """A late retry of a Join or Leave does not undo a newer change.
 
@@ -118,7 +118,7 @@ async def test_late_retries_of_join_and_leave(cluster: Cluster) -> None:
     await masters.agreed()
 
 
-@graded(part="A+", points=1, within=90.0, rules="A9")
+@graded(part="A+", points=1, within=90.0, rules="A9", symptom="wrong")
 async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
     """A Move that two masters propose is executed once.
 
@@ -152,7 +152,7 @@ async def test_two_masters_propose_one_move(cluster: Cluster) -> None:
     await masters.agreed()
 
 
-@graded(part="A+", points=1, within=60.0, rules="A9")
+@graded(part="A+", points=1, within=60.0, rules="A9", symptom="wrong")
 async def test_doubled_moves(cluster: Cluster) -> None:
     """A duplicate of a Move made by the network does not undo a newer one.
 
@@ -275,7 +275,7 @@ async def test_fresh_query_after_a_partition(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=60.0, rules="A5 A13")
+@graded(part="A+", points=1, within=60.0, rules="A5 A13", symptom="wrong")
 async def test_master_that_slept(cluster: Cluster) -> None:
     """A master that was paused returns no old configuration.
 
@@ -306,7 +306,7 @@ async def test_master_that_slept(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A8 A14")
+@graded(part="A+", points=0.5, within=120.0, rules="A8 A14", symptom="hang")
 async def test_lagging_master_catches_up(cluster: Cluster) -> None:
     """A master that was cut off catches up without any requests.
 
@@ -375,7 +375,7 @@ async def test_masters_die(cluster: Cluster) -> None:
     await masters.check_all()
 
 
-@graded(part="A+", points=1, within=60.0, rules="A10")
+@graded(part="A+", points=1, within=60.0, rules="A10", symptom="wrong")
 async def test_dead_majority(cluster: Cluster) -> None:
     """One of three masters alone answers nothing.
 
@@ -396,7 +396,7 @@ async def test_dead_majority(cluster: Cluster) -> None:
     cluster.cancel(join, query)
 
 
-@graded(part="A+", points=1, within=90.0, rules="A6 A11")
+@graded(part="A+", points=1, within=90.0, rules="A6 A11", symptom="wrong")
 async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
     """A master that lost its memory does not count towards a majority, and gives no wrong answer.
 
@@ -427,7 +427,7 @@ async def test_master_that_lost_its_memory(cluster: Cluster) -> None:
     await masters.check_without(2, await masters.check_all(restarted=["sm-2"]))
 
 
-@graded(part="A+", points=0.5, within=120.0, rules="A7 A8 A9")
+@graded(part="A+", points=0.5, within=120.0, rules="A7 A8 A9", symptom="wrong")
 async def test_memory(cluster: Cluster) -> None:
     """The memory of a master grows only with the number of configurations.
 

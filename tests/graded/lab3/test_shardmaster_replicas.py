@@ -27,7 +27,7 @@ async def test_any_master_may_die(cluster: Cluster) -> None:
             expect_groups(config, [1, 2])
 
 
-@graded(part="A+", points=1, within=90.0, rules="A5 A10")
+@graded(part="A+", points=1, within=90.0, rules="A5 A10", symptom="wrong")
 async def test_master_is_cut_off_after_answering(cluster: Cluster) -> None:
     """An answered Join is kept when its master is cut off.
 
@@ -39,7 +39,7 @@ async def test_master_is_cut_off_after_answering(cluster: Cluster) -> None:
     await scenarios.leader_is_cut_off()
 
 
-@graded(part="A+", points=1, within=90.0, rules="A5 A10")
+@graded(part="A+", points=1, within=90.0, rules="A5 A10", symptom="wrong")
 async def test_master_returns_with_an_older_request(cluster: Cluster) -> None:
     """A Join that waited in a minority replaces no answered Join.
 
@@ -52,7 +52,7 @@ async def test_master_returns_with_an_older_request(cluster: Cluster) -> None:
     await scenarios.minority_missed_a_change()
 
 
-@graded(part="A+", points=1, within=90.0, rules="A5 A10")
+@graded(part="A+", points=1, within=90.0, rules="A5 A10", symptom="wrong")
 async def test_masters_hear_nothing(cluster: Cluster) -> None:
     """A master that hears nothing from the others answers no Join.
 
@@ -64,7 +64,7 @@ async def test_masters_hear_nothing(cluster: Cluster) -> None:
     await scenarios.silence()
 
 
-@graded(part="A+", points=0.5, within=90.0, rules="A8")
+@graded(part="A+", points=0.5, within=90.0, rules="A8", symptom="wrong")
 async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
     """Min does not advance while a master is dead.
 
@@ -91,7 +91,7 @@ async def test_min_waits_for_a_dead_master(cluster: Cluster) -> None:
             )
 
 
-@graded(part="A+", points=1, within=90.0, rules="A9 A11")
+@graded(part="A+", points=1, within=90.0, rules="A9 A11", symptom="wrong")
 async def test_retry_at_a_restarted_master(cluster: Cluster) -> None:
     """A master that lost its memory does not execute a retry again.
 

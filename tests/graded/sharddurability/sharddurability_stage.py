@@ -1,5 +1,7 @@
 """The sharded service with disks as the stage of a sweep."""
 
+from types import MappingProxyType
+
 from durability_stage import SLOWER_THAN_A_MESSAGE
 from sharddurability_helpers import DurableShards
 from shardkv_helpers import A, B
@@ -10,6 +12,15 @@ from labs.testing import Cluster, Episode, Routine
 
 class DurableGroups(Groups):
     """Three masters and two groups of three servers, all with disks. The slow server is in the group `replicated`."""
+
+    episode_rules = MappingProxyType(
+        {
+            "the_group_of_the_sender_crashes": "D2 D3 D6",
+            "the_group_of_the_receiver_crashes": "D2 D4 D6",
+            "all_servers_crash_twice": "D3 D4 D8",
+            "all_servers_crash_twice_and_the_shard_moves_back": "D2 D8",
+        }
+    )
 
     def __init__(self, cluster: Cluster, replicated: int) -> None:
         super().__init__(cluster, replicated)
@@ -37,20 +48,38 @@ class DurableGroups(Groups):
     # --- meanwhile ---------------------------------------------------------------------------------------------------
 
     async def the_group_of_the_sender_crashes(self) -> None:
+        """Crash the group that has sent the stopped message. Then others write and read.
+
+        Catches: a message that is sent before the sync that it relies on; a move that does not continue after a
+        restart.
+        """
         await self._crash_group_of(self.ends_with_disks()[0])
         await self.release()
         await self.others_write_and_read()
 
     async def the_group_of_the_receiver_crashes(self) -> None:
+        """Crash the group for which the stopped message is meant. Then others write and read.
+
+        Catches: a restarted group that has forgotten a shard, a part of one, or an executed request.
+        """
         await self._crash_group_of(self.ends_with_disks()[1])
         await self.others_write_and_read()
 
     async def all_servers_crash_twice(self) -> None:
+        """Crash both groups twice while they are apart. Then connect them, and let others write and read.
+
+        Catches: a snapshot without an unfinished move, or without the executed requests of a shard that is moving.
+        """
         await self._crash_all_twice()
         self.service.part()
         await self.others_write_and_read()
 
     async def all_servers_crash_twice_and_the_shard_moves_back(self) -> None:
+        """Write at the new group, crash both groups twice while they are apart, and move the shard back.
+
+        Catches: a group that forgets that it has sent a shard, and serves its old copy again; a snapshot without an
+        unfinished move.
+        """
         await self._write(self.key)
         await self._crash_all_twice()
         await self._move()

@@ -39,7 +39,7 @@ async def test_shards_move_and_stay(cluster: Cluster) -> None:
     await move_half(await DurableShards.start(cluster, GROUPS))
 
 
-@graded(part="A", points=1, within=150.0, rules="D5", unhurried=True)
+@graded(part="A", points=1, within=150.0, rules="D5", unhurried=True, symptom="hang")
 async def test_dead_replicas_return(cluster: Cluster) -> None:
     """Reconfiguration with some dead replicas.
 
@@ -49,7 +49,7 @@ async def test_dead_replicas_return(cluster: Cluster) -> None:
     await join_and_leave_with_dead_replicas(await DurableShards.start(cluster, GROUPS))
 
 
-@graded(part="A", points=1, within=240.0, rules="D5", unhurried=True)
+@graded(part="A", points=1, within=240.0, rules="D5", unhurried=True, symptom="wrong")
 async def test_moves_and_deaths(cluster: Cluster) -> None:
     """Concurrent Put/Get/Move.
 
@@ -59,7 +59,7 @@ async def test_moves_and_deaths(cluster: Cluster) -> None:
     await append_and_move(await DurableShards.start(cluster, GROUPS))
 
 
-@graded(part="A", points=1, within=300.0, rules="D5", unhurried=True)
+@graded(part="A", points=1, within=300.0, rules="D5", unhurried=True, symptom="wrong")
 async def test_moves_and_deaths_unreliable(cluster: Cluster) -> None:
     """Concurrent Put/Get/Move (unreliable).
 

@@ -22,7 +22,7 @@ from labs.testing import (
 SUITE = "sharddurability"
 
 
-@graded(part="A+", points=1, within=90.0, rules="D1")
+@graded(part="A+", points=1, within=90.0, rules="D1", symptom="wrong")
 async def test_masters_restart(cluster: Cluster) -> None:
     """Masters remember every configuration.
 

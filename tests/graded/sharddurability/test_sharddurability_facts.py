@@ -59,7 +59,7 @@ async def test_move_survives_two_restarts(cluster: Cluster) -> None:
     await interrupt_moves(cluster, back=False)
 
 
-@graded(part="A+", points=1, within=180.0, rules="D2 D8")
+@graded(part="A+", points=1, within=180.0, rules="D2 D8", symptom="wrong")
 async def test_move_back_after_two_restarts(cluster: Cluster) -> None:
     """A shard can move back after two restarts.
 
@@ -71,7 +71,7 @@ async def test_move_back_after_two_restarts(cluster: Cluster) -> None:
     await interrupt_moves(cluster, back=True)
 
 
-@graded(part="A+", points=1, within=90.0, rules="D4 D8")
+@graded(part="A+", points=1, within=90.0, rules="D4 D8", symptom="wrong")
 async def test_leaving_shard_keeps_its_requests(cluster: Cluster) -> None:
     """A leaving shard keeps its duplicate table through two restarts.
 
@@ -94,7 +94,7 @@ async def test_leaving_shard_keeps_its_requests(cluster: Cluster) -> None:
     await service.check(ck, KEYS[shard], "D", f"a Get had shown the one Append of ck-1 before group {A} died")
 
 
-@graded(part="A+", points=1, within=120.0, rules="D4 D7 D8")
+@graded(part="A+", points=1, within=120.0, rules="D4 D7 D8", symptom="wrong")
 async def test_late_messages_on_new_disks(cluster: Cluster) -> None:
     """A group with new disks ignores a late shard and a late Append.
 
@@ -124,7 +124,7 @@ async def test_late_messages_on_new_disks(cluster: Cluster) -> None:
     await service.check(other, KEYS[shard], "DE", "both Appends had taken effect before the disks were lost")
 
 
-@graded(part="A+", points=1, within=120.0, rules="D1 D7 D8")
+@graded(part="A+", points=1, within=120.0, rules="D1 D7 D8", symptom="wrong")
 async def test_late_move_on_new_disks(cluster: Cluster) -> None:
     """Masters with new disks do not execute a Move again.
 

@@ -35,7 +35,7 @@ async def test_only_disks_are_needed(cluster: Cluster) -> None:
         await service.check(ck, KEYS[shard], KEYS[shard], f"its shard moved to group {B} before all servers died")
 
 
-@graded(part="A+", points=1, within=60.0, rules="D1 D6")
+@graded(part="A+", points=1, within=60.0, rules="D1 D6", symptom="wrong")
 async def test_answers_wait_for_syncs(cluster: Cluster) -> None:
     """Masters and groups sync before they answer.
 
@@ -109,7 +109,7 @@ async def test_groups_die_under_load(cluster: Cluster) -> None:
     await service.settle(within=6 * ANSWER_WITHIN)
 
 
-@graded(part="A+", points=1, within=90.0, rules="D4")
+@graded(part="A+", points=1, within=90.0, rules="D4", symptom="wrong")
 async def test_duplicates_after_restart(cluster: Cluster) -> None:
     """A restarted group does not execute an Append again.
 
