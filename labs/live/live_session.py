@@ -256,14 +256,14 @@ class LiveSession:
         """Return the clerk with this name if it is not busy. Raises `BadCommand` if it is."""
         ck = await self.clerk(name)
         if not self.cluster.running(name):
-            raise BadCommand(f"{name} was killed. Restart it, or use another clerk (by {self.new_clerk()})")
+            raise BadCommand(f"{name} was killed. Restart it, or use another clerk (by {self.idle_clerk()})")
         busy = self.pending.get(name)
         if name in self.streams:
-            raise BadCommand(f"{name} is busy with a stream. Stop it, or use another clerk (by {self.new_clerk()})")
+            raise BadCommand(f"{name} is busy with a stream. Stop it, or use another clerk (by {self.idle_clerk()})")
         if busy is not None:
             raise BadCommand(
                 f"{name} still waits for {describe(busy)}, and a clerk does one thing at a time. Use another "
-                f"(by {self.new_clerk()})"
+                f"(by {self.idle_clerk()})"
             )
         return ck
 
@@ -271,10 +271,15 @@ class LiveSession:
         """Return the name that the next new clerk will have."""
         return next(name for number in range(1, len(self.starts) + 2) if (name := f"ck-{number}") not in self.starts)
 
+    def idle_clerk(self) -> str:
+        """Return the name of a clerk that can take an operation now. If there is none, that of the next new clerk."""
+        busy = {*self.pending, *self.streams, *self.paused}
+        return next((name for name in self.clerks if name not in busy and self.cluster.running(name)), self.new_clerk())
+
     async def operate(self, entry: GivenCommand, clerk: str, kind: OperationKind, key: str, value: str | None) -> str:
         """Let a clerk carry out an operation. After a second without an answer, it continues in the background."""
-        said = await record(self, entry, await self.free_clerk(clerk), kind, key, value, _answer)
-        return said or f"no answer yet. {clerk} keeps trying. You can go on with another clerk: by {self.new_clerk()}"
+        text = await record(self, entry, await self.free_clerk(clerk), kind, key, value, _answer)
+        return text or f"no answer yet. {clerk} keeps trying. You can go on with another clerk: by {self.idle_clerk()}"
 
     async def answer(
         self, entry: GivenCommand, task: "asyncio.Task[Any]", what: str, text: Callable[[Any], str]

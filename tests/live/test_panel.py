@@ -102,6 +102,18 @@ def select_link(page: Page, src: str, dst: str) -> None:
     expect(page.locator("#about h2")).to_have_text(f"{src} → {dst}")
 
 
+def test_only_a_dead_server_has_a_dashed_frame(page: Page, tmp_path: Path) -> None:
+    with live("lab1", tmp_path, "--servers", "5") as session:
+        show(page, session)
+        for line in "kill pb-5", "pause pb-4", "cut pb-1 vs":
+            page.evaluate("(line) => panel._do(line)", line)
+        expect(page.locator('.node[aria-label^="pb-1:"] .duty')).to_have_text(["believes it is", "primary (view 2)"])
+        expect(page.locator(".node.is-backup")).to_have_count(1)
+        is_dashed = "(node) => getComputedStyle(node.querySelector('.body')).strokeDasharray !== 'none'"
+        dashed = [each for each in page.locator(".node").all() if each.evaluate(is_dashed)]
+        assert [each.locator(".name").text_content() for each in dashed] == ["pb-5"]
+
+
 # --- the buttons work ------------------------------------------------------------------------------------------------
 
 

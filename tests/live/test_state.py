@@ -14,6 +14,8 @@ from labs.live.layouts import Start, shape
 from labs.live.leaders import Leadership
 from labs.traces.events import Event
 from labs.traces.history import History
+from labs.traces.state_table import Cell
+from labs.traces.tables import Grid
 
 
 def look(
@@ -40,9 +42,21 @@ def duties(seen: ClusterPicture) -> dict[str, str]:
 
 def test_the_roles_come_from_the_view() -> None:
     seen = look("lab1", {"vs": [View(3, "pb-2", "pb-1")]}, {"pb-3": "dead"})
-    assert duties(seen) == {"vs": "view 3", "pb-1": "backup", "pb-2": "primary", "pb-3": "spare"}
+    assert duties(seen) == {"vs": "view 3", "pb-1": "backup", "pb-2": "primary", "pb-3": ""}
     assert seen.headline == "view 3: primary pb-2, backup pb-1"
     assert [server.state for server in seen.servers if server.name == "pb-3"] == ["dead"]
+
+
+def test_a_replaced_server_that_has_not_heard_of_it_is_no_spare() -> None:
+    heard = {"pb-1": ("4", "pb-1", "pb-3"), "pb-3": ("5", "pb-2", "none")}
+    table = Grid("", "", [*heard], ["view", "primary", "backup"], [[*map(Cell, row)] for row in heard.values()])
+    seen = look("lab1", {"vs": [View(5, "pb-2", "")]}, table=table)
+    assert duties(seen) == {
+        "vs": "view 5",
+        "pb-1": "believes it is primary (view 4)",
+        "pb-2": "primary",
+        "pb-3": "spare",
+    }
 
 
 def test_without_a_reply_of_the_view_service_the_roles_are_unknown() -> None:

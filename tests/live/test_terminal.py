@@ -41,7 +41,7 @@ def test_a_killed_primary_is_replaced(tmp_path: Path) -> None:
     assert said["kill pb-1"] == "pb-1 is dead"
     assert said["stop ck-2"].startswith("ck-2 appended ")
     assert said["check"].startswith("linearizable")
-    assert "  pb-1  dead, spare" in said["status"].splitlines()
+    assert "  pb-1  dead, pbserver" in said["status"].splitlines()
     assert "  pb-2  primary" in said["status"].splitlines()
     assert said["views"].splitlines()[-1].endswith("primary pb-2, backup pb-3")
     assert said["log pb-1 1"].endswith("s: killed")
@@ -53,6 +53,7 @@ def test_replies_can_be_held(tmp_path: Path) -> None:
     lines = "hold-replies pb-1 pb-2", "append a x", "held", "status", "deliver pb-1 pb-2 1", "release pb-1 pb-2"
     said = answers(up(tmp_path, "lab1", *lines, "until answered", "expect a x"))
     assert "no answer yet" in said["append a x"]
+    assert said["append a x"].endswith("by ck-2"), "this clerk is idle"
     assert said["held"].startswith("pb-1 → pb-2  1: the reply to Forward: ")
     assert "pb-1 → pb-2: holds" in said["status"]
     assert said["deliver pb-1 pb-2 1"] == "reply 1 is sent"

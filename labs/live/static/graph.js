@@ -108,6 +108,7 @@ export class Graph {
         svg("text", {class: "sign", x: -NODE.width / 2 + 10, y: -8}),
         svg("text", {class: "name", x: -NODE.width / 2 + 28, y: -8}),
         svg("text", {class: "duty", x: -NODE.width / 2 + 10, y: 10}),
+        svg("text", {class: "duty", x: -NODE.width / 2 + 10, y: 23}),
         svg("title"));
       this._listen(node, () => ({server: server.name}));
       this.nodes.set(server.name, node);
@@ -118,10 +119,11 @@ export class Graph {
     const first = server.duty.split(",")[0].split(" ")[0];
     node.setAttribute("class", ["node", server.state, server.is_clerk ? "clerk" : "server", `is-${first || "nothing"}`].join(" "));
     node.setAttribute("aria-label", `${server.name}: ${serverWords(server)}${server.detail ? `, ${server.detail}` : ""}`);
-    const [, sign, name, duty, title] = node.children;
+    const [, sign, name, duty, more, title] = node.children;
     sign.textContent = SIGNS[server.state];
     name.textContent = server.name;
-    duty.textContent = cut(server.is_clerk ? server.detail || "clerk" : [server.deaf ? "deaf" : "", dutyWords(server)].filter(Boolean).join(", "));
+    const words = server.is_clerk ? server.detail || "clerk" : [server.deaf ? "deaf" : "", dutyWords(server)].filter(Boolean).join(", ");
+    [duty.textContent, more.textContent] = server.is_clerk ? [cut(words), ""] : twoLines(words);
     title.textContent = node.getAttribute("aria-label");
   }
 
@@ -177,3 +179,9 @@ export class Graph {
 const ROOM = 19;
 const dutyWords = ({duty, role}) => (duty.length > ROOM ? duty.split(", ")[0] : duty) || role;
 const cut = (text) => (text.length > ROOM ? `${text.slice(0, ROOM - 1)}…` : text);
+
+/** Breaks a text that is too long for one line of a box at a space. */
+function twoLines(text) {
+  const space = text.length > ROOM ? text.lastIndexOf(" ", ROOM) : -1;
+  return space < 0 ? [cut(text), ""] : [text.slice(0, space), cut(text.slice(space + 1))];
+}

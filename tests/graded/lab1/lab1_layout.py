@@ -14,6 +14,7 @@ from labs.layout import (
     Layout,
     Observed,
     Observer,
+    SeenServer,
     Start,
     TypedCommand,
     clerks,
@@ -51,7 +52,7 @@ class ViewObserver(Observer):
                 server.detail = f"primary {view.primary or NOBODY}, backup {view.backup or NOBODY}"
                 picture.headline = f"{server.duty}: {server.detail}"
             elif view is not None and not server.is_clerk:
-                server.duty = {view.backup: "backup", view.primary: "primary"}.get(server.name, "spare")
+                server.duty = _duty(server, view, picture)
 
     def choices(self, servers: list[str]) -> dict[str, list[str]]:
         return {"PRIMARY": servers, "BACKUP": [*servers, NOBODY], "NAME": list(self.players)}
@@ -63,6 +64,27 @@ class ViewObserver(Observer):
     def close(self) -> None:
         for player in self.players.values():
             player.abandon()
+
+
+def _duty(server: SeenServer, view: View, picture: ClusterPicture) -> str:
+    """Return the role of a server in the current view, or else the older role that it has last heard of."""
+    duty = {view.backup: "backup", view.primary: "primary"}.get(server.name, "spare")
+    if server.state == "dead":
+        return "" if duty == "spare" else duty
+    known = _row(picture, server.name)
+    for role in ("primary", "backup"):
+        if duty == "spare" and known.get(role) == server.name and known["view"] != str(view.viewnum):
+            return f"believes it is {role} (view {known['view']})"
+    return duty
+
+
+def _row(picture: ClusterPicture, name: str) -> dict[str | int, str]:
+    """Return the texts in a server's row of the state table, which has the newest view that has reached it."""
+    table = picture.table
+    if table is None or name not in table.rows:
+        return {}
+    cells = zip(table.columns, table.cells[table.rows.index(name)], strict=True)
+    return {column: cell.text for column, cell in cells if cell}
 
 
 def _observer(words: TypedCommand) -> ViewObserver:
