@@ -164,4 +164,4 @@ async def test_late_append(cluster: Cluster) -> None:
         service.corner(ck, 0, 1, 2)
         await service.finish(append, f'Append("{key}", "x") by ck-1, after all servers had restarted,')
         for at in await service.clerk_each():
-            await service.check(at, key, "xy", "each was appended once, and x could be read before y was appended")
+            await service.check(at, key, "xy", "each was appended once, and ck-2 had read x before it appended y")

@@ -110,7 +110,7 @@ async def test_duplicates_move_with_data(cluster: Cluster) -> None:
     await service.kill_primary("pb-1")
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1')
-    await service.check(other, "k", "D", "ck-1 appended D once; it could be read before pb-2 became backup")
+    await service.check(other, "k", "D", "ck-1 appended D once, and ck-2 had read it before pb-2 became backup")
 
 
 @graded(part="B+", points=1, within=60.0, rules="B2")
@@ -132,7 +132,7 @@ async def test_late_retry(cluster: Cluster) -> None:
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1, which is no longer cut off,')
     for _ in range(2):
-        await service.check(other, "k", "D" + 20 * "e", "ck-1 appended D once; it could be read before every e")
+        await service.check(other, "k", "D" + 20 * "e", "ck-1 appended D once, and ck-2 had read it before every e")
         if cluster.running("pb-1"):
             await service.kill_primary("pb-1")
 
@@ -449,7 +449,7 @@ async def test_transfer_without_operations(cluster: Cluster) -> None:
         await service.check(other, key, values[key], "pb-2 had been backup for three seconds when pb-1 was killed")
     cluster.heal()
     await service.finish(append, 'Append("k", "D") by ck-1')
-    await service.check(other, "k", "D", "ck-1 appended D once; it could be read before pb-2 started")
+    await service.check(other, "k", "D", "ck-1 appended D once, and ck-2 had read it before pb-2 started")
 
 
 async def deliver_some(cluster: Cluster, count: int, besides: Collection[HeldRequest] = ()) -> None:

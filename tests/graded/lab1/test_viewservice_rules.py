@@ -255,7 +255,7 @@ def stays_primary(players: Players, name: str) -> None:
         if view.viewnum > 0 and view.primary not in allowed:
             rule = "no other server may be primary" if "" in allowed else "it must stay primary"
             with about(view=view.viewnum):
-                raise AssertionError(f"there was {view}, but only {name} ever had the data, so {rule}")
+                raise AssertionError(f"the view service gave {view}, but only {name} ever had the data, so {rule}")
 
 
 @graded(part="A+", points=1, within=20.0, rules="A5", symptom="wrong")

@@ -118,7 +118,7 @@ class Peers:
         before = self._lowest[name]
         lowest = (await self.cluster.call(name, Min())).seq
         if lowest < before and name not in self.killed:
-            with about(asked=name, request="Min", instance=lowest):
+            with about(asked=name, request="Min", instance=max(lowest, 0)):
                 raise AssertionError(f"Min() at {name} gave {lowest} after it had given {before}: it must never fall")
         if lowest > min(self.done.values()) + 1:
             who = min(self.done, key=self.done.__getitem__)

@@ -524,8 +524,8 @@ async def test_late_retry_at_another_server(cluster: Cluster) -> None:
     for ck, operation in zip((appender, putter), late, strict=True):
         service.corner(ck, 1)
         await service.finish(operation, f"the request that {ck.name} first sent to kv-0, and now to kv-1,")
-    await service.check(others[0], "k", "D" + 24 * "e", "ck-1 appended D once; it could be read before every e")
-    await service.check(others[0], "p", "new", 'ck-2 put "" once; it could be read before "new" was put')
+    await service.check(others[0], "k", "D" + 24 * "e", "ck-1 appended D once, and ck-3 had read it before every e")
+    await service.check(others[0], "p", "new", 'ck-2 put "" once, and ck-3 had read it before "new" was put')
 
 
 @graded(part="B+", points=1, within=90.0, rules="B8", symptom="wrong")
