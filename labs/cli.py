@@ -65,6 +65,11 @@ STAFF = {
 """Commands that students' repositories do not have, and the part of `labs` that each command needs."""
 
 
+def _chosen_course() -> Course:
+    path = os.environ.get(VARIABLE)  # child processes may start in another folder, so `choose` makes it absolute
+    return choose(Path(path)) if path else inherited_course()
+
+
 class Subcommand(click.Command):
     """A command whose `--submission` may also name the package of one lab, and which accepts `--course`."""
 
@@ -74,12 +79,22 @@ class Subcommand(click.Command):
         if self.has_course:
             course_option(self)
 
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """If the command needs a lab and has none, name the labs of the course."""
+        try:
+            return super().parse_args(ctx, args)
+        except click.MissingParameter as error:
+            if error.param is None or error.param.metavar != "LAB":
+                raise
+            course = _chosen_course()
+            names = ", ".join(each.name for each in course.main_labs or course.labs)
+            raise BadUsage(f"`lab {self.name}` needs the name of a lab. Choose one of {names}") from None
+
     def invoke(self, ctx: click.Context) -> Any:
         """Pass the course. For such a package, use the folder around it, and by default the package's tests."""
         if not self.has_course:
             return super().invoke(ctx)
-        path = os.environ.get(VARIABLE)  # child processes may start in another folder, so `choose` makes it absolute
-        course = ctx.params["course"] = choose(Path(path)) if path else inherited_course()
+        course = ctx.params["course"] = _chosen_course()
         for warning in parameters.warnings(course):
             click.echo(f"Warning: {course.file}: {warning}", err=True)
         given = ctx.params.get("submission")
@@ -131,6 +146,7 @@ def lab(context: click.Context) -> None:
 @lab.command()
 @click.argument("targets", nargs=-1, metavar="[TESTS]...")
 @with_options()
+@click.option("--list", "lists", is_flag=True, help="Only show the titles of the tests.")
 @click.option("--watch", is_flag=True, help="Run the tests again after each change of the code, failed ones first.")
 @click.option(
     "--for",
@@ -139,7 +155,7 @@ def lab(context: click.Context) -> None:
     metavar="TIME",
     help="Simulate the tests with new seeds until one fails, or until this time is over, such as 90s, 5m or 2h.",
 )
-def test(watch: bool, seconds: float | None, **options: Any) -> int:
+def test(lists: bool, watch: bool, seconds: float | None, **options: Any) -> int:
     """Run the graded tests.
 
     Name labs, suites, checkpoints or files. Without a name, all labs are tested. After `::`, you can add a part, a rule
@@ -153,6 +169,11 @@ def test(watch: bool, seconds: float | None, **options: Any) -> int:
     lab test viewservice --world sim --seed 1742                 repeat one of them
     lab test viewservice --world sim --for 5m                    look for rare failures for five minutes
     """
+    if lists:
+        from labs.runner.selection import titles
+
+        click.echo("\n".join(titles(TestOptions(**options))))
+        return PASSED
     if watch and seconds:
         raise BadUsage("choose either --watch or --for")
     if paths.is_handout():

@@ -17,6 +17,7 @@ from labs.runner.course_tests import course_tests
 from labs.runner.discovery import check_tests, graded_items, read_tests, remark, replacements, why_foreign
 from labs.runner.graded_item import GradedItem
 from labs.runner.names import among, existing, named
+from labs.runner.options import TestOptions
 from labs.scoring.results import Attempt
 from labs.support.files import matching
 from labs.support.paths import command, short
@@ -47,6 +48,38 @@ def select(
             wanted.append("is in this course")
         raise BadUsage(f"no test of {' '.join(targets) or 'any lab'} {' and '.join(wanted) or 'was found'}")
     return items
+
+
+def select_for(options: TestOptions) -> list[GradedItem]:
+    """Return the tests that the options of `lab test` name. Raises `BadUsage`."""
+    course = options.course
+    targets = options.targets or [lab.name for lab in default_labs(course, options.submission)]
+    if not targets:
+        names = ", ".join(lab.name for lab in course.labs)
+        raise BadUsage(f"no lab of this course is tested by default here. Name one of {names}")
+    items = select(course, targets, options.keyword, options.original)
+    if options.episode and not (items := [item for item in items if item.grade.episodes]):
+        raise BadUsage("--episode needs a sweep, but none of these tests is one")
+    return items
+
+
+def titles(options: TestOptions) -> list[str]:
+    """Return the lines of `lab test --list`: each suite, and the parts and titles of its tests. Raises `BadUsage`."""
+    items = select_for(options)
+    width = max(len(item.grade.part) for item in items)
+    lines = []
+    for suite in dict.fromkeys(item.suite for item in items):
+        grades = sorted((item.grade for item in items if item.suite == suite), key=lambda grade: grade.part)
+        lines.append(f"{suite.name}: {counted(len(grades), 'test')}")
+        lines += [f"  {grade.part:{width}}  {grade.title}" for grade in grades]
+    return lines
+
+
+def are_whole_labs(course: Course, items: Sequence[GradedItem]) -> bool:
+    """Whether these are exactly the tests that the course has for their labs."""
+    labs = {item.suite.lab for item in items}
+    there = (item for suite in course.suites if suite.lab in labs for item in graded_items(course, suite).values())
+    return {item.id for item in items} == {item.id for item in there if is_in_course(course, item)}
 
 
 def select_one(course: Course, target: str) -> GradedItem:
@@ -197,4 +230,7 @@ def _matching(course: Course, items: Sequence[GradedItem], expression: str) -> l
         if not any(re.search(r"[e)] \(|\( \)", code) for code in codes):  # Python would see a call or a tuple
             # The code has only truth values, brackets and the three operators.
             return [item for item, code in zip(items, codes, strict=True) if eval(code)]
-    raise BadUsage(f"-k {expression!r} is no title of a test, and no expression such as 'basic and not unreliable'")
+    raise BadUsage(
+        f"-k {expression!r} is no title of a test, and no expression such as 'basic and not unreliable'."
+        f" `{command()} test --list` shows the titles"
+    )

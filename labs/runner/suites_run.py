@@ -18,12 +18,12 @@ from labs.course.submission import check_offered, commands, module_path, package
 from labs.processes import quota
 from labs.runner.build_ahead import BuildAhead
 from labs.runner.course_tests import course_tests, load_course
-from labs.runner.discovery import graded_items, read_tests, remark
+from labs.runner.discovery import graded_items, remark
 from labs.runner.display import Reporter, Simplify, Terminal
 from labs.runner.early_notice import EarlyNotice
 from labs.runner.graded_item import GradedItem
 from labs.runner.options import TestOptions
-from labs.runner.selection import default_labs, select
+from labs.runner.selection import are_whole_labs, select_for
 from labs.runner.variants import blank_attempts
 from labs.scoring import points
 from labs.scoring.results import RESULT, VERSION, RunResult, TestResult, folder_name
@@ -57,8 +57,7 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     with os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8") as terminal:
         width = None if terminal.isatty() else WIDTH
         report = partial(_report, options, lab)
-        is_whole = not options.original and _are_whole_files(options, items)
-        total = "total" if is_whole else "total of these tests"
+        total = "total" if are_whole_labs(options.course, items) else "total of these tests"
         out_of_100 = _whole_labs(options.course, items) if options.original and not options.keyword else set()
         table = options.table or options.until_confident or options.repeat is not None  # it has the pass rates
         console = Terminal(file=terminal, width=width)
@@ -113,13 +112,6 @@ def _check_language(options: TestOptions, items: list[GradedItem]) -> None:
         raise BadUsage("--coverage works only for Python: leave it out for a solution in Go")
     if "sim" in options.worlds and is_go:
         toolchain(options.builds, remark)
-
-
-def _are_whole_files(options: TestOptions, items: list[GradedItem]) -> bool:
-    """Whether no test of the course that stands beside these is missing."""
-    files = (read_tests(options.course, file) for file in {item.file for item in items})
-    there = (item for file in files for item in file.items.values())
-    return all(item in items or course_tests(options.course).is_left_out(item) for item in there)
 
 
 def _whole_labs(course: Course, items: list[GradedItem]) -> set[str]:
@@ -220,13 +212,7 @@ def selected(options: TestOptions) -> list[GradedItem]:
     """Return the tests to run. Raises `BadUsage`, also if the submission cannot run them."""
     course, submission = options.course, options.submission
     offered = course.packages if submission is None else packages(course, submission)
-    targets = options.targets or [lab.name for lab in default_labs(course, submission)]
-    if not targets:
-        names = ", ".join(lab.name for lab in course.labs)
-        raise BadUsage(f"no lab of this course is tested by default here. Name one of {names}")
-    items = select(course, targets, options.keyword, options.original)
-    if options.episode and not (items := [item for item in items if item.grade.episodes]):
-        raise BadUsage("--episode needs a sweep, but none of these tests is one")
+    items = select_for(options)
     for suite in dict.fromkeys(item.suite for item in items) if submission else ():
         if suite.package not in offered:
             raise BadUsage(

@@ -2,13 +2,13 @@
 
 import pytest
 
-from labs.course import inherited_course, read_course
+from labs.course import editions, inherited_course, read_course
 from labs.course.mistakes import load_all
 from labs.grade.ledger import scale
 from labs.grade.ledger.facts import JournalHeader, Selection
 from labs.mistakes.planting import choose
 from labs.runner.course_tests import course_tests
-from labs.runner.selection import catalogue, select, select_one
+from labs.runner.selection import are_whole_labs, catalogue, select, select_one
 from labs.support.usage import BadUsage
 from tests.commands import ROOT, lab
 
@@ -122,3 +122,30 @@ def test_the_failure_to_begin_with_is_in_the_first_part_and_a_test_of_ones_own_c
     assert "Step C+" in said.partition("Begin with this one")[2].partition("The other failures")[0]
     lab("shrink", "test_own.py::Step C+", "--seed", 1, "--out", "small.json", folder=tmp_path, status=0)
     assert "Step C+" in lab("debug", "--schedule", tmp_path / "small.json", status=0).stdout
+
+
+def test_the_list_has_the_titles_that_a_keyword_accepts(tmp_path):
+    heading, *rows = lab("test", "pbservice::B5", "--list", "--out", tmp_path / "run", status=0).stdout.splitlines()
+    assert heading == f"pbservice: {len(rows)} tests"
+    listed = [item for row in rows for item in select(COURSE, ["pbservice"], row.split(maxsplit=1)[1])]
+    assert keys(listed) == keys(select(COURSE, ["pbservice::B5"]))
+    assert not (tmp_path / "run").exists()
+
+
+def test_an_unknown_title_points_to_the_list():
+    with pytest.raises(BadUsage, match="test --list` shows the titles"):
+        select(COURSE, ["lab1"], "Nobody wrote this test")
+
+
+def test_only_all_tests_of_a_lab_give_its_total():
+    assert are_whole_labs(COURSE, select(COURSE, ["lab1", "lab3"]))
+    edition = read_course(str(editions.file_of("eecs491")))
+    assert are_whole_labs(edition, select(edition, ["lab2"]))
+    for name in "viewservice", str(FILE), "lab1::B5":
+        assert not are_whole_labs(COURSE, select(COURSE, [name]))
+
+
+@pytest.mark.parametrize("command", ["new", "up", "pack"])
+def test_a_command_without_its_lab_names_the_labs_of_the_course(command, tmp_path):
+    (tmp_path / "course.toml").write_text('labs = ["lab1", "lab2"]')
+    assert lab(command, "--course", tmp_path, status=2).stderr.endswith("Choose one of lab1, lab2\n")
