@@ -11,7 +11,8 @@ and in the simulation (`labs/simulation`). Tests import all this from `labs.test
   step of one, and `playlist` plays them until enough have arisen.
 * `grading`: The `@graded` decorator, with a test's part, points and time limit, and common assertions.
 * `last_look`: Asks the servers for their state after a test, for the lab's table.
-* `verdicts`: Judges the history after a test, and gives each exception its status.
+* `subjects`: Lets a test say what a failure is about.
+* `verdicts`: Judges the history after a test, and describes the exception that has ended it.
 * `disks`: The disks of servers, and their faults.
 * `stored_files`: Decides which changes to a disk's files survive when the server dies.
 * `operations`: Gets, puts and appends by clerks that must be answered in time.

@@ -76,6 +76,15 @@ class Episode(NamedTuple):
         """Whether the caller is cut off for ten seconds. It then retries more often than in any other episode."""
         return self.meanwhile == OUTAGE
 
+    @property
+    def catches(self) -> str:
+        """The mistakes that this trap is there to catch, whatever happens meanwhile."""
+        if self.trap in ("late", "copied"):
+            return "an old request that takes effect after newer ones."
+        if self.trap == "lost":
+            return "a caller that gives up, or a retry that takes effect again."
+        return "code that waits for a message, and then relies on what it knew before."
+
     def in_words(self) -> str:
         """Describe the episode in a sentence."""
         step = self.step

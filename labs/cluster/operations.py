@@ -6,6 +6,9 @@ from typing import Any, Final, TypeVar
 
 from labs.cluster import Clerk, Cluster, NotInTime
 from labs.cluster.grading import expect_equal, token
+from labs.cluster.subjects import about, attach
+from labs.support.text import shown
+from labs.traces.events import Subject
 
 T = TypeVar("T")
 
@@ -59,15 +62,18 @@ class Waiting:
                     continue
             task.cancel()
             situation = await self.situation()
-            raise NotInTime(
-                f"{what} was not answered within {round(limit, 2):g} s" + (f": {situation}" if situation else "")
-            )
+            message = f"{what} was not answered within {round(limit, 2):g} s" + (f": {situation}" if situation else "")
+            raise attach(NotInTime(message), self._request_of(task))
         return task.result()
 
     async def unanswered(self, task: "asyncio.Task[Any]", what: str, hint: str, within: float = A_WHILE) -> None:
         """Raise `AssertionError` if the operation is answered in `within` seconds. `hint` says why that is wrong."""
         if await self.cluster.finishes(task, within):
-            raise AssertionError(f"{what} was answered ({task.result()!r}), though {hint}")
+            result = "" if task.result() is None else f" with {shown(task.result())}"
+            raise attach(AssertionError(f"{what} was answered{result}, though {hint}"), self._request_of(task))
+
+    def _request_of(self, task: "asyncio.Task[Any]") -> Subject:
+        return self.cluster._requests.get(task, Subject())
 
 
 class Asking(Waiting):
@@ -87,7 +93,8 @@ class Asking(Waiting):
 
     async def check(self, ck: Clerk, key: str, expected: str, hint: str = "") -> None:
         """Do a Get that must be answered soon, with the value `expected`."""
-        expect_equal(f'Get("{key}") by {ck.name}', await self.get(ck, key), expected, hint)
+        with about(asked=ck.name, key=key):
+            expect_equal(f'Get("{key}") by {ck.name}', await self.get(ck, key), expected, hint)
 
     async def check_same(self, clerks: Sequence[Clerk], key: str) -> str:
         """Do a Get with each clerk in turn. All must get the same value, since nobody writes in the meantime."""

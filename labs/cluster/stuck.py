@@ -28,13 +28,15 @@ from labs.traces.shapes import is_of_layer_below
 FILE: Final = "stuck.txt"
 LONG: Final = 0.1
 """Only calls that have waited for at least this many seconds are reported. Most are answered 100 times faster."""
+LASTING: Final = 1.0
+"""A call that has waited for this many seconds is not just slow."""
 ASK_WITHIN: Final = 0.5
 """Seconds to wait for a server's answer to a question of this module."""
 MOST_READ: Final = 1000
 """At most this many calls and tasks of each server are read."""
 LONGEST_REPORT: Final = 50_000
 """The maximum length of the report. Most of its text comes from the servers."""
-MOST_WAITS: Final = 4
+MOST_WAITS: Final = 2
 MOST_UNANSWERED: Final = 3
 MOST_SERVERS: Final = 6
 HANDLES: Final = "_wait"
@@ -111,11 +113,11 @@ def report(
     found: Mapping[str, Snapshot],
     told: Mapping[str, list[str]],
     now: float,
-    long: float = LONG,
+    is_for_ever: bool = False,
 ) -> str:
     """Return the whole report as text, for the time `now`. `told` contains the answers of each server.
 
-    The summary leaves out calls that have waited for less than `long` seconds.
+    `is_for_ever` means that nothing can happen any more, so that even a short wait will never end.
     """
     waits = sorted(
         (
@@ -126,7 +128,10 @@ def report(
         ),
         key=lambda wait: -wait.seconds,
     )
-    paragraphs = ["\n".join(_summary(cluster, found, [wait for wait in waits if wait.seconds >= long], now))]
+    handlers = {name: _waiting_handlers(snapshot) for name, snapshot in found.items()}
+    lasting = {wait for wait in waits if _lasts(wait, handlers[wait.dst][wait.request], is_for_ever)}
+    shown_waits = [wait for wait in waits if wait.seconds >= LONG or is_for_ever or wait in lasting]
+    paragraphs = ["\n".join(_summary(cluster, found, shown_waits, lasting, now))]
     open_operations = [operation for operation in cluster.history if operation.return_ is None]
     if open_operations:
         lines = [
@@ -150,13 +155,27 @@ def summary(text: str) -> str:
     return text.partition("\n\n")[0].strip()
 
 
-def _summary(cluster: Cluster, found: Mapping[str, Snapshot], waits: list[Wait], now: float) -> Iterator[str]:
+def _waiting_handlers(snapshot: Snapshot) -> Counter[str]:
+    return Counter(task.name for task in snapshot.tasks[:MOST_READ] if _is_handler(task))
+
+
+def _lasts(wait: Wait, handlers: int, is_for_ever: bool) -> bool:
+    """Whether a call may be part of a deadlock: its handler waits, and has done so for long.
+
+    A caller with a short timeout never waits long. But then the handlers of its earlier tries still wait, too.
+    """
+    return handlers > 1 or (handlers == 1 and (is_for_ever or wait.seconds >= LASTING))
+
+
+def _summary(
+    cluster: Cluster, found: Mapping[str, Snapshot], waits: list[Wait], lasting: set[Wait], now: float
+) -> Iterator[str]:
     yield from log_warnings.describe(map(cluster.log, found)).splitlines()
     yield f"At {now:.1f} s:"
     yield from _clerks(cluster, found)
     # A paused server cannot read its replies, and a held request has not arrived. Neither is a deadlock.
     waits = [wait for wait in waits if found[wait.src].state != "paused"]
-    cycle = find_cycle([wait for wait in waits if not cluster.link(wait.src, wait.dst).held])
+    cycle = find_cycle([wait for wait in waits if wait in lasting and not cluster.link(wait.src, wait.dst).held])
     if cycle:
         yield f"  {', '.join(map(str, cycle))}: a cycle"
     others = [wait for wait in waits if wait not in cycle]

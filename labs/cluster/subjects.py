@@ -2,10 +2,13 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from typing import TypeVar
 
 from msgspec.structs import asdict, replace
 
 from labs.traces.events import Subject
+
+E = TypeVar("E", bound=BaseException)
 
 
 @contextmanager
@@ -35,10 +38,11 @@ def about(
         raise
 
 
-def attach(error: Exception, subject: Subject) -> None:
-    """Give an error those fields of the subject that it does not have yet."""
+def attach(error: E, subject: Subject) -> E:
+    """Give an error those fields of the subject that it does not have yet, and return it."""
     known = {name: value for name, value in asdict(subject_of(error)).items() if value not in ("", None, ())}
     vars(error)["lab_subject"] = replace(subject, **known)
+    return error
 
 
 def subject_of(error: BaseException) -> Subject:

@@ -1,18 +1,33 @@
 """The verdict of one run. Real processes and the simulation both ask this module."""
 
+import traceback
+from collections.abc import Iterator
 from typing import Final, Literal
+
+from msgspec.structs import replace
 
 from common.host import CallFailed, CallRefused
 from labs import linearizability
-from labs.cluster import Cluster
-from labs.cluster.grading import Inconclusive
+from labs.cluster import Cluster, NotInTime, ServerStopped
+from labs.cluster.grading import Inconclusive, NoStart, no_start
+from labs.cluster.subjects import subject_of
+from labs.course.tracebacks import is_own_code, own_traceback, place_in_log
+from labs.support.text import SHOWN
+from labs.traces.events import Subject, Symptom
+from labs.traces.findings import Cause, Finding, Frame
 
 HARNESS_FAILED: Final = "The harness or the test itself failed, so this is no verdict on the solution."
 """The message of a test that has crashed begins with this text."""
+MOST_VALUES: Final = 8
+"""A subject keeps this many values, each with at most `SHOWN` characters. A solution may have chosen them."""
 
 
 class NotLinearizable(AssertionError):
     """The clients got wrong answers. A slow machine cannot be the cause."""
+
+    def __init__(self, verdict: linearizability.Verdict) -> None:
+        super().__init__(verdict.explanation)
+        self.verdict = verdict
 
 
 def judge(cluster: Cluster) -> None:
@@ -24,7 +39,7 @@ def judge(cluster: Cluster) -> None:
     if verdict.ok is None:
         raise Inconclusive(verdict.explanation)
     if not verdict.ok:
-        raise NotLinearizable(verdict.explanation)
+        raise NotLinearizable(verdict)
 
 
 def status_of(error: Exception) -> Literal["inconclusive", "failed", "error"]:
@@ -32,3 +47,84 @@ def status_of(error: Exception) -> Literal["inconclusive", "failed", "error"]:
     if isinstance(error, Inconclusive):
         return "inconclusive"
     return "failed" if isinstance(error, AssertionError | CallFailed | CallRefused) else "error"
+
+
+def message_of(error: Exception, cluster: Cluster) -> str:
+    """Return the text that the user reads about the exception that has ended a test."""
+    cause = _cause(error, cluster)
+    if cause == "crash":
+        return f"{HARNESS_FAILED}\n{_traceback(error)}".strip()
+    if isinstance(error, CallFailed | CallRefused):
+        message = f"{type(error).__name__}: {error}"
+    else:
+        message = str(error).strip() or "an assertion of the test does not hold"
+    return no_start(message) if cause == "no start" else message
+
+
+def describe(error: Exception, cluster: Cluster) -> Finding:
+    """Return the exception that has ended a test as a value."""
+    subject, origin, frames = subject_of(error), _origin(error, cluster), tuple(_own_frames(error))
+    proof: tuple[int, ...] = ()
+    if isinstance(error, NotLinearizable):
+        subject, origin, proof = _disputed(error.verdict), error.verdict.anomaly, _proof(error.verdict, cluster)
+    if subject.key and subject.shard is None and cluster.shard_of is not None:
+        subject = replace(subject, shard=cluster.shard_of(subject.key))
+    subject = replace(subject, values=tuple(value[:SHOWN] for value in subject.values[:MOST_VALUES]))
+    cause, symptom = _cause(error, cluster), _symptom(error)
+    return Finding(type(error).__name__, origin, cause, symptom, subject, proof, frames, cluster.episode_hint)
+
+
+def _cause(error: Exception, cluster: Cluster) -> Cause:
+    status = status_of(error)
+    if status != "failed":
+        return "crash" if status == "error" else ""
+    if cluster.not_loaded:
+        return "not loaded"
+    return "no start" if isinstance(error, NoStart) or cluster.fixtures else ""
+
+
+def _traceback(error: Exception) -> str:
+    """Return the traceback of a crash. It has the lines of the harness only if one of them has raised the error."""
+    innermost = traceback.extract_tb(error.__traceback__)[-1]
+    return own_traceback(error) if is_own_code(innermost.filename) else "".join(traceback.format_exception(error))
+
+
+def _symptom(error: Exception) -> Symptom:
+    if isinstance(error, ServerStopped):
+        return "stop"
+    if isinstance(error, NotInTime | CallFailed):
+        return "hang"
+    return "wrong" if status_of(error) == "failed" else ""
+
+
+def _origin(error: Exception, cluster: Cluster) -> str:
+    """Return the line of the server that has stopped, or else that of the check. All missing answers are alike."""
+    if isinstance(error, ServerStopped) or cluster.not_loaded:
+        return place_in_log(str(error))
+    if _symptom(error) == "hang" and subject_of(error).asked:
+        return "no answer"
+    own = [frame for frame in traceback.extract_tb(error.__traceback__) if is_own_code(frame.filename)]
+    return f"{own[-1].filename}:{own[-1].lineno}" if own else ""
+
+
+def _own_frames(error: BaseException | None) -> Iterator[Frame]:
+    """Yield the lines of tests in an error's traceback, and in those of the errors that caused it."""
+    while error is not None:
+        for frame in traceback.extract_tb(error.__traceback__):
+            if is_own_code(frame.filename):
+                yield Frame(frame.filename, frame.lineno or 0)
+        error = error.__cause__ or (None if error.__suppress_context__ else error.__context__)
+
+
+def _disputed(verdict: linearizability.Verdict) -> Subject:
+    """Return the wrong answer and the writes that prove it wrong."""
+    if not verdict.operations:
+        return Subject(key=verdict.key or "")
+    wrong = verdict.operations[0]
+    written = tuple(operation.value for operation in verdict.operations if operation.value)
+    return Subject(asked=wrong.client, key=verdict.key or wrong.key, values=written)
+
+
+def _proof(verdict: linearizability.Verdict, cluster: Cluster) -> tuple[int, ...]:
+    numbers = {operation.call: number for number, operation in enumerate(cluster.history, 1)}
+    return tuple(numbers[operation.call] for operation in verdict.operations)

@@ -72,6 +72,16 @@ _GO_FOREIGN: Final = re.compile(r"/|kit/")
 """The Go kit gives the files of a submission relative paths. Those of Go itself are absolute."""
 
 
+_PYTHON_PLACE: Final = re.compile(r'^[ |]*File "(.+)", line (\d+),? in ', re.MULTILINE)
+_OTHER_PLACE: Final = re.compile(r"(?:^[ \t]+|\bat )(\S+\.(?:go|py)):(\d+)", re.MULTILINE)
+
+
+def place_in_log(text: str) -> str:
+    """Return the line at which a server has stopped, as `file:line`, from what it wrote. Empty if there is none."""
+    places = _PYTHON_PLACE.findall(text)[-1:] or _OTHER_PLACE.findall(text)[:1]  # Go prints the innermost line first
+    return ":".join(places[0]) if places else ""
+
+
 def own_lines(text: str) -> str:
     """Remove the lines about code of Python, Go or the harness from a printed traceback.
 

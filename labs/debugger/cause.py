@@ -1,6 +1,6 @@
 """After a test has failed in the simulation: find the simplest run in which it fails, and the nearest one that passes.
 
-`lab test` does this for one of the failures, and takes only a few seconds. Then `labs/traces/story.py` tells what
+`lab test` does this for one of the failures, and takes only a few seconds. Then `labs/story` tells what
 happened in the simplest run.
 
 The first try has no random delays and no random faults. If the test fails even then, this run is the simplest.
@@ -14,10 +14,25 @@ from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
+import msgspec
+from msgspec.structs import replace
+
+from labs.course import Course
 from labs.debugger.divergence import TurningPoint, simple, turning_point
-from labs.debugger.schedules import NOTHING, STEPS, Schedule, count, job_of, kind_of, outcome_of, run, subject_of
+from labs.debugger.schedules import (
+    DELAYS,
+    NOTHING,
+    STEPS,
+    Schedule,
+    count,
+    job_of,
+    kind_of,
+    outcome_of,
+    run,
+    subject_of,
+)
 from labs.debugger.shrinking import Shrinker
-from labs.runner.failures import failure_of, keep
+from labs.runner.failures import failure_of, keep, verdict_of
 from labs.runner.options import TestOptions
 from labs.runner.selection import select_one
 from labs.scoring.results import Failure
@@ -25,6 +40,7 @@ from labs.simulation.choices import LOCK, Choice
 from labs.simulation.errors import Runaway
 from labs.simulation.one_run import Outcome
 from labs.simulation.workers import SimWorker
+from labs.story.telling import story_of
 from labs.support.usage import BadUsage
 from labs.traces import events
 from labs.traces.events import Event
@@ -65,11 +81,11 @@ def simplify(options: TestOptions, test: str, failure: Failure, told: Callable[[
         job = job_of(course, item, failure.seed, options.submission, patience)
     except BadUsage:
         return None
-    if job.go and f"{Runaway.__name__}: " in failure.message:
+    if job.go and failure.finding.error == Runaway.__name__:
         return None  # each run would take seconds, and the watchdog would end it at another moment
     with SimWorker() as worker:
         play = partial(run, worker, job)
-        found = search(play, told)
+        found = search(play, told, finds_turning=not item.episode)
         if found is None:
             return None
         folder = Path(failure.folder) / FOLDER
@@ -78,15 +94,21 @@ def simplify(options: TestOptions, test: str, failure: Failure, told: Callable[[
     if outcome.digest != found.outcome.digest or not (place / events.FILE).exists():
         return None
     simplest = failure_of(item, outcome, failure.replay, str(place))
-    simplest.catches, simplest.debug = failure.catches, failure.debug
-    simplest.parting = "" if found.turning is None else _parting(found.turning, events.read(place / events.FILE)[1])
+    simplest.debug, simplest.repeats = failure.debug, failure.repeats
+    if found.turning is not None:
+        simplest = _with_turning(simplest, found.turning, outcome, course)
     keep(outcome, place, simplest)
     Schedule.of(item, patience, simplest.message, outcome).write(place / SCHEDULE)
     return simplest
 
 
-def search(play: Play, told: Callable[[str], object], seconds: float = SECONDS) -> Simplest | None:
-    """Find the simplest run in which the test fails. Return None if the failure cannot be repeated."""
+def search(
+    play: Play, told: Callable[[str], object], seconds: float = SECONDS, finds_turning: bool = True
+) -> Simplest | None:
+    """Find the simplest run in which the test fails. Return None if the failure cannot be repeated.
+
+    In a sweep, the episode is the cause, and a random delay only shifts the times. So it needs no `finds_turning`.
+    """
     began = time.monotonic()
     told("trying the test without random delays and faults")
     plain = play([])
@@ -101,7 +123,8 @@ def search(play: Play, told: Callable[[str], object], seconds: float = SECONDS) 
         play, first, 2000, left * FOR_SHRINKING, lambda text: told(f"looking for a simpler run: {text}")
     )
     best = shrinker.shrink()
-
+    if not finds_turning:
+        return Simplest(best)
     steps = [choice for choice in best.choices if kind_of(choice) == STEPS]  # without these, there is nothing to test
     delays_and_faults = [choice for choice in best.choices if kind_of(choice) != STEPS]
 
@@ -119,20 +142,37 @@ def search(play: Play, told: Callable[[str], object], seconds: float = SECONDS) 
     return Simplest(best)
 
 
-def _parting(turning: TurningPoint, recorded: Sequence[Event]) -> str:
+def _with_turning(failure: Failure, turning: TurningPoint, outcome: Outcome, course: Course) -> Failure:
+    """Add the sentence about the choice that makes the difference.
+
+    A delay of a message that has nothing to do with the story only shifts the times of others. It gets no sentence.
+    """
+    header, recorded = events.read(Path(failure.folder) / events.FILE)
+    message = _message_of(turning.choice, recorded)
+    if message is not None and kind_of(turning.choice) == DELAYS:
+        verdict = verdict_of(outcome.status, outcome.virtual_seconds, failure)
+        verdict.body = msgspec.to_builtins(verdict.body)
+        if not any(message.id in line.calls for line in story_of(header, [*recorded, verdict], course).lines):
+            return failure
+    return replace(failure, parting=_parting(turning, message), turning=message.id if message else 0)
+
+
+def _message_of(choice: Choice, recorded: Sequence[Event]) -> Event | None:
+    """Return the request or the reply that a choice is about, if it is about one."""
+    src, _, dst = subject_of(choice).partition(" > ")
+    ways = ("request", src, dst), ("reply", dst, src)
+    at_that_time = (event for event in recorded if abs(event.t - choice.time) < 1e-6)
+    return next((event for event in at_that_time if (event.kind, event.src, event.dst) in ways), None)
+
+
+def _parting(turning: TurningPoint, sent: Event | None) -> str:
     """Say which choice makes the difference. Name the message if the choice is about one."""
     choice = turning.choice
-    subject = subject_of(choice)
-    src, _, dst = subject.partition(" > ")
-    message = next(
-        (
-            f"{'the reply to ' * (event.kind == 'reply')}{event.method} from {src} to {dst}"
-            for event in recorded
-            if abs(event.t - choice.time) < 1e-6
-            and (event.kind, event.src, event.dst) in (("request", src, dst), ("reply", dst, src))
-        ),
-        subject,
-    )
+    message = subject = subject_of(choice)
+    if sent is not None and sent.kind == "request":
+        message = f"{sent.method} from {sent.src} to {sent.dst}"
+    elif sent is not None:
+        message = f"the reply of {sent.dst} to the {sent.method} from {sent.src}"
     also = "" if turning.alone else ", and if no random delay or fault comes after it"
     here, there = outcome_of(choice), outcome_of(simple(choice))
     if choice.of.startswith(LOCK):

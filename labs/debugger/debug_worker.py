@@ -137,7 +137,7 @@ class DebugWorker:
 
         stage = DebugStage(order, reached)
         outcome = self._run(order, stage)
-        if self._waiting is None and not outcome.message.startswith(RunAbandoned.__name__):
+        if self._waiting is None and outcome.finding.error != RunAbandoned.__name__:
             say(self._answers, Failed(f"{ANOTHER_RUN} {what_may_differ(order.job)}\n{outcome.message}".rstrip()))
 
     def _run(self, order: RunOrder, stage: DebugStage) -> Outcome:

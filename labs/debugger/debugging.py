@@ -17,7 +17,6 @@ from labs.debugger.schedules import Schedule, job_of, run
 from labs.debugger.session import CommandRefused, DebugSession
 from labs.debugger.shell import NO_VARIABLES, Shell
 from labs.prompt.loop import converse
-from labs.runner.failures import parse_traceback
 from labs.runner.graded_item import NOT_ARISEN, GradedItem
 from labs.runner.selection import select_one
 from labs.simulation.job import SimJob
@@ -84,9 +83,8 @@ def debug(
         def save(file: Path) -> str:
             """Save the run as a schedule. Return the command that replays it. Raises `CommandRefused`."""
             outcome = session.timeline.outcome
-            message, _ = parse_traceback(outcome.message)
             try:
-                Schedule.of(subject.item, subject.patience, message, outcome).write(file)
+                Schedule.of(subject.item, subject.patience, outcome.message.strip(), outcome).write(file)
             except BadUsage as error:
                 raise CommandRefused(str(error)) from None
             whose = f" --submission {short(submission)}" if submission else ""
@@ -118,8 +116,7 @@ def _introduce(console: Console, subject: DebuggedRun, session: DebugSession) ->
             f" after {outcome.virtual_seconds:.3f} s, {len(session.timeline)} moments, {outcome.messages} messages",
         )
     )
-    message, _ = parse_traceback(outcome.message)
-    for line in message.splitlines():
+    for line in outcome.message.strip().splitlines():
         console.print(Text(visible(line), "red"))
     if subject.item.episode and outcome.status == "passed" and not outcome.arose:
         console.print(Text(subject.item.with_episode(NOT_ARISEN)))

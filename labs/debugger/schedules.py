@@ -128,8 +128,9 @@ def run(worker: SimWorker, job: SimJob, choices: Sequence[Choice] | None, folder
 # --- in words --------------------------------------------------------------------------------------------------------
 
 
+DELAYS: Final = "message delays"
 STEPS: Final = "test steps"
-KINDS: Final = ("message delays", "message faults", "late locks", "disk events", "server and link faults", STEPS)
+KINDS: Final = (DELAYS, "message faults", "late locks", "disk events", "server and link faults", STEPS)
 """The kinds of choices. Disk events are the times of syncs and the data that disks lost. Test steps are operations that
 the test chooses at random."""
 
@@ -137,7 +138,7 @@ the test chooses at random."""
 def kind_of(choice: Choice) -> str:
     """Return the kind of a choice, one of `KINDS`."""
     if choice.of.startswith(DELAY):
-        return "message delays"
+        return DELAYS
     if choice.of.startswith(FATE):
         return "message faults"
     if choice.of.startswith(LOCK):

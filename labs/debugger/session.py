@@ -8,12 +8,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple, Protocol
 
-from labs import linearizability
 from labs.debugger.divergence import Nearest, nearest
 from labs.debugger.messages import Field, MessageInFlight, Recording, ServerLook, StoppedRun
 from labs.debugger.timeline import Timeline, Wanted
 from labs.prompt.grammar import BadCommand
 from labs.simulation.choices import NEVER, Choice
+from labs.simulation.one_run import Outcome
+from labs.traces.history import Operation
 
 
 class RunPlayer(Protocol):
@@ -99,12 +100,9 @@ class DebugSession:
     def failure(self) -> int:
         """The position that shows why the run fails.
 
-        This is the first wrong answer to a client, or the end of the run if the failure has another reason.
+        This is the wrong answer to a client, or the end of the run if the failure has another reason.
         """
-        outcome = self.timeline.outcome
-        verdict = linearizability.check(outcome.operations)
-        answer = verdict.operations[0] if outcome.status == "failed" and verdict.operations else None
-        if answer and (verdict.explanation in outcome.message or f" by {answer.client} " in outcome.message):
+        if answer := _wrong_answer(self.timeline.outcome):
             place = self.timeline.forward(
                 0,
                 lambda event: (
@@ -228,6 +226,16 @@ KEPT_LOOKS: Final = 200
 """At most this many states are kept in memory."""
 SAME_INSTANT: Final = 1e-6
 """Times that differ by less than this, in seconds, count as equal."""
+
+
+def _wrong_answer(outcome: Outcome) -> Operation | None:
+    """Return the operation whose answer has made the run fail, if there is one."""
+    finding = outcome.finding
+    if finding.proof:
+        return outcome.operations[finding.proof[0] - 1]
+    subject = finding.subject
+    asked = [each for each in outcome.operations if (each.client, each.key) == (subject.asked, subject.key)]
+    return asked[-1] if asked and finding.symptom == "wrong" else None
 
 
 def arrival(flight: MessageInFlight) -> float:

@@ -10,7 +10,6 @@ later faults hit other messages.
 """
 
 import math
-import re
 import shlex
 import time
 from collections.abc import Callable, Sequence
@@ -22,9 +21,7 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from labs.course import Course
-from labs.course.go import stacks
 from labs.debugger.schedules import Schedule, count, job_of, kind_of, listing, run
-from labs.runner.failures import parse_traceback
 from labs.runner.selection import select_one
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
@@ -82,8 +79,7 @@ def shrink(
     if again.digest != best.digest:
         console.print("Repeating the shrunk run gave a different run, so nothing was saved.")
         return FAILED
-    message, _ = parse_traceback(best.message)
-    message = item.with_episode(message, best.arose)
+    message = item.with_episode(best.message.strip(), best.arose)
     Schedule.of(item, patience, message, best).write(out)
     console.print(f"before  {count(first.choices)}; {first.messages} messages in {first.virtual_seconds:.1f} s")
     console.print(f"after   {count(best.choices)}; {best.messages} messages in {best.virtual_seconds:.1f} s")
@@ -116,7 +112,7 @@ class Shrinker:
         """Whether all remaining choices are needed for the failure. If this is False at the end, a limit was reached
         first."""
         self._trial = trial
-        self._way = way_of(failure.message)
+        self._signature = failure.finding.signature
         self._most_runs = runs
         self._most_seconds = seconds
         self._began = time.monotonic()
@@ -157,7 +153,7 @@ class Shrinker:
         self._tried.add(key)
         self.runs += 1
         outcome = self._trial(choices)
-        if outcome.status != "failed" or way_of(outcome.message) != self._way:
+        if outcome.status != "failed" or outcome.finding.signature != self._signature:
             return False
         self.best = outcome
         self._told(f"run {self.runs}, {self.elapsed:.0f} s: {count(outcome.choices)} left")
@@ -184,17 +180,3 @@ class Shrinker:
                 if value not in (choice.value, choice.simplest):
                     simpler = Choice(choice.of, choice.number, choice.time, value, choice.simplest)
                     self._fails([simpler if c == choice else c for c in self.best.choices])
-
-
-_CLASS: Final = re.compile(r"^(?:\w+\.)*(\w+)(?::|$)", re.MULTILINE)
-_PLACE: Final = re.compile(r'^ *File "(.+)", line (\d+), in ', re.MULTILINE)
-
-
-def way_of(message: str) -> tuple[str, str]:
-    """Return how a run failed: the kind of error, and the last line of code in the message.
-
-    A run that fails in another way may have another cause, so it does not count as a smaller run of the same failure.
-    """
-    kinds = _CLASS.findall(message.rpartition("Traceback (most recent call last):")[2])
-    places = stacks.INNERMOST.findall(message) or _PLACE.findall(message)
-    return kinds[0] if kinds else "", ":".join(places[-1]) if places else ""

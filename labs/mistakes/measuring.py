@@ -223,12 +223,8 @@ def do(job: MeasuringJob) -> list[NoticeCount] | str:
 
 
 def gist(message: str) -> str:
-    """Return the most useful line of a message: the last error in it, or else the first line."""
-    lines = [line for line in message.strip().splitlines() if line.strip()]
-    if not lines:
-        return ""
-    raised = [line for line in lines if line.startswith(("AssertionError: ", "labs.cluster."))]
-    return (raised[-1].split(": ", 1)[-1] if raised else lines[0])[:300]
+    """Return the first line of a message."""
+    return message.strip().partition("\n")[0][:300]
 
 
 # --- subjects --------------------------------------------------------------------------------------------------------

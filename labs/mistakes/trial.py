@@ -10,7 +10,6 @@ from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 from labs.course.mistakes import Mistake, plant
-from labs.runner.failures import cause_of
 from labs.runner.graded_item import GradedItem
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
@@ -71,7 +70,7 @@ class Trial:
 
     def _simulate(self, item: GradedItem, seeds: Sequence[int], job: Any) -> Iterator[tuple[TrialRun, Cause]]:
         for outcome in self._worker.run(item.job(self._options, seeds, failed_twice=False, **job)):
-            yield TrialRun(outcome.seed, outcome.status, outcome.message, 0.0, outcome.digest), cause_of(outcome)
+            yield TrialRun(outcome.seed, outcome.status, outcome.message, 0.0, outcome.digest), outcome.finding.cause
 
     def _in_processes(self, item: GradedItem, seeds: Sequence[int]) -> Iterator[tuple[TrialRun, Cause]]:
         for seed in seeds:

@@ -25,6 +25,7 @@ from common.snapshot import Snapshot
 from common.wire import Request
 from labs.cluster import Cluster, NotInTime, ServerStopped
 from labs.cluster.faults import NONE, Slowdown
+from labs.cluster.subjects import attach
 from labs.processes import files, logs, snapshots, system
 from labs.processes.busyness import NO_TRAFFIC
 from labs.processes.cluster_logs import ClusterLogs
@@ -35,6 +36,7 @@ from labs.processes.servers import PackageNotImported, ServerProcess, ServerStar
 from labs.processes.taps import Tap
 from labs.support.files import remove_tree
 from labs.traces import saved_calls
+from labs.traces.events import Subject
 from labs.traces.recorder import Recorder
 from labs.traces.shapes import loaded_shapes
 
@@ -103,8 +105,6 @@ class ProcessCluster(Cluster):
         super().__init__(package, seed, folder, patience, recorder)
         self.remark = ""
         """Names a measurement that was left out, because this system cannot make it."""
-        self.not_loaded = False
-        """Whether the lab's package could not be imported."""
         self.has_real_disks = False
         """Whether the servers' folders lead to disks of real files. Then a restart must not empty these folders."""
         self._tap_all = tap_all
@@ -425,7 +425,7 @@ class ProcessCluster(Cluster):
             process = server.process
             if process is not None and process.how is not None and not process.killed:
                 error = ServerSuspected if process.code == -signal.SIGKILL else ServerStopped
-                raise error(self._obituary(name, server))
+                raise attach(error(self._obituary(name, server)), Subject(servers=(name,)))
 
     def _obituary(self, name: str, server: Server) -> str:
         how = "" if server.process is None else server.process.how

@@ -143,6 +143,7 @@ def _of_trace(file: Path, folder: Path) -> FailedTest:
         if scene.status != "passed":
             where = str(body.get("where", ""))
             scene.failure = Failure(last.text, header.seed, header.replay, str(file.parent), where=where)
-            scene.failure.catches = "" if NO_START in last.text else header.catches
+            of_earlier_releases = "" if NO_START in last.text else header.catches
+            scene.failure.catches = str(body.get("catches", of_earlier_releases))
             scene.stuck = _read_text(file.parent / stuck.FILE)
     return scene

@@ -3,7 +3,6 @@
 `Reporter` is a pytest plugin. It replaces pytest's own terminal reporter in the main process.
 """
 
-import re
 import subprocess
 import sys
 import time
@@ -41,13 +40,11 @@ from labs.scoring.results import (
     remarks,
     summarise,
 )
-from labs.story import table_text
-from labs.story import telling as story
+from labs.story.explaining import explain
 from labs.support import jsonlines
 from labs.support.paths import command, runs_folder, short
 from labs.support.text import counted
 from labs.support.usage import BadUsage, discard
-from labs.traces import events
 
 Simplify = Callable[[str, Failure, Callable[[str], object]], Failure | None]
 """Finds the simplest run in which a test fails, and returns its failure, or None if there is no such run.
@@ -324,33 +321,32 @@ class Reporter:
 
     def _failures(self, failed: list[Attempt]) -> Failure | None:
         """Show the failure that is best to read first, and return it. List the others by their causes."""
-        first = min(failed, key=partial(_difficulty, [*self._expected.values()]))
-        others = list(summary.other_failures(failed, first))
+        first = min(failed, key=partial(summary.difficulty, [*self._expected.values()]))
+        others = summary.other_failures(failed, first, self.console.width)
         if others:
-            why = "It is in the first part that fails, and its run is the shortest."
-            self.console.print(Text(f"{len(failed)} tests fail. Begin with this one. {why}", "bold"), soft_wrap=True)
-        self._explain(first)
+            self.console.print(Text(summary.begin_with(failed, first), "bold"), soft_wrap=True)
+        assert first.failure
+        announced, first.failure = first.failure, self._explained(first)
+        jsonlines.write(self.folder / ATTEMPTS, self.attempts())
+        if first.failure.message != announced.message:
+            self.console.print(Text("This is a simpler run of that test, which fails, too:"), soft_wrap=True)
         self.console.print(summary.panel(first))
-        if first.failure and first.failure.again:
+        if first.failure.again:
             self.console.print(Text(first.failure.again), soft_wrap=True)
         if others:
             self.console.print(Text("The other failures (the report has their details; -v lists all tests):", "bold"))
             self.console.print(Text("\n".join(others)), no_wrap=True, overflow="ellipsis")
         return first.failure
 
-    def _explain(self, attempt: Attempt) -> None:
-        """Replace the failure by the one of the simplest run, and add the story and the state table of this run."""
-        assert attempt.failure
+    def _explained(self, attempt: Attempt) -> Failure:
+        """Return the failure of the simplest run, with the story and the state table of this run."""
+        failure = attempt.failure
+        assert failure
         if attempt.world == "sim" and attempt.status == "failed" and self._simplify and not self.interrupted:
             test = attempt.test.removesuffix("[sim]")
             with self.console.status("looking for the simplest run that fails") as status, suppress(KeyboardInterrupt):
-                attempt.failure = self._simplify(test, attempt.failure, status.update) or attempt.failure
-        with suppress(OSError, events.Unreadable):
-            trace = events.read(Path(attempt.failure.folder) / events.FILE)
-            told, width = story.story_of(*trace, self._course), max(40, self.console.width - 4)
-            attempt.failure.story = told.rows
-            attempt.failure.table = table_text.at_the_failure(*trace, told.end, self._course, width)
-        jsonlines.write(self.folder / ATTEMPTS, self.attempts())
+                failure = self._simplify(test, failure, status.update) or failure
+        return explain(failure, self._course, max(40, self.console.width - 4))
 
     def _commands(self, failure: Failure) -> None:
         """Print what to do next. Inside the panel, long commands would be wrapped, and hard to copy."""
@@ -366,20 +362,6 @@ class Reporter:
 def _failed(attempts: list[Attempt]) -> Attempt | None:
     """Return the first attempt at a test that failed, or None."""
     return next((attempt for attempt in attempts if attempt.failure), None)
-
-
-def _difficulty(selected: list[Attempt], attempt: Attempt) -> tuple[object, ...]:
-    """Order failures from the easiest to the hardest.
-
-    Tests that could not run come first, then the earlier parts of the assignment, and then the shorter runs. A test
-    that failed in its fixture comes late, because its title and its rules would mislead.
-    """
-    assert attempt.failure
-    trace = Path(attempt.failure.folder) / events.FILE
-    size = trace.stat().st_size if trace.is_file() else 0
-    suite = [each.suite for each in selected].index(attempt.suite)
-    part = [(len(word), word) for word in re.findall(r"\d+|[^\d+]", attempt.part)]  # 2 before 10, and A+ like A
-    return attempt.status != "error", suite, part, attempt.failure.cause == "no start", size
 
 
 def _was_killed(report: pytest.TestReport) -> bool:

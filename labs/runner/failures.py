@@ -1,71 +1,50 @@
 """Describe a failed run, and save its logs, trace and history."""
 
+import ast
 import inspect
 import re
-import traceback
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from labs import linearizability
 from labs.cluster import stuck
-from labs.cluster.grading import NoStart, NoStartInTime, no_start
-from labs.cluster.verdicts import HARNESS_FAILED
 from labs.course import given
-from labs.course.go import stacks
 from labs.course.go.simulated import GoProgram
 from labs.course.go.words import in_words_of
+from labs.course.tracebacks import place_in_log
 from labs.runner.graded_item import GradedItem, World
-from labs.scoring.results import Cause, Failure, Status
-from labs.simulation.one_run import NOT_IMPORTED, Outcome
+from labs.scoring.results import Failure, Status
+from labs.simulation.one_run import Outcome
 from labs.traces import events, saved_calls
 from labs.traces.events import Event, Header, LastAnswer, RunVerdict
-from labs.traces.history import History, Operation
+from labs.traces.findings import Frame
+from labs.traces.history import History
 
 LOG_LINES: Final = 8
 """A failure shows this many of the last lines of each server's log."""
+LONGEST_STATEMENT: Final = 100
+"""A statement of several lines is only quoted if it has at most this many characters."""
 UNWRITTEN: Final = re.compile("NotImplementedError|is still to be written")
-"""Finds the errors of the skeletons in Python and in Go."""
+"""Finds the errors of the skeletons in Python and in Go, in the log of a server."""
 
 
 def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> Failure:
     """Describe a failed run of the simulation."""
-    message, frames = parse_traceback(outcome.message)
-    cause = cause_of(outcome)
-    if cause in ("not loaded", "crash"):  # the message already names the line
-        message, frames = outcome.message.strip(), []
-    message = given.original_paths(message)
-    # If the message has the lines of a server that has stopped, no log is needed.
-    stopped = "\nTraceback (most recent call last):" in message or stacks.INNERMOST.search(message)
+    finding = outcome.finding
+    shows_the_server = finding.symptom == "stop" and place_in_log(outcome.message)  # then no log is needed
     return Failure(
-        message=item.with_episode(no_start(message) if cause == "no start" else message, outcome.arose),
+        message=item.with_episode(given.original_paths(outcome.message.strip()), outcome.arose),
         seed=outcome.seed,
         replay=replay,
         folder=folder,
-        where=line_of_test(item, frames),
-        logs={} if stopped else log_tails(outcome.logs),
+        where="" if finding.cause == "crash" else line_of_test(item, finding.frames),
+        catches=in_words_of("go" if outcome.go else "python", item.hint_for(finding)),
+        logs={} if shows_the_server else log_tails(outcome.logs),
         stuck="" if outcome.runaway else stuck.summary(outcome.stuck),
-        cause=cause,
+        cause=finding.cause,
         episode=item.episode,
+        finding=finding,
     )
-
-
-def cause_of(outcome: Outcome) -> Cause:
-    """Return the cause of a simulated failure.
-
-    It comes from another process, as text. We read only the parts that the harness or Python has written: the beginning
-    of the message, and the type of its exception.
-    """
-    if outcome.status == "error" and outcome.message.startswith(NOT_IMPORTED):
-        return "not loaded"
-    if outcome.status == "error" and outcome.message.startswith(HARNESS_FAILED):
-        return "crash"
-    if outcome.status == "failed" and outcome.in_fixture:
-        return "no start"
-    last = _CHAIN.split(outcome.message)[-1]
-    printed = _TRACEBACK.search(last)
-    raised = last[printed.end() :].partition(":")[0] if printed else ""
-    return "no start" if raised in (f"{kind.__module__}.{kind.__name__}" for kind in (NoStart, NoStartInTime)) else ""
 
 
 def header_of(
@@ -92,26 +71,22 @@ def header_of_simulation(item: GradedItem, seed: int, replay: str, go: GoProgram
     return header
 
 
-def verdict_of(
-    status: Status, time: float, failure: Failure, operations: Iterable[Operation], answers: Iterable[LastAnswer] = ()
-) -> Event:
+def verdict_of(status: Status, time: float, failure: Failure, answers: Iterable[LastAnswer] = ()) -> Event:
     """Make the last event of a trace. It contains the verdict."""
     verdict = RunVerdict(status, answers=list(answers))
     if status == "passed":
         return Event(time, "verdict", body=verdict)
-    verdict.where, verdict.parting = failure.where, failure.parting
-    if status == "failed":
-        numbers = {operation.call: number for number, operation in enumerate(operations, 1)}
-        found = linearizability.check(operations)
-        if found.operations and found.explanation in failure.message:  # these operations made the test fail
-            verdict.proof = [numbers[operation.call] for operation in found.operations]
+    finding = failure.finding
+    verdict.where, verdict.catches = failure.where, failure.catches
+    verdict.parting, verdict.turning = failure.parting, failure.turning
+    verdict.subject, verdict.symptom, verdict.proof = finding.subject, finding.symptom, list(finding.proof)
     return Event(time, "verdict", body=verdict, text=failure.message)
 
 
 def keep(outcome: Outcome, folder: Path, failure: Failure) -> None:
     """Save the logs and the history of a simulated run next to its trace, and add the verdict to the trace."""
     if (folder / events.FILE).exists():
-        last = verdict_of(outcome.status, outcome.virtual_seconds, failure, outcome.operations, outcome.answers)
+        last = verdict_of(outcome.status, outcome.virtual_seconds, failure, outcome.answers)
         events.append(folder / events.FILE, last)
     logs = folder / "logs"
     logs.mkdir(parents=True, exist_ok=True)
@@ -129,40 +104,30 @@ def keep_history(outcome: Outcome, folder: Path) -> None:
         (folder / saved_calls.FILE).write_text(outcome.calls, encoding="utf-8")
 
 
-def frames_of(error: BaseException | None) -> Iterator[traceback.FrameSummary]:
-    """Yield the lines of an error's traceback, and of the errors that caused it."""
-    while error is not None:
-        yield from traceback.extract_tb(error.__traceback__)
-        error = error.__cause__ or (None if error.__suppress_context__ else error.__context__)
-
-
-def line_of_test(item: GradedItem, frames: Iterable[traceback.FrameSummary]) -> str:
+def line_of_test(item: GradedItem, frames: Iterable[Frame]) -> str:
     """Return the last line of the test itself in the traceback, as `at file:line: text`. Empty if there is none."""
     file = Path(inspect.unwrap(item.function).__code__.co_filename)  # a reused test is in the file of another lab
     lines, first = inspect.getsourcelines(item.function)
-    here = [frame.lineno or 0 for frame in frames if frame.filename == str(file)]
-    own = [line - first for line in here if first <= line < first + len(lines)]
-    return f"at {file.name}:{own[-1] + first}: {lines[own[-1]].strip()}" if own else ""
+    own = [frame.line for frame in frames if frame.file == str(file) and first <= frame.line < first + len(lines)]
+    if not own:
+        return ""
+    statement = _statement(lines, own[-1] - first + 1)
+    return f"at {file.name}:{own[-1]}: {statement}" if statement else f"at {file.name}:{own[-1]}"
 
 
-_CHAIN: Final = re.compile(r"\n\n(?:The above exception was|During handling of the above).*:\n\n")
-_TRACEBACK: Final = re.compile(r"Traceback \(most recent call last\):\n((?:  .*\n)+)")
-_FRAME: Final = re.compile(r'  File "(.+)", line (\d+), in (.+)')
-_AS_EXPECTED: Final = re.compile(r"^(?:(?:AssertionError|labs\.cluster\.[\w.]+): |common\.host\.)", re.MULTILINE)
-
-
-def parse_traceback(text: str) -> tuple[str, list[traceback.FrameSummary]]:
-    """Split a printed traceback into its message and its frames. Without a traceback, the whole text is the message."""
-    last = _CHAIN.split(text)[-1]
-    printed = _TRACEBACK.search(last)
-    if printed is None:
-        return text.strip(), []
-    frames = [
-        traceback.FrameSummary(file, int(line), function, lookup_line=False)
-        for file, line, function in _FRAME.findall(printed[1])
-    ]
-    message = last[: printed.start()] + _AS_EXPECTED.sub("", last[printed.end() :], count=1)
-    return message.strip(), frames
+def _statement(lines: list[str], number: int) -> str:
+    """Return the whole statement at this line of a function, on one line. Return "" if it is too long for that."""
+    is_indented = lines[0][0].isspace()
+    source, number = ("if True:\n" + "".join(lines), number + 1) if is_indented else ("".join(lines), number)
+    statements = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.stmt)]
+    innermost = [node for node in statements if node.lineno <= number <= (node.end_lineno or 0)][-1:]
+    if not innermost:
+        return ""
+    (node,) = innermost
+    last = node.body[0].lineno - 1 if hasattr(node, "body") else node.end_lineno  # only the head of `if` or `for`
+    parts = [line.strip() for line in source.splitlines()[node.lineno - 1 : max(node.lineno, last or 0)]]
+    text = re.sub(r"(?<=[(\[{]) |,? (?=[)\]}])", "", " ".join(parts)) if len(parts) > 1 else parts[0]
+    return text if len(parts) == 1 or (len(text) <= LONGEST_STATEMENT and "#" not in text) else ""
 
 
 def _tail(lines: list[str]) -> str:

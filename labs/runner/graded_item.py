@@ -19,6 +19,7 @@ from labs.scoring.results import Failure, Repeat, Status, worst
 from labs.simulation.job import SimJob
 from labs.support.paths import command, short
 from labs.support.usage import BadUsage
+from labs.traces.findings import Finding, Hint
 
 World = Literal["process", "sim"]
 
@@ -46,10 +47,20 @@ class GradedItem:
 
     @property
     def hint(self) -> str:
-        """The hint for a failure, with only those rules that the student's assignment has."""
-        return replace(
-            self.grade, rules=tuple(rule for rule in self.grade.rules if rule not in self.dropped_rules)
-        ).hint
+        """The hint of the test, with only those rules that the student's assignment has."""
+        return self._in_this_course(Hint(self.grade.catches, self.grade.rules))
+
+    def hint_for(self, finding: Finding) -> str:
+        """Return the hint if it fits this failure. In a sweep, only the hint of the episode does."""
+        if finding.cause or finding.symptom not in ("wrong", "hang"):
+            return ""
+        if self.grade.episodes:
+            return self._in_this_course(finding.episode or Hint())
+        return self.hint if self.grade.symptom in ("", finding.symptom) else ""
+
+    def _in_this_course(self, hint: Hint) -> str:
+        rules = hint.rules if self.grade.rules else ()  # a reused test has none, because its assignment is another one
+        return str(Hint(hint.catches, tuple(rule for rule in rules if rule not in self.dropped_rules)))
 
     @property
     def key(self) -> str:

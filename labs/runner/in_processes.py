@@ -10,6 +10,7 @@ from typing import Final
 
 from common.main import STAMP_OUTPUT
 from labs.cluster import playlist
+from labs.course.go.words import in_words_of
 from labs.course.submission import module_path
 from labs.processes.busyness import wait_for_ports
 from labs.processes.crowding import WaitingRoom
@@ -185,7 +186,9 @@ class ProcessRunner:
         again = Failure("", seed, failure.replay, str(folder / events.AGAIN))
         with self._turn():
             status = self._once(item, seed, folder / events.AGAIN, again, tap_all=True)
-        if status == "failed" and (again.where or again.kind()) == (failure.where or failure.kind()):
+        if status in ("passed", "failed"):
+            failure.repeats = again.repeats = status == "failed" and again.signature == failure.signature
+        if again.repeats:
             if self.options.repeat or self.options.until_confident:  # the other runs may pass
                 again.search = failure.search
             return again
@@ -223,10 +226,12 @@ class ProcessRunner:
             self._learned, self._arose = cluster.episodes, cluster.episode_arose
             failure.tidy()
             failure.message, failure.episode = item.with_episode(failure.message, self._arose), item.episode
+            if status == "failed":
+                failure.catches = in_words_of(program.language, item.hint_for(failure.finding))
             original_paths = self._launcher.original_paths
             failure.message, failure.stuck = original_paths(failure.message), original_paths(failure.stuck)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}
-            recorder.add(verdict_of(status, cluster.recorded_until, failure, cluster.history, cluster.last_answers))
+            recorder.add(verdict_of(status, cluster.recorded_until, failure, cluster.last_answers))
         finally:
             recorder.close()
             cluster.save_history()  # only when `Watch` has ended: a slow disk does not mean that the machine was busy

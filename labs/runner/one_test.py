@@ -6,7 +6,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from common.mistakes import NO_PROMPT
-from labs.course.go.words import in_words_of
 from labs.course.submission import check_offered
 from labs.processes.launcher import Launcher
 from labs.runner.course_tests import course_tests
@@ -64,8 +63,6 @@ class Runner:
         has_failed = report.failure and report.status == "failed" and report.failure.cause != "not loaded"
         if has_failed and course_tests(self.options.course).grade(item).essential:
             self._repeat(item, world, report, folder)
-        if report.failure and report.status == "failed" and report.failure.cause not in ("no start", "not loaded"):
-            report.failure.catches = in_words_of(program.language, item.hint)
         if (failure := report.failure) and (NO_PROMPT in failure.message or "bdb.BdbQuit" in failure.message):
             failure.replay = item.replay(
                 replace(self.options, sandbox=False, limits=None, reference=None), "sim", failure.seed
@@ -85,6 +82,8 @@ class Runner:
         seed = report.failure.seed + report.runs
         status = (self.processes if world == "process" else self.simulation).repeat(item, seed, folder / "repeated")
         report.repeat = "passed" if status == "passed" else "failed" if status == "failed" else "inconclusive"
+        if report.repeat == "passed" and report.failure.repeats is None:
+            report.failure.repeats = False
         if report.repeat == "passed" and world == "process":
             report.failure.search = self.processes.search(item.playing(report.failure.episode), report.failure)
         if report.repeat == "inconclusive":

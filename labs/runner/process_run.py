@@ -1,7 +1,6 @@
 """One run of a graded test in real processes: start the cluster, play the test, judge it, and stop the cluster."""
 
 import asyncio
-import traceback
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -10,13 +9,13 @@ from common.host import CallFailed, CallRefused
 from common.snapshot import Snapshot
 from labs import linearizability
 from labs.cluster import Cluster, ForbiddenReply, NotInTime, ServerStopped, log_warnings, stuck
-from labs.cluster.grading import Inconclusive, NoStart, in_episode, no_start, play
+from labs.cluster.grading import Inconclusive, NoStart, in_episode, play
 from labs.cluster.last_look import last_look
-from labs.cluster.verdicts import HARNESS_FAILED, NotLinearizable, judge, status_of
+from labs.cluster.verdicts import NotLinearizable, describe, judge, message_of, status_of
 from labs.processes.launcher import Launcher
 from labs.processes.process_cluster import ProcessCluster, ServerSuspected
 from labs.processes.servers import PackageNotImported
-from labs.runner.failures import frames_of, line_of_test, log_tails
+from labs.runner.failures import line_of_test, log_tails
 from labs.runner.graded_item import GradedItem
 from labs.scoring.results import Failure, Status
 from labs.simulation import task_errors
@@ -64,8 +63,10 @@ class ProcessRun:
                     self._stop_watching()
         except Exception as error:
             status = status_of(error)
+            self._failure.message = message_of(error, self._cluster)
+            self._failure.finding = describe(error, self._cluster)
+            self._failure.cause = self._failure.finding.cause
             if status == "inconclusive":
-                self._failure.message = str(error)
                 return status
             return self._failed(error) if status == "failed" else self._crashed(error)
         return "passed"
@@ -101,7 +102,7 @@ class ProcessRun:
         cluster, failure = self._cluster, self._failure
         if space.is_full(self._folder):  # ask now, because closing the cluster frees the space of its logs
             raise Inconclusive("the disk with the run's folder is full. Free some space.") from error
-        failure.where = line_of_test(self._item, list(frames_of(error)))
+        failure.where = line_of_test(self._item, describe(error, cluster).frames)
         logs = {name: cluster.log(name) for name in cluster.names}
         if not isinstance(error, ServerStopped):  # this error already shows the log of its server
             failure.logs = log_tails(logs)
@@ -118,21 +119,16 @@ class ProcessRun:
             await last_look(cluster)
 
     def _failed(self, error: Exception) -> Status:
-        """Describe a failure. Return "inconclusive" if a busy machine may have caused it."""
+        """Complete a failure. Return "inconclusive" if a busy machine may have caused it."""
         cluster, failure = self._cluster, self._failure
-        if isinstance(error, AssertionError):
-            failure.message = str(error) or "an assertion of the test does not hold"
-        else:
-            failure.message = f"{type(error).__name__}: {error}"
-        if isinstance(error, NoStart) or (cluster.fixtures and not cluster.not_loaded):
-            failure.cause, failure.message = "no start", no_start(failure.message)
         complaint = "" if _always_counts(error) else self._watch.complaint()
         # A lab's own check may depend on times, or expect a finished test. So it counts like any assertion of the test.
         if complaint and not cluster.rules.check and (verdict := linearizability.check(cluster.history)).ok is False:
             complaint = ""  # no delay explains a wrong answer
             failure.message += f"\n{verdict.explanation}"
-        if cluster.not_loaded and not complaint:
-            failure.cause = "not loaded"
+            failure.finding = describe(NotLinearizable(verdict), cluster)
+        if complaint and failure.cause == "not loaded":  # the import may only have been slow
+            failure.cause = ""
         if blame := self._watch.blame():
             failure.message += f"\n{blame}"
         if complaint:
@@ -140,9 +136,7 @@ class ProcessRun:
         return "inconclusive" if complaint else "failed"
 
     def _crashed(self, error: Exception) -> Status:
-        """Describe a crash of the test. Return "inconclusive" if a busy machine or a full disk may have caused it."""
-        self._failure.message = "".join([f"{HARNESS_FAILED}\n", *traceback.format_exception(error)])
-        self._failure.cause = "crash"
+        """Return the status of a crash: "inconclusive" if a busy machine or a full disk may have caused it."""
         lacks_space = isinstance(error, OSError) and error.errno in space.FULL
         is_full = lacks_space and (self._launcher.shares_disk or space.is_full(self._folder))
         is_excused = is_full or (self._watch.complaint() and not isinstance(error, MemoryError))

@@ -47,7 +47,7 @@ def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
         return PASSED
     item, outcome = found.failed
     # With only one seed, a run that cannot be repeated might pass.
-    seeds = MANY_SEEDS if outcome.message.startswith(NOT_REPEATABLE) else None
+    seeds = MANY_SEEDS if outcome.finding == NOT_REPEATABLE else None
     again = replace(options, targets=(f"{item.file}::{item.name}",), keyword=None, seed=outcome.seed, seeds=seeds)
     again = replace(again, episode=outcome.episode or None)
     status = suites_run.run(again, simplify)

@@ -1,7 +1,7 @@
 """The parts of the screen at the end of `lab test`: the points, one failure, and the causes of the others."""
 
 import re
-from collections.abc import Iterator
+import textwrap
 from pathlib import Path
 from typing import Final
 
@@ -13,7 +13,7 @@ from rich.text import Text
 from labs.scoring.points import ESSENTIAL_RULE, by_suite, limits, max_points, percent, total
 from labs.scoring.results import (
     CATCHES,
-    STORY,
+    WORST_FIRST,
     Attempt,
     Status,
     TestResult,
@@ -22,6 +22,7 @@ from labs.scoring.results import (
 )
 from labs.support.paths import root, short
 from labs.support.text import counted
+from labs.traces import events
 
 COLOURS: Final[dict[Status, str]] = {
     "passed": "green",
@@ -32,8 +33,9 @@ COLOURS: Final[dict[Status, str]] = {
 }
 OTHERS: Final = 5
 """At most this many causes of other failures are listed."""
-_VALUES: Final = re.compile(r"""(?:(?:"[^"]*"|\B'[^']*'|(?:\w+-)?\d[\d.]*)(?:, | and )?)+""")
-"""Texts, numbers, names of servers, and lists of these. They differ between failures that have the same cause."""
+ROWS_OF_OTHERS: Final = 3
+"""Each of them has at most this many rows. The end of a message often names its cause."""
+_TRACEBACK: Final = "Traceback (most recent call last):"
 _PANIC: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
 
 
@@ -115,21 +117,23 @@ def panel(attempt: Attempt) -> Panel:
     if failure.stuck:
         parts.append(Text(f"\n{failure.stuck}"))
     if failure.story:
-        parts += [
-            Text(f"\n{STORY}", "bold"),
-            *(Text(line, no_wrap=True, overflow="ellipsis") for line in failure.story),
-        ]
+        parts += _section(failure.story)
     else:
         for name, tail in failure.logs.items():
             parts += [Text(f"\n{name} wrote", "bold"), Text(tail)]
     if failure.parting:
         parts.append(Text(failure.parting))
     if failure.table:
-        heading, *rows = failure.table
-        parts += [Text(f"\n{heading}", "bold"), *(Text(row, no_wrap=True, overflow="ellipsis") for row in rows)]
+        parts += _section(failure.table)
     title = f"{attempt.suite} ({attempt.world}): {attempt.title}"
     colour = COLOURS[attempt.status]
     return Panel(Group(*parts), title=Text(title), border_style=colour, title_align="left")
+
+
+def _section(lines: list[str]) -> list[Text]:
+    """Return a heading and the rows below it."""
+    heading, *rows = lines
+    return [Text(f"\n{heading}", "bold"), *(Text(row, no_wrap=True, overflow="ellipsis") for row in rows)]
 
 
 def headline(attempt: Attempt) -> str:
@@ -137,28 +141,57 @@ def headline(attempt: Attempt) -> str:
     assert attempt.failure
     if panic := _PANIC.search(attempt.failure.message):
         return panic[0]
-    lines = attempt.failure.kind().strip("\n").splitlines()
+    lines = attempt.failure.message.rpartition(_TRACEBACK)[2].strip("\n").splitlines()
     return next((line for line in lines if line[:1].strip() and not line.endswith(":")), lines[0] if lines else "")
 
 
-def _cause(attempt: Attempt) -> tuple[str, ...]:
-    """Return a value that is equal for failures that look alike. Exceptions must come from the same line."""
+def _signature(attempt: Attempt) -> tuple[str, str]:
     assert attempt.failure
-    return _VALUES.sub("…", headline(attempt)), *re.findall(r'File ".+", line \d+', attempt.failure.kind())[-1:]
+    return attempt.failure.signature
 
 
-def other_failures(failed: list[Attempt], first: Attempt) -> Iterator[str]:
-    """Yield a line for each cause of the failures other than `first`, beginning with the most frequent cause."""
-    alike: dict[tuple[str, ...], list[Attempt]] = {}
+def difficulty(selected: list[Attempt], attempt: Attempt) -> tuple[object, ...]:
+    """Order failures from the best to begin with to the worst.
+
+    Tests that could not run come first, and those without a verdict or with a second run that went otherwise come last.
+    The others are ordered by their part of the assignment. In a part, a failure that is known to repeat comes first,
+    and then the simple ones: the test's own scenario has begun, it is no episode, and its trace is short.
+    """
+    failure = attempt.failure
+    assert failure
+    trace = Path(failure.folder) / events.FILE
+    size = trace.stat().st_size if trace.is_file() else 0
+    suite = [each.suite for each in selected].index(attempt.suite)
+    part = [(len(word), word) for word in re.findall(r"\d+|[^\d+]", attempt.part)]  # 2 before 10, and A+ like A
+    certainty = WORST_FIRST.index(attempt.status), failure.repeats is False
+    simplicity = failure.cause == "no start", not failure.repeats, failure.episode != "", size
+    return certainty, suite, part, simplicity
+
+
+def begin_with(failed: list[Attempt], first: Attempt) -> str:
+    """Return the line above the failure that is shown, if there are others."""
+    assert first.failure
+    verb = "do not pass" if any(each.status == "inconclusive" for each in failed) else "fail"
+    line = f"{len(failed)} tests {verb}. Begin with this one."
+    return f"{line} It has failed in a second run, too." if first.world == "process" and first.failure.repeats else line
+
+
+def other_failures(failed: list[Attempt], first: Attempt, width: int) -> list[str]:
+    """Return a few rows for each way in which the tests other than `first` fail, the most frequent way first."""
+    alike: dict[tuple[str, str], list[Attempt]] = {}
     for attempt in failed:
         if attempt is not first:
-            alike.setdefault(_cause(attempt), []).append(attempt)
+            alike.setdefault(_signature(attempt), []).append(attempt)
     groups = sorted(alike.values(), key=len, reverse=True)
+    rows = []
     for one, *rest in groups[:OTHERS]:
-        message = "fails in the same way" if _cause(one) == _cause(first) else headline(one)
-        yield f"  {name_of(one)}{f' and {len(rest)} more' if rest else ''}: {message}"
+        is_same = _signature(one) == _signature(first) and headline(one) == headline(first)
+        line = f"  {name_of(one)}{f' and {len(rest)} more' if rest else ''}: "
+        line += "fails in the same way" if is_same else headline(one)
+        rows += textwrap.wrap(line, width, subsequent_indent="    ", max_lines=ROWS_OF_OTHERS, placeholder=" …")
     if groups[OTHERS:]:
-        yield f"  … and {sum(map(len, groups[OTHERS:]))} more"
+        rows.append(f"  … and {sum(map(len, groups[OTHERS:]))} more")
+    return rows
 
 
 def name_of(attempt: Attempt) -> str:

@@ -10,16 +10,10 @@ import msgspec
 from labs.scoring.confidence import Decision, Policy, RunCounts, interval, judge
 from labs.support import jsonlines
 from labs.support.text import LONGEST, printable, shortened
+from labs.traces.findings import Cause as Cause
+from labs.traces.findings import Finding
 
 Status = Literal["passed", "failed", "error", "skipped", "inconclusive"]
-Cause = Literal["", "not loaded", "not built", "no start", "crash"]
-"""Why a test failed, as far as a program has to know it. Nothing may decide by the text of a message.
-
-- not loaded: the submission's package could not be imported, or its build has failed.
-- not built: the machine could not carry out the build, for example because it lacks a compiler.
-- no start: a fixture could not reach the starting state, so the test's own scenario has not begun.
-- crash: the test itself or the harness raised an unexpected exception.
-"""
 Repeat = Literal["", "passed", "failed", "inconclusive"]
 """The result of repeating an essential test after a failure. It is empty if there was no repeat, as in old results."""
 Points = int | float
@@ -36,12 +30,8 @@ VERSION: Final = 1
 WORST_FIRST: Final[tuple[Status, ...]] = ("error", "failed", "inconclusive", "skipped", "passed")
 
 
-_TRACEBACK: Final = "Traceback (most recent call last):"
-
-
 SEARCH: Final = "Real processes do not repeat exactly. To look for a seed that fails every time:"
 CATCHES: Final = "This test catches:"
-STORY: Final = "What happened:"
 ALL_LOGS: Final = 30_000
 """How many characters of all servers' logs a failure keeps. The grader has the failures of a whole class in memory."""
 
@@ -61,15 +51,17 @@ class Failure(msgspec.Struct):
     where: str = ""
     """The line of the test that failed, as `file:line`, and its text."""
     catches: str = ""
-    """The mistakes that the test is there to catch."""
+    """The mistakes that the test is there to catch. Empty if they do not fit this failure."""
     logs: dict[str, str] = {}
     """The last lines of the servers' logs, by server. Only servers that wrote something themselves are included."""
     stuck: str = ""
     """If a time limit was exceeded, this says which servers were waiting for which others, and which links were cut."""
     parting: str = ""
     """A random delay or fault without which the run passes, as in `RunVerdict`."""
+    turning: int = 0
+    """If that concerns a message, the id of its call."""
     story: list[str] = []
-    """What happened in the run (`labs/traces/story.py`). Only the failure that is shown first has a story."""
+    """What happened in the run (`labs/story`), below a heading. Only the failure that is shown first has a story."""
     table: list[str] = []
     """The lab's state table at the end, below a heading. Only the failure that is shown first has one."""
     again: str = ""
@@ -85,6 +77,10 @@ class Failure(msgspec.Struct):
 
     Empty if the failure seems to repeat there.
     """
+    finding: Finding = Finding()
+    """The exception that has ended the run. It is empty if there was none, as after a build that has failed."""
+    repeats: bool | None = None
+    """Whether a second run has failed in the same way. None if there was no second run."""
 
     def tidy(self) -> None:
         """Shorten long texts, and make control characters visible, because servers may have written them."""
@@ -103,9 +99,10 @@ class Failure(msgspec.Struct):
         parts += [self.search and f"{SEARCH} {self.search}"]
         return "\n".join(part for part in parts if part)
 
-    def kind(self) -> str:
-        """Return a text that is equal for failures with the same cause: the last traceback, or else the message."""
-        return self.message.rpartition(_TRACEBACK)[2]
+    @property
+    def signature(self) -> tuple[str, str]:
+        """A value that is equal for runs that fail in the same way."""
+        return self.finding.signature if self.finding.error else ("", self.message)
 
 
 class Attempt(msgspec.Struct):

@@ -20,11 +20,12 @@ from common.wire import Request
 from labs.cluster import Cluster, ServerStopped
 from labs.cluster.disks import MemoryDisk
 from labs.cluster.faults import Slowdown
+from labs.cluster.subjects import attach
 from labs.simulation.choices import Choices
 from labs.simulation.digest import Digest
 from labs.simulation.event_loop import SimHandle, SimLoop, all_tasks, wake
 from labs.simulation.network import Network, SimCall, SimHost, SimProcess
-from labs.traces.events import Kind
+from labs.traces.events import Kind, Subject
 from labs.traces.recorder import Recorder
 from labs.traces.shapes import shapes_of_solution
 
@@ -73,6 +74,8 @@ class SimCluster(Cluster):
         """The futures that the test waits for, in the order in which it began to wait."""
         self._mistake: str | None = None
         """A message about the first server that ended by itself, or None."""
+        self._crashed = ""
+        """The server that has made this mistake."""
 
     def _load_roles(self) -> None:
         roles = importlib.import_module(f"{self.package}.roles")
@@ -209,17 +212,21 @@ class SimCluster(Cluster):
 
     def _check_servers(self) -> None:
         if self._mistake is not None:
-            raise ServerStopped(self._mistake)
+            raise self._stopped()
+
+    def _stopped(self) -> ServerStopped:
+        return attach(ServerStopped(self._mistake), Subject(servers=(self._crashed,)))
 
     def _on_crash(self, process: SimProcess, traceback: str) -> None:
         if self._disk_after_death(process.name):
             return  # a server has to stop when its disk has failed
         if self._mistake is None:
             role, _, _ = self._started[process.name]
+            self._crashed = process.name
             self._mistake = f"{process.name} ({role}) ended by itself. A server runs until it is killed.\n{traceback}"
         for future in self._waiting:
             if not future.done():
-                future.set_exception(ServerStopped(self._mistake))
+                future.set_exception(self._stopped())
 
     def memory(self, name: str) -> int:
         process = self.network.processes[name]

@@ -1,1 +1,16 @@
-"""Explain a failed run."""
+"""Explain a failed run: a few lines about the subject of its failure, and the state table at that moment.
+
+Every line repeats recorded events. Nothing here guesses the cause, or the faulty line of the solution.
+
+* `focus`: Finds the failing operation in the trace. `guessing` reads the subject from a message, as a last resort.
+* `topics`: Decides whether a message is about the subject, about something else, or neither.
+* `groups`: Finds the groups and clusters of servers.
+* `exchanges`: Finds what became of each request. `setbacks` finds old records that come again.
+* `rules`: The rules that choose the events of a story.
+* `lines`: A line of a story. `narrator` words those about messages, with `shortening` for long ones.
+* `faults`: The lines about deaths, pauses, disks and links.
+* `remarks`: The other lines: roles, logs, what did not happen, and the failure itself.
+* `telling`: Applies the rules until the story is full.
+* `table_text`: Prints the lab's state table.
+* `explaining`: Adds the story and the table to a `Failure`.
+"""

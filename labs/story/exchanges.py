@@ -4,10 +4,10 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, Literal
 
 from labs.story.shortening import parts_of
-from labs.traces.events import BEGINS, HARNESS, Event
+from labs.traces.events import BEGINS, HARNESS, Event, Kind
 from labs.traces.wording import content
 
 LATE: Final = 0.05
@@ -25,6 +25,8 @@ class Call:
     request: Event
     lives: tuple[int, int]
     """How often the caller and the called server were started before the request."""
+    indexes: dict[Kind, int]
+    """Where the events of the call are in the trace. Of several arrivals, this has the last."""
     arrived: list[float] = field(default_factory=list)
     overtaken: bool = False
     """Whether a later request from the same server to the same server arrived before this one."""
@@ -35,8 +37,11 @@ class Call:
     """The reply to the last copy of the request, if it differs from the first one."""
     returned: float = 0.0
     """When the reply arrived. 0 if it did not."""
-    fate: str = ""
-    """Why the caller got no reply."""
+    lost: Literal["request", "reply", ""] = ""
+    failure: Event | None = None
+    """The event at which the caller gave up."""
+    asked_again: float = math.inf
+    """When the caller sent the same request once more. Real processes do not show that a caller gives up."""
     is_stopped: bool = False
     """Whether an episode of a sweep begins at this call."""
     repeats: list[float] = field(default_factory=list)
@@ -59,7 +64,21 @@ class Call:
 
     @property
     def is_late(self) -> bool:
+        """Whether the request or its reply has arrived late."""
         return self.arrives_late or self.returns_late
+
+    @property
+    def is_overdue(self) -> bool:
+        """Whether the server replied only after the caller had given up or asked again."""
+        gave_up = self.failure.t if self.failure else self.asked_again
+        return self.reply is not None and not self.lost and self.reply.t > max(gave_up, self.request.t + LATE)
+
+    @property
+    def outcome(self) -> tuple[object, ...]:
+        """All that a line says about a call that is not late."""
+        reply = self.reply and (self.reply.body, self.reply.text)
+        failure = self.failure and self.failure.text
+        return self.lost, failure, bool(self.arrived), bool(self.returned), self.is_overdue, reply
 
 
 @dataclass(slots=True, eq=False)
@@ -70,11 +89,18 @@ class Exchange:
 
     @property
     def request(self) -> Event:
+        """The first of the equal requests."""
         return self.calls[0].request
 
     @property
     def replies(self) -> list[Event]:
+        """The replies that were sent."""
         return [call.reply for call in self.calls if call.reply]
+
+    @property
+    def callees(self) -> tuple[str, ...]:
+        """The servers to which the request was sent."""
+        return tuple(call.request.dst for call in self.calls)
 
     @property
     def times(self) -> int:
@@ -87,19 +113,15 @@ class Exchange:
         return max(call.until for call in self.calls)
 
 
-def exchanges_of(events: Sequence[Event]) -> list[Exchange]:
-    """Return the exchanges of a run, in the order in which they began."""
+def exchanges_of(events: Sequence[Event], alone: int | None = None) -> list[Exchange]:
+    """Return the exchanges of a run, in the order in which they began, without the call whose id is `alone`."""
     found: list[Exchange] = []
     latest: dict[tuple[str, str, str], Exchange] = {}
-    for call in _without_repeats(_calls(events)):
+    for call in _without_repeats([call for call in calls_of(events) if call.request.id != alone]):
         request = call.request
         same = request.src, request.method, repr(request.body)
         last = latest.get(same)
-        if (
-            last
-            and request.t <= last.request.t + TOGETHER
-            and all(each.request.dst != request.dst for each in last.calls)
-        ):
+        if last and request.t <= last.request.t + TOGETHER and request.dst not in last.callees:
             last.calls.append(call)
         else:
             latest[same] = Exchange([call])
@@ -107,12 +129,13 @@ def exchanges_of(events: Sequence[Event]) -> list[Exchange]:
     return found
 
 
-def _calls(events: Iterable[Event]) -> list[Call]:
+def calls_of(events: Iterable[Event]) -> list[Call]:
+    """Return the calls of a run."""
     calls: dict[int, Call] = {}
     newest: dict[tuple[str, str, str], int] = {}
     lives: Counter[str] = Counter()
     last_sent = 0
-    for event in events:
+    for index, event in enumerate(events):
         if event.kind in ("request", "reply") and event.src != HARNESS:
             last_sent = event.id
         if event.kind == "start":
@@ -120,15 +143,18 @@ def _calls(events: Iterable[Event]) -> list[Call]:
         elif event.kind == "note" and event.text.startswith(BEGINS) and last_sent in calls:
             calls[last_sent].is_stopped = True
         elif event.kind == "request":
-            calls[event.id] = Call(event, (lives[event.src], lives[event.dst]))
+            calls[event.id] = Call(event, (lives[event.src], lives[event.dst]), {"request": index})
         elif event.id in calls and event.dst:
             way = event.kind, event.src, event.dst
             newest[way] = max(event.id, newest.get(way, 0))
-            _follow(calls[event.id], event, event.id < newest[way])
+            _follow(calls[event.id], event, index, event.id < newest[way] and event.src != HARNESS)
+    _note_retries(calls.values())
     return list(calls.values())
 
 
-def _follow(call: Call, event: Event, is_overtaken: bool) -> None:
+def _follow(call: Call, event: Event, index: int, is_overtaken: bool) -> None:
+    if event.kind == "arrive" or event.kind not in call.indexes:
+        call.indexes[event.kind] = index
     match event.kind:
         case "arrive":
             call.overtaken |= is_overtaken
@@ -140,34 +166,51 @@ def _follow(call: Call, event: Event, is_overtaken: bool) -> None:
             call.reply_overtaken = is_overtaken and not call.overtaken
             call.returned = event.t
         case "lose request":
-            call.fate = "lost"
+            call.lost = "request"
         case "lose reply":
-            call.fate = "the reply is lost"
+            call.lost = "reply"
         case "fail":
-            call.fate = call.fate or event.text
+            call.failure = call.failure or event
+
+
+def _note_retries(calls: Iterable[Call]) -> None:
+    """Note when each request was sent again. Equal requests to several servers at once are no retries."""
+    waiting: dict[tuple[str, str, str], list[Call]] = {}
+    for call in calls:
+        request = call.request
+        if request.src == HARNESS:
+            continue
+        earlier = waiting.setdefault((request.src, request.method, repr(request.body)), [])
+        while earlier and earlier[0].request.t + LATE < request.t:
+            earlier.pop(0).asked_again = request.t
+        earlier.append(call)
 
 
 def _without_repeats(calls: Sequence[Call]) -> list[Call]:
     """Count a call as a repeat of an earlier one if everything that a line says is true of both.
 
     An answered request that comes again after another one of its kind is no repeat, because their order may matter.
-    Only the questions of the test may take turns.
+    Only the questions of the test may take turns, and the requests of different servers that the test plays.
     """
     found: list[Call] = []
-    firsts: dict[tuple[object, ...], tuple[object, Call]] = {}
+    firsts: dict[tuple[object, ...], Call] = {}
     sent = Counter((call.request.src, call.request.dst, repr(call.request.body)) for call in calls if call.reply)
     for call in calls:
         request, reply = call.request, call.reply
         is_ordered = reply is not None and (request.src != HARNESS or not parts_of(content(reply)))
         way = request.src, request.dst, request.method, call.lives, "" if is_ordered else repr(request.body)
-        result = request.body, call.fate, bool(call.arrived), bool(call.returned), reply and (reply.body, reply.text)
         pause = PAUSE if reply and sent[request.src, request.dst, repr(request.body)] <= 3 else math.inf
-        if call.is_late or call.is_stopped:
+        first = firsts.get(way)
+        if call.is_late or call.is_stopped or call.is_overdue:
             found.append(call)
             firsts.pop(way, None)
-        elif way in firsts and firsts[way][0] == result and request.t <= firsts[way][1].until + pause:
-            firsts[way][1].repeats.append(request.t)
+        elif first and _is_repeat(call, first) and request.t <= first.until + pause:
+            first.repeats.append(request.t)
         else:
-            firsts[way] = result, call
+            firsts[way] = call
             found.append(call)
     return found
+
+
+def _is_repeat(call: Call, first: Call) -> bool:
+    return call.request.body == first.request.body and call.outcome == first.outcome

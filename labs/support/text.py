@@ -84,10 +84,20 @@ def params_text(params: bytes | msgspec.Raw) -> str:
 
 def contrast(came: object, expected: object) -> tuple[str, str]:
     """Format two different values. If they are long strings, show the part where the difference begins."""
-    start = 0
-    if isinstance(came, str) and isinstance(expected, str) and max(len(came), len(expected)) > SHOWN:
-        start = max(0, first_difference(came, expected) - BEFORE)
+    start = _start_of_contrast(came, expected)
     return shown(came, start), shown(expected, start)
+
+
+def differing_parts(came: object, expected: object) -> list[str]:
+    """Return the parts of two strings that `contrast` shows. Other values have none."""
+    start = _start_of_contrast(came, expected)
+    return [value[start : start + SHOWN] for value in (came, expected) if isinstance(value, str)]
+
+
+def _start_of_contrast(came: object, expected: object) -> int:
+    if isinstance(came, str) and isinstance(expected, str) and max(len(came), len(expected)) > SHOWN:
+        return max(0, first_difference(came, expected) - BEFORE)
+    return 0
 
 
 def first_difference(one: str, other: str) -> int:

@@ -4,6 +4,7 @@ Real processes and the simulation write the same file format, so every tool that
 `docs/students/trace-format.md` describes the format.
 
 * `events`: The file format: a header, then one event per line.
+* `findings`: Why a run has failed, as a value.
 * `recorder`: Collects the events of a run, passes them on to subscribers, and writes the file.
 * `saved_calls`: The requests of a test, for a lab's own check of histories.
 * `history`: The clients' operations and their results. The linearizability check reads it.
@@ -11,12 +12,8 @@ Real processes and the simulation write the same file format, so every tool that
 * `causality`: Finds which events can have influenced which others.
 * `filters`: Selects events, such as those of one server or one key.
 * `shapes`: Describes the classes of a solution's messages. `naming` gives the fields in a trace their names with them.
-* `state_table`: The base class of a lab's table. `tables` fills it from events, and `table_text` prints it.
+* `state_table`: The base class of a lab's table. `tables` fills it from events.
 * `wording`: Describes an event in a few words.
-* `story`: Tells in a few lines how a run came to its failure.
-  * `subject` finds out what the failure is about, and `exchanges` what became of each request.
-  * `relevance` weighs the exchanges and finds their causes. `setbacks` finds old records that come again.
-  * `lines` describes exchanges, with `shortening` for long messages. `circumstances` describes everything else.
 * `printing`: `lab trace` prints a trace, or exports it.
 * `perfetto`: Exports a trace for ui.perfetto.dev.
 * `shiviz`: Exports a trace for ShiViz.

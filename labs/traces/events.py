@@ -23,6 +23,8 @@ HARNESS: Final = "the harness"
 
 BEGINS: Final = "the episode begins at"
 """A note with this beginning directly follows the request or reply that a sweep has stopped."""
+GO_ON: Final = "the stopped messages go on"
+"""The note at the end of an episode's fault."""
 
 Kind = Literal[
     # A process. `src` is its name.
@@ -57,6 +59,10 @@ Kind = Literal[
     "note",  # The harness wrote this remark. If there is a `src`, a goroutine of this server comes late to a Lock.
     "verdict",  # The run ended. `text` is the failure message, and `body` is a `RunVerdict`.
 ]
+
+
+Symptom = Literal["wrong", "hang", "stop", ""]
+"""How a run fails: a check finds something wrong, a wait runs out of time, or a server stops. "" is none of these."""
 
 
 class LastAnswer(msgspec.Struct):
@@ -95,10 +101,15 @@ class RunVerdict(msgspec.Struct, omit_defaults=True):
     """The ids of the operations that prove that the history is not linearizable."""
     parting: str = ""
     """A random delay or fault without which the run passes. Empty if there is none, or if none was looked for."""
+    turning: int = 0
+    """If that is the delay or the fault of a message, the id of its call."""
     answers: list[LastAnswer] = []
     """What the servers have said about their state after the test."""
-    subject: Subject | None = None
-    """What the failure is about. None if the test has not said so, as in the traces of earlier releases."""
+    subject: Subject = Subject()
+    """What the failure is about, as far as the test has said so."""
+    symptom: Symptom = ""
+    catches: str | None = None
+    """The hint that fits this failure. Traces of earlier releases have none, but only that of their `Header`."""
 
 
 class Event(msgspec.Struct, omit_defaults=True):

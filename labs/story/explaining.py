@@ -1,0 +1,22 @@
+"""Add the story and the state table to the failure that a screen shows."""
+
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from labs.course import Course
+from labs.scoring.results import Failure
+from labs.story import table_text
+from labs.story.telling import story_of
+from labs.traces import events
+
+
+def explain(failure: Failure, course: Course | None, width: int) -> Failure:
+    """Return the failure with the story and the table of its trace, if it has one. `width` limits the table."""
+    try:
+        header, trace = events.read(Path(failure.folder) / events.FILE)
+    except (OSError, events.Unreadable):
+        return failure
+    story = story_of(header, trace, course)
+    table = table_text.at_the_failure(header, trace, story.end, course, width, story.subject, story.servers)
+    return replace(failure, story=[f"{story.heading}:", *story.rows] if story.lines else [], table=table)

@@ -1,0 +1,207 @@
+"""The lines about faults: what the test did to servers, disks and links."""
+
+import math
+from bisect import bisect_right
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+from labs.story.exchanges import TOGETHER
+from labs.story.groups import listed
+from labs.story.lines import Line, LineKind
+from labs.traces.events import Event
+
+SHORT: Final = 0.1
+"""A pause of fewer seconds than this is left out."""
+FEW_LATE_LOCKS: Final = 3
+"""A run of servers in Go has hundreds of late Locks. They are only told if shrinking has left at most this many."""
+NO_FAULTS: Final = ("", "no faults")
+
+Link = tuple[str, str]
+
+
+class Fault(NamedTuple):
+    """A fault of servers, with the line at which it ends, if it does."""
+
+    lines: list[Line]
+    is_in_force: bool
+
+
+def server_faults(events: Sequence[Event], servers: Collection[str]) -> list[Fault]:
+    """Return the deaths, pauses and disk faults of these servers, oldest first. Simultaneous ones share their lines."""
+    found = [*_deaths(events, servers), *_pauses(events, servers), *_disks(events, servers), *_late_locks(events)]
+    merged: list[Fault] = []
+    for fault in sorted(found, key=lambda fault: fault.lines[0].event):
+        together = next((at for at, other in enumerate(merged) if _are_together(other, fault)), None)
+        if together is None:
+            merged.append(fault)
+        else:
+            lines = [_joined(*pair) for pair in zip(merged[together].lines, fault.lines, strict=True)]
+            merged[together] = fault._replace(lines=lines)
+    return merged
+
+
+def _line(events: Sequence[Event], index: int, label: str, kind: LineKind = "fault") -> Line:
+    event = events[index]
+    return Line(event.t, f"{event.src}: {label}", kind=kind, event=index, dst=(event.src,), label=label)
+
+
+def _are_together(one: Fault, other: Fault) -> bool:
+    if [line.label for line in one.lines] != [line.label for line in other.lines] or not one.lines[0].label:
+        return False
+    return all(abs(a.time - b.time) <= TOGETHER for a, b in zip(one.lines, other.lines, strict=True))
+
+
+def _joined(one: Line, other: Line) -> Line:
+    names = tuple(sorted({*one.dst, *other.dst}))
+    return other._replace(text=f"{listed(names)}: {other.label}", dst=names)
+
+
+def _deaths(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault]:
+    dead: dict[str, int] = {}
+    for index, event in enumerate(events[:-1]):  # a crash at the very end is the failure itself
+        if event.kind in ("kill", "crash") and event.src in servers:
+            dead.setdefault(event.src, index)
+        elif event.kind == "start" and event.src in dead:
+            death = dead.pop(event.src)
+            if events[death].kind == "kill" and event.t <= events[death].t + TOGETHER:
+                yield Fault([_line(events, index, "killed and restarted")], is_in_force=False)
+            else:
+                yield Fault([_death(events, death), _line(events, index, "restarted")], is_in_force=False)
+    for death in dead.values():
+        yield Fault([_death(events, death)], is_in_force=True)
+
+
+def _death(events: Sequence[Event], index: int) -> Line:
+    return _line(events, index, "killed" if events[index].kind == "kill" else "ends by itself", "death")
+
+
+def _pauses(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault]:
+    paused: dict[str, int] = {}
+    for index, event in enumerate(events):
+        if event.kind == "pause" and event.src in servers:
+            paused[event.src] = index
+        elif event.kind in ("resume", "kill") and event.src in paused:
+            pause = paused.pop(event.src)
+            if event.t >= events[pause].t + SHORT:
+                yield Fault([_line(events, pause, f"paused until {event.t:.4f} s")], is_in_force=False)
+    for pause in paused.values():
+        yield Fault([_line(events, pause, "paused")], is_in_force=True)
+
+
+def _disks(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault]:
+    for index, event in enumerate(events):
+        if event.kind == "disk fault" and event.src in servers:
+            yield Fault([_line(events, index, f"disk: {event.text}")], is_in_force=False)
+
+
+def _late_locks(events: Sequence[Event]) -> Iterator[Fault]:
+    notes = [(index, event) for index, event in enumerate(events) if event.kind == "note" and event.src]
+    for index, event in notes if len(notes) <= FEW_LATE_LOCKS else ():
+        yield Fault([Line(event.t, event.text, kind="fault", event=index, dst=(event.src,))], is_in_force=False)
+
+
+class _State(NamedTuple):
+    """The faults of links from one event on. A cut is the text "cut"."""
+
+    event: int
+    faults: dict[Link, str]
+
+
+class LinkFaults:
+    """The faults of some links through the time of a run.
+
+    Each line names all links that have a fault from then on. So a reader needs no earlier line to understand it.
+    """
+
+    def __init__(self, events: Sequence[Event], links: Collection[Link]) -> None:
+        self._events = events
+        self._cuts = _states(events, links, ("cut", "join"))
+        used = {(event.src, event.dst) for event in events if event.kind == "request"}
+        self._taps = _states(events, used & {*links}, ("tap",))
+
+    def lines(self, others: Sequence[Line]) -> Iterator[Line]:
+        """Yield the faults that are in force at these lines. Only the links of their servers count."""
+        cast = {name for line in others for name in (line.src, *line.dst)}
+        moments = sorted(line.event for line in others)
+        for before, state in pairwise(_in_force(self._cuts, moments, cast)):
+            if state.faults != before.faults:
+                yield self._line(
+                    state, f"cut now: {_pairs([*state.faults])}" if state.faults else "the links work again"
+                )
+        for before, state in pairwise(_in_force(self._taps, moments, cast)):
+            if {*state.faults.values()} != {*before.faults.values()}:  # and not only for a new clerk
+                yield self._line(state, _random_faults(state.faults) or "the links are reliable again")
+
+    def _line(self, state: _State, text: str) -> Line:
+        return Line(self._events[state.event].t, text, kind="fault", event=state.event)
+
+
+def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[str]) -> list[_State]:
+    """Return the states of the links. Real links change one after the other, so such changes count as one."""
+    states = [_State(-1, {})]
+    is_open, latest = False, -math.inf
+    for index, event in enumerate(events):
+        link = event.src, event.dst
+        if event.kind == "request" and is_open and states[-1].faults.get(link) != states[-2].faults.get(link):
+            is_open = False  # the link is used in this state
+        if event.kind not in kinds or link not in links:
+            continue
+        if not is_open or event.t > latest + TOGETHER:
+            states.append(_State(index, dict(states[-1].faults)))
+        is_open, latest = True, event.t
+        fault = {"cut": "cut", "join": ""}.get(event.kind, event.text)
+        if fault in NO_FAULTS:
+            states[-1].faults.pop(link, None)
+        else:
+            states[-1].faults[link] = fault
+        states[-1] = states[-1]._replace(event=index)
+    return states
+
+
+def _in_force(states: Sequence[_State], moments: Iterable[int], cast: set[str]) -> list[_State]:
+    """Return the first state, and those at these events. Keep only the links from or to the `cast`."""
+    beginnings = [state.event for state in states]
+    found = []
+    for at in sorted({0, *(bisect_right(beginnings, moment) - 1 for moment in moments)}):
+        faults = {link: fault for link, fault in states[at].faults.items() if cast & {*link}}
+        found.append(_State(states[at].event, faults))
+    return found
+
+
+def _random_faults(faults: dict[Link, str]) -> str:
+    links: dict[str, list[Link]] = {}
+    for link, fault in sorted(faults.items()):
+        links.setdefault(fault, []).append(link)
+    return "; ".join(f"faults now on {_ends(these)}: {fault}" for fault, these in links.items())
+
+
+def _ends(links: Sequence[Link]) -> str:
+    """List links with random faults. These are often all links to some servers, which would be a long list."""
+    text = _pairs(links)
+    return text if text.count(";") < 2 else f"links to {listed(sorted({dst for _, dst in links}))}"
+
+
+def _pairs(links: Sequence[Link]) -> str:
+    """List links, and those with the same ends together. A link in both directions is listed once."""
+    both = {link for link in links if link[::-1] in links and link[0] != link[1]}
+    parts = []
+    while both:
+        one, other = _largest_block(both)
+        both -= {pair for src in one for dst in other for pair in ((src, dst), (dst, src))}
+        parts.append(f"{listed(one)} ↔ {listed(other)}")
+    one_way = {link for link in links if link[::-1] not in links or link[0] == link[1]}
+    while one_way:
+        one, other = _largest_block(one_way)
+        one_way -= {(src, dst) for src in one for dst in other}
+        parts.append(f"{listed(one)} → {listed(other)}")
+    return "; ".join(parts)
+
+
+def _largest_block(links: set[Link]) -> tuple[list[str], list[str]]:
+    """Return sources and targets such that each source has a link to each target, with as many links as possible."""
+    targets: dict[str, set[str]] = {}
+    for src, dst in sorted(links):
+        targets.setdefault(src, set()).add(dst)
+    blocks = [([src for src in targets if targets[src] >= wanted], sorted(wanted)) for wanted in targets.values()]
+    return max(blocks, key=lambda block: len(block[0]) * len(block[1]))

@@ -1,0 +1,194 @@
+"""Find the subject of a failure in its trace: the failing operation, the values in dispute, and the moment."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from common.protocol import shard_of
+from labs.story.exchanges import LATE
+from labs.story.guessing import subject_in
+from labs.story.shortening import parts_of
+from labs.story.topics import configurations, has_text, numbers_named
+from labs.support.text import first_difference
+from labs.traces.events import HARNESS, Event, RunVerdict, Subject
+from labs.traces.wording import content, is_below
+
+
+class Focus(NamedTuple):
+    """A failure, with the indexes of its events."""
+
+    subject: Subject
+    """The subject, with all that the trace adds. If it has a key, its values are whole values that were written."""
+    end: int
+    """The event that shows the failure: a wrong answer, the end of a server, or else the verdict."""
+    asked: int | None = None
+    """The beginning of the failing operation: the `call` of a clerk, or a `request` of the test."""
+    is_hang: bool = False
+
+
+def focus_of(events: Sequence[Event]) -> Focus:
+    """Return the focus of a failed run. The last event is its verdict."""
+    last = len(events) - 1
+    verdict = _verdict(events[last])
+    subject = verdict.subject
+    if subject == Subject(values=subject.values):
+        subject = subject_in(events[last], events)
+        subject = replace(subject, values=verdict.subject.values or subject.values)
+    if verdict.symptom in ("stop", "") and (crash := _crash(events, subject)) is not None:
+        return Focus(Subject(servers=(events[crash].src,)), crash)
+    asked = _operation(events, verdict, subject)
+    answer = None if asked is None else _answer(events, asked)
+    is_hang = verdict.symptom == "hang" or (not verdict.symptom and asked is not None and answer is None)
+    end = last if is_hang or answer is None else answer
+    if asked is not None:
+        subject = _with_operation(subject, events[asked])
+    if subject.key:
+        subject = replace(subject, values=_disputed(events[: end + 1], subject, asked))
+    if subject.key and subject.shard is None:
+        subject = replace(subject, shard=_shard(events, subject.key))
+    return Focus(subject, end, asked, is_hang)
+
+
+def _verdict(event: Event) -> RunVerdict:
+    try:
+        return msgspec.convert(event.body, RunVerdict)
+    except msgspec.ValidationError:
+        return RunVerdict("failed")
+
+
+def _crash(events: Sequence[Event], subject: Subject) -> int | None:
+    crashes = [at for at, event in enumerate(events) if event.kind == "crash" and event.src in subject.servers]
+    return crashes[-1] if crashes else None
+
+
+def _operation(events: Sequence[Event], verdict: RunVerdict, subject: Subject) -> int | None:
+    """Return the beginning of the failing operation. If a test runs out of time, that is the one that waits longest."""
+    calls = {event.id: at for at, event in enumerate(events) if event.kind == "call"}
+    if verdict.proof and verdict.proof[0] in calls:
+        return calls[verdict.proof[0]]
+    if subject.asked:
+        found = [at for at, event in enumerate(events) if _is_asked(event, subject)]
+        answered = _answered(events)
+        if (
+            verdict.symptom == "wrong" or subject.request
+        ):  # of the test's polls, the end may have cut the last one short
+            found = [at for at in found if (events[at].kind, events[at].id) in answered or _is_old(events, at)] or found
+        return max(found, default=None)
+    if verdict.symptom == "hang" and subject == Subject():
+        return next(_open(events), None)
+    return None
+
+
+def _is_old(events: Sequence[Event], index: int) -> bool:
+    return events[index].kind == "request" and events[index].t < events[-1].t - LATE
+
+
+def _is_asked(event: Event, subject: Subject) -> bool:
+    if event.kind == "call":
+        return not subject.request and event.src == subject.asked and subject.key in ("", event.body["key"])
+    if (event.kind, event.src, event.dst, event.method) != ("request", HARNESS, subject.asked, subject.request):
+        return False
+    instances = numbers_named(content(event), "instance")
+    return subject.instance is None or not instances or subject.instance in instances
+
+
+def _answered(events: Sequence[Event]) -> set[tuple[str, int]]:
+    """Return the kind and the id of each operation and request that has got its answer."""
+    beginnings = {"answer": "call", "return": "request"}
+    return {(beginnings[event.kind], event.id) for event in events if event.kind in beginnings}
+
+
+def _open(events: Sequence[Event]) -> Iterator[int]:
+    """Yield the operations and the test's requests that still wait, oldest first. Those of dead clerks do not."""
+    ended = _answered(events) | {("request", event.id) for event in events if event.kind == "fail"}
+    killed = {event.src: at for at, event in enumerate(events) if event.kind == "kill"}
+    for at, event in enumerate(events):
+        is_of_test = event.kind == "call" or (event.kind == "request" and event.src == HARNESS)
+        if is_of_test and (event.kind, event.id) not in ended and killed.get(event.dst or event.src, -1) < at:
+            yield at
+
+
+def _answer(events: Sequence[Event], asked: int) -> int | None:
+    wanted = "answer" if events[asked].kind == "call" else "return", events[asked].id
+    return next((at for at in range(asked, len(events)) if (events[at].kind, events[at].id) == wanted), None)
+
+
+def _with_operation(subject: Subject, asked: Event) -> Subject:
+    """Add what the failing operation itself names."""
+    if asked.kind == "call":
+        return replace(subject, asked=asked.src, key=asked.body["key"])
+    subject = replace(subject, asked=asked.dst, request=asked.method)
+    fields = parts_of(content(asked))
+    if not subject.key and isinstance(fields.get("key"), str):
+        subject = replace(subject, key=fields["key"])
+    for name in ("instance", "shard"):
+        if getattr(subject, name) is None:
+            subject = replace(subject, **{name: min(numbers_named(content(asked), name), default=None)})
+    texts = tuple(value for value in fields.values() if isinstance(value, str) and value)
+    return replace(subject, values=texts) if len(fields) == 1 and not subject.values else subject
+
+
+def _disputed(events: Sequence[Event], subject: Subject, asked: int | None) -> tuple[str, ...]:
+    """Return the values in dispute, among those that were written to the key.
+
+    If the failure names none, or only the old value that a Get has returned, the last write before it counts, too.
+    """
+    calls = [(at, each) for at, each in enumerate(events) if each.kind == "call" and each.body["key"] == subject.key]
+    writes = [(at, call.body["value"]) for at, call in calls if call.body.get("value")]
+    written = list(dict.fromkeys(value for _, value in writes))
+    found = [value for value in written if value in subject.values]
+    if len(subject.values) == 2:
+        found = _differences(*subject.values, written) or found
+    if not found or (events[-1].kind == "answer" and found == [events[-1].body]):
+        found += [value for at, value in writes if asked is None or at <= asked][-1:]
+    return tuple(dict.fromkeys(found))
+
+
+def _differences(one: str, other: str, written: Sequence[str]) -> list[str]:
+    """Return the written values at the first place where two texts differ. Prefer one that is extra or missing."""
+    place = first_difference(one, other)
+    found = [value for text in (one, other) if (value := _value_at(text, place, written))]
+    return [value for value in found if one.count(value) != other.count(value)] or found
+
+
+def _value_at(text: str, place: int, written: Sequence[str]) -> str:
+    """Return the written value that is at this place of a longer text, or an empty string."""
+    if text in written:
+        return text if place < len(text) else ""
+    for start in range(place, -1, -1):
+        found = [value for value in written if text.startswith(value, start) and start + len(value) > place]
+        if found:
+            return min(found, key=len)
+    return ""
+
+
+def _shard(events: Sequence[Event], key: str) -> int | None:
+    """Return the shard of a key, if the test has been told a configuration."""
+    for event in events:
+        if event.kind == "reply" and event.src == HARNESS:
+            for _, owners in configurations(content(event)):
+                return shard_of(key, len(owners))
+    return None
+
+
+def answering_server(events: Sequence[Event], focus: Focus) -> str:
+    """Return the server whose reply has ended the failing operation. Empty unless the trace leaves no doubt.
+
+    That is the only server that has replied to the client's last request about the key, and with the result if there is
+    one. A later reply about something else, such as a configuration, does not count.
+    """
+    if focus.asked is None or focus.is_hang or focus.end == len(events) - 1:
+        return ""
+    client, result = focus.subject.asked, events[focus.end].body
+    during = [each for each in events[focus.asked : focus.end] if each.src == client and not is_below(each)]
+    bodies: dict[tuple[str, int], Any] = {(each.kind, each.id): each.body for each in during}
+    for event in reversed(during):
+        if event.kind != "return" or ("request", event.id) not in bodies:
+            continue
+        if focus.subject.key and not has_text(bodies["request", event.id], focus.subject.key):
+            continue
+        has_result = not (isinstance(result, str) and result) or has_text(bodies.get(("reply", event.id)), result[:40])
+        return event.dst if has_result else ""
+    return ""

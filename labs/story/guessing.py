@@ -1,0 +1,67 @@
+"""Read the subject of a failure from its message.
+
+This is the last resort, for a plain `assert` and for the traces of earlier releases. All else states its subject.
+"""
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from labs.traces.events import Event, Subject
+
+LAST_MOMENT: Final = 1.0
+"""An answer at most this many seconds before the end of the run may be the one on which the test failed."""
+
+_QUOTED: Final = re.compile(
+    r""""[^"\n]*"|(?<!\w)'([^'\n]*)'(?!\w)|[`\u201c\u2018]([^`\u201d\u2019\n]*)[`\u201d\u2019]"""
+)
+_INSTANCE: Final = re.compile(r"\b(?:instance |Status\()(\d+)")
+_SHARD: Final = re.compile(r"\bshard (\d+)")
+
+
+def subject_in(verdict: Event, events: Sequence[Event]) -> Subject:
+    """Return what the first line of a failure's message names."""
+    message = _in_double_quotes(verdict.text.partition("\n")[0] + "".join(re.findall(r"\nassert .*", verdict.text)))
+    names = dict.fromkeys(event.src for event in events if event.kind == "start")
+    servers = tuple(word for word in dict.fromkeys(_words(message)) if word in names)
+    has_crashed = any(event.kind == "crash" and event.src in servers for event in events)
+    if not has_crashed and (operation := _operation(message, events, verdict.t)):
+        key = operation.body["key"]
+        return Subject(operation.src, key=key, values=_quoted(message.replace(f'("{key}"', "", 1)))
+    values = tuple(value for value in _quoted(message) if value and value not in names)
+    return Subject(shard=_number(_SHARD, message), instance=_number(_INSTANCE, message), servers=servers, values=values)
+
+
+def _words(text: str) -> list[str]:
+    return re.split(r"[^\w-]+", text)
+
+
+def _number(pattern: re.Pattern[str], message: str) -> int | None:
+    found = pattern.search(message)
+    return int(found[1]) if found else None
+
+
+def _in_double_quotes(message: str) -> str:
+    """Replace all other quotes around values, such as those of `repr`. An apostrophe in a word is no quote."""
+    return _QUOTED.sub(lambda found: found[0] if found.lastindex is None else f'"{found[found.lastindex]}"', message)
+
+
+def _quoted(message: str) -> tuple[str, ...]:
+    """Return the values in quotes. If the message compares many, leave out those that are on both sides."""
+    values = tuple(dict.fromkeys(re.findall(r'"([^"]*)"', message)))
+    sides = re.split(r", (?:expected|but) ", message, maxsplit=1)
+    if len(values) <= 2 or len(sides) < 2:
+        return values
+    return tuple(value for value in values if not all(f'"{value}"' in side for side in sides))
+
+
+def _operation(message: str, events: Sequence[Event], end: float) -> Event | None:
+    """Return the last operation that the message names, if it was answered just before the end or not at all."""
+    calls = [event for event in events if event.kind == "call"]
+    answered = {event.id: event.t for event in events if event.kind == "answer"}
+    words = set(_words(message))
+    named = [call for call in calls if f'{call.method.capitalize()}("{call.body["key"]}"' in message]
+    named = [call for call in named if call.src in words] or named
+    named = named or [call for call in calls if call.id not in answered and call.method.capitalize() in words]
+    late = [call for call in named if answered.get(call.id, end) >= end - LAST_MOMENT]
+    return max(late, key=lambda call: (call.id in answered, answered.get(call.id, 0.0)), default=None)

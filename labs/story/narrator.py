@@ -1,0 +1,253 @@
+"""Put an exchange into words: who sent what, what came back, and what was late or lost."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any, Final, NamedTuple
+
+from labs.story.exchanges import TOGETHER, Call, Exchange
+from labs.story.groups import listed
+from labs.story.lines import Fate, Line
+from labs.story.setbacks import Setback
+from labs.story.shortening import shortened
+from labs.story.topics import carried
+from labs.traces.events import HARNESS, Event, Subject
+from labs.traces.wording import NamedMessage, content, said
+
+
+class Size(NamedTuple):
+    """How much of a request and of a reply is shown, in characters."""
+
+    request: int
+    reply: int
+    is_bare: bool = False
+    """Whether a short record loses the names of its fields, if an earlier line has shown them."""
+
+
+ROOMY: Final = (Size(170, 90), Size(108, 56), Size(90, 50), Size(68, 44), Size(68, 44, is_bare=True))
+TIGHT: Final = (*ROOMY, Size(56, 30), Size(46, 22), Size(36, 14))
+"""A line has the first of these sizes with which it needs the fewest rows."""
+MOST_BARE_FIELDS: Final = 3
+NO_REASON: Final = "the request or its reply was lost"
+"""All that a caller learns if the test makes it give up. The trace shows what has really become of the message."""
+
+
+class Narrator:
+    """Describes exchanges. The wording of each depends on the other lines of the story."""
+
+    def __init__(self, subject: Subject, exchanges: Sequence[Exchange], times: Sequence[float]) -> None:
+        """`exchanges` are those of the story in their order, and `times` are the times of its other lines."""
+        self._subject = subject
+        self._exchanges = exchanges
+        self._times = [*times, *(each.request.t for each in exchanges)]
+
+    def lines(self, exchange: Exchange, setback: Setback | None, sizes: Sequence[Size]) -> Iterator[Line]:
+        """Yield the line of an exchange. A late message gets a second one, if other lines come before it arrives."""
+        yield min((self._sending(exchange, setback, size) for size in sizes), key=lambda line: len(line.wrapped()))
+        groups: list[list[Call]] = []
+        for call in sorted(filter(self._is_apart, exchange.calls), key=_arrival):
+            first = groups[-1][0] if groups else None
+            if first and _arrival(call) <= _arrival(first) + TOGETHER and self._are_alike(exchange, call, first):
+                groups[-1].append(call)
+            else:
+                groups.append([call])
+        for calls in groups:
+            versions = (self._arriving(exchange, calls, size) for size in sizes)
+            yield min(versions, key=lambda line: len(line.wrapped()))
+
+    def _are_alike(self, exchange: Exchange, call: Call, other: Call) -> bool:
+        one, two = (self._arriving(exchange, [each], ROOMY[0]).label for each in (call, other))
+        return one == two and call.arrives_late
+
+    def _sending(self, exchange: Exchange, setback: Setback | None, size: Size) -> Line:
+        request = exchange.request
+        is_even = all(len(call.repeats) + 1 == exchange.times for call in exchange.calls)
+        ends: dict[str, list[Call]] = {}
+        for call in sorted(exchange.calls, key=lambda call: (call.reply is None, call.request.dst)):
+            count = f" ({len(call.repeats) + 1} times)" if call.repeats and not is_even else ""
+            ends.setdefault(self._end(exchange, call, size) + count, []).append(call)
+        what = self._brief(exchange, request, size, setback)
+        if setback:
+            what += f", after one with {setback.field}={setback.before}"
+        if exchange.times > 1:
+            what += f", {f'{exchange.times} times' if is_even else 'repeated'} until {exchange.until:.4f} s"
+        if len(ends) == 1:
+            label = f"{what} → {next(iter(ends))}"
+            text = f"{name_of(request.src)} → {_callees(exchange.calls)}: {label}"
+        else:
+            label = f"{what} → {'; '.join(f'{_callees(calls)}: {end}' for end, calls in ends.items())}"
+            text = f"{name_of(request.src)}: {label}"
+        index, fate = exchange.calls[0].indexes["request"], self._fate(exchange)
+        return Line(request.t, text, _ids(exchange.calls), "message", index, request.src, exchange.callees, label, fate)
+
+    def _fate(self, exchange: Exchange) -> Fate:
+        """Return what has become of all calls of an exchange, if that is the same for all."""
+        if not any(call.arrived for call in exchange.calls):
+            return "lost" if all(call.lost or call.failure for call in exchange.calls) else "held"
+        if all(self._is_apart(call) and call.arrives_late and len(call.arrived) == 1 for call in exchange.calls):
+            return "held"
+        return "reply lost" if all(call.lost == "reply" for call in exchange.calls) else ""
+
+    def _is_apart(self, call: Call) -> bool:
+        """Whether the late arrival needs a line of its own."""
+        return call.is_late and any(call.request.t + TOGETHER < time < _arrival(call) for time in self._times)
+
+    def _end(self, exchange: Exchange, call: Call, size: Size) -> str:
+        """Say what has become of a call, as far as its first line does so."""
+        if not self._is_apart(call):
+            parts = [self._result(exchange, call, size), _timing(call)]
+            return ", ".join(filter(None, parts)) + self._second_reply(exchange, call, size)
+        if len(call.arrived) > 1:
+            return self._result(exchange, call, size)
+        if not call.arrives_late:
+            return _late_reply(call)
+        held = "held back by the episode" if call.is_stopped else "delayed"
+        return f"{held}, and {name_of(call.request.src)} gives up" if _gave_up_first(call) else held
+
+    def _arriving(self, exchange: Exchange, calls: Sequence[Call], size: Size) -> Line:
+        """Return the line at which late requests arrive, or a late reply does."""
+        call, request = calls[0], exchange.request
+        caller, which = name_of(request.src), f"{request.method} of {request.t:.4f} s"
+        callees = tuple(each.request.dst for each in calls)
+        if not call.arrives_late:
+            label = f"the reply to the {which} arrives: {self._result(exchange, call, size)}"
+            text = f"{caller} gets {self._result(exchange, call, size)} from {_callees(calls)} for its {which}"
+            index, src, dst = call.indexes["return"], call.request.dst, (request.src,)
+            return Line(call.returned, text, _ids(calls), "message", index, src, dst, label, "late")
+        if len(call.arrived) > 1:
+            end = f" again{self._second_reply(exchange, call, size)}"
+        elif call.reply:
+            end = f" → {self._result(exchange, call, size)}"
+            end += f", back at {call.returned:.4f} s" if call.returns_late else ""
+        else:
+            end = ""
+        text, label = f"{caller}'s {which} arrives at {_callees(calls)}{end}", f"the {which} arrives{end}"
+        index = call.indexes["arrive"]
+        return Line(call.arrived[-1], text, _ids(calls), "message", index, request.src, callees, label, "late")
+
+    def _second_reply(self, exchange: Exchange, call: Call, size: Size) -> str:
+        return f" → then {self._brief(exchange, call.other_reply, size)}" if call.other_reply else ""
+
+    def _result(self, exchange: Exchange, call: Call, size: Size) -> str:
+        if call.reply is None:
+            return _without_reply(call)
+        answer = f"refused: {call.reply.text}" if call.reply.text else self._brief(exchange, call.reply, size)
+        if call.lost == "reply":
+            return f"{answer}, but the reply is lost"
+        if call.is_overdue:
+            return f"{answer} {_overdue(call)}"
+        if call.returned:
+            return answer
+        if call.is_stopped:
+            return f"{answer}, but the episode stops the reply"
+        return f"{answer}, but the reply does not arrive{' in time' if call.failure else ''}"
+
+    def _brief(self, exchange: Exchange, message: Event, size: Size, setback: Setback | None = None) -> str:
+        """Write a request or a reply. Keep what is in dispute, and what tells it from similar messages."""
+        value, is_request = _value(message), message.kind == "request"
+        most = size.request if is_request else size.reply
+        if size.is_bare and _is_small(value) and self._is_known(exchange, message):
+            return shortened(value._replace(fields=dict(enumerate(value.fields.values()))), most)
+        values = carried(message, self._subject)
+        wanted = [f"{setback.field}={setback.value}", said(setback.field)] if setback else []
+        wanted += [said(text) for text in (*values[-2:], self._subject.key) if text]
+        if (shard := self._subject.shard) is not None:
+            wanted += [f"shard={shard}", f'"Shard":{shard}']
+        others = [_value(each) for each in self._similar(exchange, message)]
+        text = shortened(value, most, wanted, others, message.src if is_request else None)
+        if is_request and not isinstance(value, NamedMessage):
+            text = f"{message.method}({text})"
+        hidden = [each for each in values if said(each)[1:-1] not in text]
+        return f"{text} with {shortened(hidden[0], most)}" if len(hidden) == 1 else text
+
+    def _similar(self, exchange: Exchange, message: Event) -> list[Event]:
+        """Return the story's other requests with this method, or the other replies to this request."""
+        same_method = [each for each in self._exchanges if each.request.method == message.method]
+        if message.kind == "request":
+            return [each.request for each in same_method]
+        return [reply for each in same_method if each.request.body == exchange.request.body for reply in each.replies]
+
+    def _is_known(self, exchange: Exchange, message: Event) -> bool:
+        """Whether an earlier line has a message of this class."""
+        name = getattr(_value(message), "name", None)
+        earlier = self._exchanges[: self._exchanges.index(exchange)]
+        return any(
+            name == getattr(_value(one), "name", "") for each in earlier for one in (each.request, *each.replies)
+        )
+
+
+def _is_small(value: Any) -> bool:
+    """Whether a record has only a few single values, so that it can be read without the names of its fields."""
+    if not isinstance(value, NamedMessage) or len(value.fields) > MOST_BARE_FIELDS:
+        return False
+    return all(isinstance(each, int | str) for each in value.fields.values())
+
+
+def _value(message: Event) -> Any:
+    value = content(message)
+    if message.kind != "request" or not isinstance(value, list):
+        return value
+    is_struct_of_go = len(value) == 1 and isinstance(value[0], dict) and all(map(str.isidentifier, map(str, value[0])))
+    return NamedMessage(message.method, value[0] if is_struct_of_go else dict(enumerate(value)))
+
+
+def _without_reply(call: Call) -> str:
+    if call.lost == "request":
+        return "lost"
+    if call.failure and call.failure.text != NO_REASON and call.request.src != HARNESS:
+        return call.failure.text.removeprefix("there is ")
+    if call.failure and call.arrived:
+        return f"{name_of(call.request.src)} gives up"
+    if call.is_stopped and not call.arrived:
+        return "stopped by the episode"
+    return "no reply" if call.arrived else "does not arrive"
+
+
+def _gave_up_first(call: Call) -> bool:
+    return call.failure is not None and call.failure.t <= call.arrived[0]
+
+
+def _late_reply(call: Call) -> str:
+    """Say who has delayed a reply: the server, the network, or the episode."""
+    assert call.reply
+    if call.reply.t > call.arrived[0] + TOGETHER and call.returned <= call.reply.t + TOGETHER:
+        return "no reply yet"
+    return "the episode holds the reply back" if call.is_stopped else "the reply is delayed"
+
+
+def _overdue(call: Call) -> str:
+    assert call.reply
+    caller, sent = name_of(call.request.src), call.request.t
+    if call.failure:
+        return f"after {call.reply.t - sent:.3g} s, but {caller} gave up after {call.failure.t - sent:.3g} s"
+    return f"after {call.reply.t - sent:.3g} s, but {caller} asked again after {call.asked_again - sent:.3g} s"
+
+
+def _arrival(call: Call) -> float:
+    """Return when the late request or the late reply arrived."""
+    return call.arrived[-1] if call.arrives_late else call.returned
+
+
+def _timing(call: Call) -> str:
+    """Say when a late request arrived, and when a late reply did."""
+    parts = []
+    if call.arrives_late:
+        parts.append(f"arrives at {' and again at '.join(f'{time:.4f}' for time in call.arrived)} s")
+        if call.overtaken:
+            parts.append("after a later request")
+    if call.returns_late and not call.is_overdue:
+        parts.append(f"back at {call.returned:.4f} s")
+        if call.reply_overtaken:
+            parts.append("after a later reply")
+    return ", ".join(parts)
+
+
+def name_of(caller: str) -> str:
+    """Return what a story calls the sender of a request."""
+    return "the test" if caller == HARNESS else caller
+
+
+def _callees(calls: Sequence[Call]) -> str:
+    return listed(sorted(call.request.dst for call in calls))
+
+
+def _ids(calls: Sequence[Call]) -> tuple[int, ...]:
+    return tuple(call.request.id for call in calls)

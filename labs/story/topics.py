@@ -1,0 +1,150 @@
+"""Decide whether a message is about the subject of a failure, about something else, or neither.
+
+A solution chooses its own messages. So this goes by the texts in them, and by the usual names of fields.
+"""
+
+import re
+from collections.abc import Iterator
+from typing import Any, Final, Literal
+
+import msgspec
+
+from labs.story.shortening import is_count, parts_of
+from labs.traces.events import Event, Subject
+from labs.traces.naming import kept_bytes
+from labs.traces.wording import content
+
+DISTINCT: Final = 5
+"""A value of this length is recognised inside a longer text, too, such as the result of several Appends."""
+FIELDS: Final = {
+    "shard": re.compile(r"shard_?(s|ids?|nums?|index|idx|no)?"),
+    "instance": re.compile(r"(seq|instance|slot)_?(s|id|num)?|wanted|news"),
+    "view": re.compile(r"view_?(num|number|no|id)?"),
+}
+"""The names of the fields that hold such numbers, in lowercase."""
+
+Numbered = Literal["shard", "instance", "view"]
+Topic = Literal["value", "subject", "neither", "other"]
+"""A message has a value in dispute, names the subject, names nothing of its kind, or names only something else."""
+
+
+def topic_of(messages: list[Event], subject: Subject) -> Topic:
+    """Return the topic of a request with its replies."""
+    number = _by_number(messages, subject)
+    if number == "other" and subject.instance is not None:  # the same value may be proposed in another instance
+        return "other"
+    if any(carried(message, subject) for message in messages):
+        return "value"
+    if subject.key and any(_keys(content(message)) for message in messages):
+        return "subject" if any(subject.key in _keys(content(message)) for message in messages) else "other"
+    return number
+
+
+def _by_number(messages: list[Event], subject: Subject) -> Topic:
+    wanted: dict[Numbered, int | None] = {"instance": subject.instance, "shard": subject.shard, "view": subject.view}
+    for name, number in wanted.items():
+        found = {each for message in messages for each in numbers_named(content(message), name)}
+        if number is not None and number in found:
+            return "subject"
+        if number is not None and found and name != "view":  # earlier views lead to a later one
+            return "other"
+    return "neither"
+
+
+def numbers_named(body: Any, name: str) -> set[int]:
+    """Return the shards, instances or views that a message names.
+
+    An instance counts only at the top of a message, because `seq` inside a value numbers the requests of a client.
+    """
+    if isinstance(body, list) and len(body) == 1:  # Go sends one struct as its only parameter
+        body = body[0]
+    found: set[int] = set()
+    is_configuration = any(True for _ in _configuration(body))
+    for field, value in parts_of(body).items():
+        if FIELDS[name].fullmatch(str(field).lower()) and not is_configuration:
+            found.update(_numbers(value))
+        if name != "instance":
+            found |= numbers_named(value, name)
+    return found
+
+
+def _numbers(value: Any) -> Iterator[int]:
+    """Yield a number, the numbers of a list, the first number of each pair, or the keys of a table."""
+    if isinstance(value, dict):
+        yield from (int(key) for key in value if str(key).isdecimal())
+        return
+    for each in value if isinstance(value, list) else [value]:
+        first = each[0] if isinstance(each, list) and each else each
+        if is_count(first):
+            yield first
+
+
+def configurations(body: Any) -> Iterator[tuple[int, list[int]]]:
+    """Yield the number of each configuration in a message, and the owners of its shards."""
+    yield from _configuration(body)
+    for part in parts_of(body).values():
+        yield from configurations(part)
+
+
+def _configuration(record: Any) -> Iterator[tuple[int, list[int]]]:
+    match {str(field).lower(): value for field, value in parts_of(record).items()}:
+        case {"num": int(number), "shards": [_, *_] as owners, "groups": _} if all(map(is_count, owners)):
+            yield number, list(owners)
+
+
+def _keys(body: Any) -> set[str]:
+    """Return the values of all fields that are called `key`."""
+    found = set()
+    for field, value in parts_of(body).items():
+        if str(field).lower() == "key" and isinstance(value, str) and value:
+            found.add(value)
+        found |= _keys(value)
+    return found
+
+
+def carried(message: Event, subject: Subject) -> list[str]:
+    """Return the values in dispute that are in this request or reply. If the subject has a key, so must the message."""
+    if not subject.values:
+        return []
+    texts = [*_texts(message.body)]
+    if not subject.key:
+        return [value for value in subject.values if _count(texts, value, may_be_part=False)]
+    if not _count(texts, subject.key, may_be_part=False):
+        return []
+    found = []
+    for value in subject.values:
+        needed = 2 if value == subject.key else 1
+        if _count(texts, value, may_be_part=len(value) >= DISTINCT) >= needed:
+            found.append(value)
+    return found
+
+
+def has_text(body: Any, text: str) -> bool:
+    """Whether the body of a message has this text, or a longer one that contains it."""
+    return _count([*_texts(body)], text, may_be_part=True) > 0
+
+
+def _count(texts: list[str | bytes], value: str, may_be_part: bool) -> int:
+    """Return how often a message has this value, as a text of its own or in encoded data."""
+    encoded, count = msgspec.msgpack.encode(value), 0
+    for text in texts:
+        if isinstance(text, bytes):
+            count += text.count(encoded)
+        elif text == value or (may_be_part and value in text):
+            count += 1
+    return count
+
+
+def _texts(body: Any) -> Iterator[str | bytes]:
+    match body:
+        case str():
+            yield body
+        case {"hex": str(digits)} if len(body) == 1:
+            yield kept_bytes(digits) or digits
+        case dict():
+            for name, value in body.items():
+                yield name
+                yield from _texts(value)
+        case list():
+            for value in body:
+                yield from _texts(value)

@@ -1,0 +1,60 @@
+"""Why a run has failed, as a value. Code decides by this value, and never by the text of a message."""
+
+from typing import Literal, NamedTuple
+
+import msgspec
+
+from labs.traces.events import Subject, Symptom
+
+Cause = Literal["", "not loaded", "not built", "no start", "crash"]
+"""Why the test's own scenario says nothing about the solution. Empty if it does.
+
+- not loaded: the submission's package could not be imported, or its build has failed.
+- not built: the machine could not carry out the build, for example because it lacks a compiler.
+- no start: a fixture could not reach the starting state, so the test's own scenario has not begun.
+- crash: the test itself or the harness raised an unexpected exception.
+"""
+
+
+class Frame(NamedTuple):
+    """A line of a traceback."""
+
+    file: str
+    line: int
+
+
+class Hint(NamedTuple):
+    """The mistakes that a test or an episode is there to catch, and the rules of the assignment that it checks."""
+
+    catches: str = ""
+    rules: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        if not self.rules:
+            return self.catches
+        *others, last = self.rules
+        rules = f"rules {', '.join(others)} and {last}" if others else f"rule {last}"
+        return f"{self.catches} See {rules} of the assignment." if self.catches else f"a breach of {rules}."
+
+
+class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What has ended a run. `labs.cluster.verdicts.describe` makes it from an exception."""
+
+    error: str = ""
+    """The type of the exception, such as "NotInTime"."""
+    origin: str = ""
+    """What tells this error from others of its type. Usually it is the line of a test or a server that raised it."""
+    cause: Cause = ""
+    symptom: Symptom = ""
+    subject: Subject = Subject()
+    proof: tuple[int, ...] = ()
+    """The numbers of the operations that prove that the history is not linearizable, the wrong one first."""
+    frames: tuple[Frame, ...] = ()
+    """The lines of tests and their helpers in the traceback."""
+    episode: Hint | None = None
+    """The hint of a sweep's episode, if it had arisen."""
+
+    @property
+    def signature(self) -> tuple[str, str]:
+        """A value that is equal for runs that fail in the same way."""
+        return self.error, self.origin
