@@ -12,14 +12,14 @@ from labs.cluster import Cluster, NotInTime, ServerStopped
 from labs.cluster.grading import Inconclusive, NoStart, no_start
 from labs.cluster.subjects import subject_of
 from labs.course.tracebacks import is_own_code, own_traceback, place_in_log
-from labs.support.text import SHOWN
+from labs.traces.bodies import MOST, cut_text
 from labs.traces.events import Subject, Symptom
 from labs.traces.findings import Cause, Finding, Frame
 
 HARNESS_FAILED: Final = "The harness or the test itself failed, so this is no verdict on the solution."
 """The message of a test that has crashed begins with this text."""
 MOST_VALUES: Final = 8
-"""A subject keeps this many values, each with at most `SHOWN` characters. A solution may have chosen them."""
+"""A subject keeps at most this many values."""
 
 
 class NotLinearizable(AssertionError):
@@ -69,7 +69,8 @@ def describe(error: Exception, cluster: Cluster) -> Finding:
         subject, origin, proof = _disputed(error.verdict), error.verdict.anomaly, _proof(error.verdict, cluster)
     if subject.key and subject.shard is None and cluster.shard_of is not None:
         subject = replace(subject, shard=cluster.shard_of(subject.key))
-    subject = replace(subject, values=tuple(value[:SHOWN] for value in subject.values[:MOST_VALUES]))
+    values = tuple(cut_text(value, MOST) for value in subject.values[:MOST_VALUES])
+    subject = replace(subject, key=cut_text(subject.key, MOST), values=values)  # as the trace has them
     cause, symptom = _cause(error, cluster), _symptom(error)
     return Finding(type(error).__name__, origin, cause, symptom, subject, proof, frames, cluster.episode_hint)
 

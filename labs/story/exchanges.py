@@ -112,6 +112,11 @@ class Exchange:
         """When the request was sent for the last time."""
         return max(call.until for call in self.calls)
 
+    @property
+    def last_event(self) -> float:
+        """When the request was last sent or delivered, or a reply was."""
+        return max(max(call.until, call.returned, *call.arrived) for call in self.calls)
+
 
 def exchanges_of(events: Sequence[Event], alone: int | None = None) -> list[Exchange]:
     """Return the exchanges of a run, in the order in which they began, without the call whose id is `alone`."""
@@ -178,7 +183,7 @@ def _note_retries(calls: Iterable[Call]) -> None:
     waiting: dict[tuple[str, str, str], list[Call]] = {}
     for call in calls:
         request = call.request
-        if request.src == HARNESS:
+        if request.src == HARNESS or not _is_whole(request):
             continue
         earlier = waiting.setdefault((request.src, request.method, repr(request.body)), [])
         while earlier and earlier[0].request.t + LATE < request.t:
@@ -213,4 +218,9 @@ def _without_repeats(calls: Sequence[Call]) -> list[Call]:
 
 
 def _is_repeat(call: Call, first: Call) -> bool:
-    return call.request.body == first.request.body and call.outcome == first.outcome
+    return call.request.body == first.request.body and call.outcome == first.outcome and _is_whole(call.request)
+
+
+def _is_whole(request: Event) -> bool:
+    """Whether the trace has all of a request. Long ones are cut, and may then look equal although they differ."""
+    return "… (" not in repr(request.body)

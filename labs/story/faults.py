@@ -106,12 +106,14 @@ class _State(NamedTuple):
 
     event: int
     faults: dict[Link, str]
+    tried: set[Link]
+    """The links on which a request was sent in this state."""
 
 
 class LinkFaults:
     """The faults of some links through the time of a run.
 
-    Each line names all links that have a fault from then on. So a reader needs no earlier line to understand it.
+    Each line names the links that have a fault from then on, and not the change. So it needs no earlier line.
     """
 
     def __init__(self, events: Sequence[Event], links: Collection[Link]) -> None:
@@ -120,15 +122,13 @@ class LinkFaults:
         used = {(event.src, event.dst) for event in events if event.kind == "request"}
         self._taps = _states(events, used & {*links}, ("tap",))
 
-    def lines(self, others: Sequence[Line]) -> Iterator[Line]:
-        """Yield the faults that are in force at these lines. Only the links of their servers count."""
-        cast = {name for line in others for name in (line.src, *line.dst)}
+    def lines(self, others: Sequence[Line], named: Iterable[str]) -> Iterator[Line]:
+        """Yield the faults that are in force at these lines. Only the links of their servers count, and of `named`."""
+        cast = {*named, *(name for line in others for name in (line.src, *line.dst))} - {""}
         moments = sorted(line.event for line in others)
         for before, state in pairwise(_in_force(self._cuts, moments, cast)):
             if state.faults != before.faults:
-                yield self._line(
-                    state, f"cut now: {_pairs([*state.faults])}" if state.faults else "the links work again"
-                )
+                yield self._line(state, _cuts(state) or "the links work again")
         for before, state in pairwise(_in_force(self._taps, moments, cast)):
             if {*state.faults.values()} != {*before.faults.values()}:  # and not only for a new clerk
                 yield self._line(state, _random_faults(state.faults) or "the links are reliable again")
@@ -138,17 +138,21 @@ class LinkFaults:
 
 
 def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[str]) -> list[_State]:
-    """Return the states of the links. Real links change one after the other, so such changes count as one."""
-    states = [_State(-1, {})]
+    """Return the states of the links. Real links change one after the other, so such changes count as one.
+
+    They do not if a link is used between them.
+    """
+    states = [_State(-1, {}, set())]
     is_open, latest = False, -math.inf
     for index, event in enumerate(events):
         link = event.src, event.dst
-        if event.kind == "request" and is_open and states[-1].faults.get(link) != states[-2].faults.get(link):
-            is_open = False  # the link is used in this state
+        if event.kind == "request":
+            states[-1].tried.add(link)
+            is_open = is_open and states[-1].faults.get(link) == states[-2].faults.get(link)
         if event.kind not in kinds or link not in links:
             continue
         if not is_open or event.t > latest + TOGETHER:
-            states.append(_State(index, dict(states[-1].faults)))
+            states.append(_State(index, dict(states[-1].faults), set()))
         is_open, latest = True, event.t
         fault = {"cut": "cut", "join": ""}.get(event.kind, event.text)
         if fault in NO_FAULTS:
@@ -160,13 +164,21 @@ def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[
 
 
 def _in_force(states: Sequence[_State], moments: Iterable[int], cast: set[str]) -> list[_State]:
-    """Return the first state, and those at these events. Keep only the links from or to the `cast`."""
+    """Return the first state, and those at these events. Keep only the links from or to the `cast`, if any."""
     beginnings = [state.event for state in states]
     found = []
     for at in sorted({0, *(bisect_right(beginnings, moment) - 1 for moment in moments)}):
-        faults = {link: fault for link, fault in states[at].faults.items() if cast & {*link}}
-        found.append(_State(states[at].event, faults))
+        faults = {link: fault for link, fault in states[at].faults.items() if cast & {*link} or not cast}
+        found.append(states[at]._replace(faults=faults))
     return found
+
+
+def _cuts(state: _State) -> str:
+    """List the cut links. If that takes many words, list only those that somebody has tried."""
+    text = _pairs([*state.faults])
+    if text.count(";") > 1:
+        text = _pairs([link for link in state.faults if link in state.tried]) or text
+    return text and f"cut now: {text}"
 
 
 def _random_faults(faults: dict[Link, str]) -> str:

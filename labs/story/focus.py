@@ -10,9 +10,9 @@ from common.protocol import shard_of
 from labs.story.exchanges import LATE
 from labs.story.guessing import subject_in
 from labs.story.shortening import parts_of
-from labs.story.topics import configurations, has_text, numbers_named
+from labs.story.topics import carried, configurations, has_text, numbers_named
 from labs.support.text import first_difference
-from labs.traces.events import HARNESS, Event, RunVerdict, Subject
+from labs.traces.events import HARNESS, Event, RunVerdict, Subject, Symptom
 from labs.traces.wording import content, is_below
 
 
@@ -39,8 +39,8 @@ def focus_of(events: Sequence[Event]) -> Focus:
     if verdict.symptom in ("stop", "") and (crash := _crash(events, subject)) is not None:
         return Focus(Subject(servers=(events[crash].src,)), crash)
     asked = _operation(events, verdict, subject)
-    answer = None if asked is None else _answer(events, asked)
-    is_hang = verdict.symptom == "hang" or (not verdict.symptom and asked is not None and answer is None)
+    answer = None if asked is None else _answers(events).get((events[asked].kind, events[asked].id))
+    is_hang = verdict.symptom == "hang" or (not verdict.symptom and answer is None)
     end = last if is_hang or answer is None else answer
     if asked is not None:
         subject = _with_operation(subject, events[asked])
@@ -69,20 +69,21 @@ def _operation(events: Sequence[Event], verdict: RunVerdict, subject: Subject) -
     if verdict.proof and verdict.proof[0] in calls:
         return calls[verdict.proof[0]]
     if subject.asked:
-        found = [at for at, event in enumerate(events) if _is_asked(event, subject)]
-        answered = _answered(events)
-        if (
-            verdict.symptom == "wrong" or subject.request
-        ):  # of the test's polls, the end may have cut the last one short
-            found = [at for at in found if (events[at].kind, events[at].id) in answered or _is_old(events, at)] or found
-        return max(found, default=None)
+        return _asked(events, subject, verdict.symptom)
     if verdict.symptom == "hang" and subject == Subject():
         return next(_open(events), None)
     return None
 
 
-def _is_old(events: Sequence[Event], index: int) -> bool:
-    return events[index].kind == "request" and events[index].t < events[-1].t - LATE
+def _asked(events: Sequence[Event], subject: Subject, symptom: Symptom) -> int | None:
+    """Return the operation that a subject names: the one that was answered last, or in a hang the one that waits."""
+    found = [at for at, event in enumerate(events) if _is_asked(event, subject)]
+    found = [at for at in found if subject.request and carried(events[at], subject)] or found
+    waiting = [at for at in _open(events) if at in found and events[at].t < events[-1].t - LATE]
+    if waiting and symptom != "wrong":
+        return waiting[-1]
+    answers = _answers(events)
+    return max(found, key=lambda at: (answers.get((events[at].kind, events[at].id), -1), at), default=None)
 
 
 def _is_asked(event: Event, subject: Subject) -> bool:
@@ -94,25 +95,20 @@ def _is_asked(event: Event, subject: Subject) -> bool:
     return subject.instance is None or not instances or subject.instance in instances
 
 
-def _answered(events: Sequence[Event]) -> set[tuple[str, int]]:
-    """Return the kind and the id of each operation and request that has got its answer."""
+def _answers(events: Sequence[Event]) -> dict[tuple[str, int], int]:
+    """Return where each operation and request has got its answer, by the kind and the id of its beginning."""
     beginnings = {"answer": "call", "return": "request"}
-    return {(beginnings[event.kind], event.id) for event in events if event.kind in beginnings}
+    return {(beginnings[event.kind], event.id): at for at, event in enumerate(events) if event.kind in beginnings}
 
 
 def _open(events: Sequence[Event]) -> Iterator[int]:
     """Yield the operations and the test's requests that still wait, oldest first. Those of dead clerks do not."""
-    ended = _answered(events) | {("request", event.id) for event in events if event.kind == "fail"}
+    ended = _answers(events).keys() | {("request", event.id) for event in events if event.kind == "fail"}
     killed = {event.src: at for at, event in enumerate(events) if event.kind == "kill"}
     for at, event in enumerate(events):
         is_of_test = event.kind == "call" or (event.kind == "request" and event.src == HARNESS)
         if is_of_test and (event.kind, event.id) not in ended and killed.get(event.dst or event.src, -1) < at:
             yield at
-
-
-def _answer(events: Sequence[Event], asked: int) -> int | None:
-    wanted = "answer" if events[asked].kind == "call" else "return", events[asked].id
-    return next((at for at in range(asked, len(events)) if (events[at].kind, events[at].id) == wanted), None)
 
 
 def _with_operation(subject: Subject, asked: Event) -> Subject:
@@ -136,11 +132,11 @@ def _disputed(events: Sequence[Event], subject: Subject, asked: int | None) -> t
     If the failure names none, or only the old value that a Get has returned, the last write before it counts, too.
     """
     calls = [(at, each) for at, each in enumerate(events) if each.kind == "call" and each.body["key"] == subject.key]
-    writes = [(at, call.body["value"]) for at, call in calls if call.body.get("value")]
+    writes = [(at, call.body["value"]) for at, call in calls if isinstance(call.body.get("value"), str)]
     written = list(dict.fromkeys(value for _, value in writes))
     found = [value for value in written if value in subject.values]
     if len(subject.values) == 2:
-        found = _differences(*subject.values, written) or found
+        found = found if len(found) == 2 else _differences(*subject.values, written) or found
     if not found or (events[-1].kind == "answer" and found == [events[-1].body]):
         found += [value for at, value in writes if asked is None or at <= asked][-1:]
     return tuple(dict.fromkeys(found))
@@ -176,8 +172,8 @@ def _shard(events: Sequence[Event], key: str) -> int | None:
 def answering_server(events: Sequence[Event], focus: Focus) -> str:
     """Return the server whose reply has ended the failing operation. Empty unless the trace leaves no doubt.
 
-    That is the only server that has replied to the client's last request about the key, and with the result if there is
-    one. A later reply about something else, such as a configuration, does not count.
+    That is the last server that has replied to the clerk's request about the key, if its reply has the result. A later
+    reply about something else, such as a configuration, does not count. The trace must have all messages.
     """
     if focus.asked is None or focus.is_hang or focus.end == len(events) - 1:
         return ""

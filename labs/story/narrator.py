@@ -7,7 +7,7 @@ from labs.story.exchanges import TOGETHER, Call, Exchange
 from labs.story.groups import listed
 from labs.story.lines import Fate, Line
 from labs.story.setbacks import Setback
-from labs.story.shortening import shortened
+from labs.story.shortening import OMITTED, is_count, shortened
 from labs.story.topics import carried
 from labs.traces.events import HARNESS, Event, Subject
 from labs.traces.wording import NamedMessage, content, said
@@ -23,7 +23,7 @@ class Size(NamedTuple):
 
 
 ROOMY: Final = (Size(170, 90), Size(108, 56), Size(90, 50), Size(68, 44), Size(68, 44, is_bare=True))
-TIGHT: Final = (*ROOMY, Size(56, 30), Size(46, 22), Size(36, 14))
+TIGHT: Final = (*ROOMY, Size(56, 30), Size(48, 24))
 """A line has the first of these sizes with which it needs the fewest rows."""
 MOST_BARE_FIELDS: Final = 3
 NO_REASON: Final = "the request or its reply was lost"
@@ -37,6 +37,9 @@ class Narrator:
         """`exchanges` are those of the story in their order, and `times` are the times of its other lines."""
         self._subject = subject
         self._exchanges = exchanges
+        riders = _riders([message for each in exchanges for message in (each.request, *each.replies)])
+        self._omitted = {field for field, uses in riders.items() if subject.key or uses.count(uses[0]) == len(uses)}
+        self._riders = set(riders)
         self._times = [*times, *(each.request.t for each in exchanges)]
 
     def lines(self, exchange: Exchange, setback: Setback | None, sizes: Sequence[Size]) -> Iterator[Line]:
@@ -138,11 +141,13 @@ class Narrator:
             return answer
         if call.is_stopped:
             return f"{answer}, but the episode stops the reply"
-        return f"{answer}, but the reply does not arrive{' in time' if call.failure else ''}"
+        if call.failure:
+            return f"{answer}, but the reply does not arrive in time"
+        return f"{answer}, reply not delivered"
 
     def _brief(self, exchange: Exchange, message: Event, size: Size, setback: Setback | None = None) -> str:
         """Write a request or a reply. Keep what is in dispute, and what tells it from similar messages."""
-        value, is_request = _value(message), message.kind == "request"
+        value, is_request = self._without_riders(message, size), message.kind == "request"
         most = size.request if is_request else size.reply
         if size.is_bare and _is_small(value) and self._is_known(exchange, message):
             return shortened(value._replace(fields=dict(enumerate(value.fields.values()))), most)
@@ -150,13 +155,21 @@ class Narrator:
         wanted = [f"{setback.field}={setback.value}", said(setback.field)] if setback else []
         wanted += [said(text) for text in (*values[-2:], self._subject.key) if text]
         if (shard := self._subject.shard) is not None:
-            wanted += [f"shard={shard}", f'"Shard":{shard}']
-        others = [_value(each) for each in self._similar(exchange, message)]
+            wanted += [f"shard={shard}", f'"shard" {shard}', f'"Shard":{shard}', f'"Shard" {shard}']  # inside, or on top
+        others = [self._without_riders(each, size) for each in self._similar(exchange, message)]
         text = shortened(value, most, wanted, others, message.src if is_request else None)
         if is_request and not isinstance(value, NamedMessage):
             text = f"{message.method}({text})"
         hidden = [each for each in values if said(each)[1:-1] not in text]
         return f"{text} with {shortened(hidden[0], most)}" if len(hidden) == 1 else text
+
+    def _without_riders(self, message: Event, size: Size) -> Any:
+        """Leave out the fields that only ride along, if there is little room or they say nothing about the subject."""
+        value, omitted = _value(message), self._omitted if size in ROOMY[:-1] else self._riders
+        if not isinstance(value, NamedMessage):
+            return value
+        fields = {field: OMITTED if field in omitted else each for field, each in value.fields.items()}
+        return value._replace(fields=fields)
 
     def _similar(self, exchange: Exchange, message: Event) -> list[Event]:
         """Return the story's other requests with this method, or the other replies to this request."""
@@ -172,6 +185,19 @@ class Narrator:
         return any(
             name == getattr(_value(one), "name", "") for each in earlier for one in (each.request, *each.replies)
         )
+
+
+def _riders(messages: Sequence[Event]) -> dict[str, list[Any]]:
+    """Return the fields that have a list of numbers in messages of several classes, each with all its values.
+
+    They ride along with the real content, as the Done() values of Paxos do.
+    """
+    found: dict[str, list[tuple[str, Any]]] = {}
+    for record in (value for value in map(_value, messages) if isinstance(value, NamedMessage)):
+        for field, value in record.fields.items():
+            if isinstance(field, str) and isinstance(value, list) and len(value) > 1 and all(map(is_count, value)):
+                found.setdefault(field, []).append((record.name, value))
+    return {field: [value for _, value in uses] for field, uses in found.items() if len(dict(uses)) > 2}
 
 
 def _is_small(value: Any) -> bool:
@@ -198,7 +224,9 @@ def _without_reply(call: Call) -> str:
         return f"{name_of(call.request.src)} gives up"
     if call.is_stopped and not call.arrived:
         return "stopped by the episode"
-    return "no reply" if call.arrived else "does not arrive"
+    if call.arrived:
+        return "no reply"
+    return "does not arrive" if call.failure else "not delivered"
 
 
 def _gave_up_first(call: Call) -> bool:
@@ -209,7 +237,7 @@ def _late_reply(call: Call) -> str:
     """Say who has delayed a reply: the server, the network, or the episode."""
     assert call.reply
     if call.reply.t > call.arrived[0] + TOGETHER and call.returned <= call.reply.t + TOGETHER:
-        return "no reply yet"
+        return "the reply comes later"
     return "the episode holds the reply back" if call.is_stopped else "the reply is delayed"
 
 

@@ -131,11 +131,11 @@ def logs(events: Sequence[Event], servers: Collection[str]) -> Iterator[Line]:
 def topic_of_log(text: str, subject: Subject) -> Topic:
     """Return what a line of a log is about."""
     if any(f"{quote}{value}{quote}" in text for value in (subject.key, *subject.values) if value for quote in "\"'"):
-        return "subject"
+        return "value"
     for words, wanted in (("shard", subject.shard), ("instance|seq|slot", subject.instance)):
         numbers = re.findall(rf"\b(?:{words})[ =:]+(\d+)", text, re.IGNORECASE)
         if numbers and wanted is not None:
-            return "subject" if str(wanted) in numbers else "other"
+            return "number" if str(wanted) in numbers else "other"
     return "neither"
 
 

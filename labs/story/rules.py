@@ -9,7 +9,7 @@ shard or instance. Each rule offers events, the most important first:
 4. `values`: the messages with a value in dispute.
 5. `roles`: the changes of view, leader or owner.
 6. `faults`: the earlier deaths, restarts and pauses.
-7. `named`: the messages that name the key, shard, instance or view.
+7. `named_in_messages`: the messages that name the key, shard, instance or view.
 8. `absent`: what did not happen.
 9. `between`: other messages between the servers of the story, unless they are routine.
 10. `logs`: what these servers wrote.
@@ -60,14 +60,16 @@ class Slice:
 
     def __init__(self, events: Sequence[Event], focus: Focus, table: TableHistory | None, is_complete: bool) -> None:
         """`events` are the whole trace. `is_complete` means that it has all messages between servers."""
-        self.server = answering_server(events, focus)
+        self._is_complete = is_complete and not remarks.is_cut(events)
+        self._groups = Groups(events)
+        is_of_a_clerk = focus.subject.asked not in self._groups.servers
+        self.server = answering_server(events, focus) if is_complete and is_of_a_clerk else ""
         """The server that has given the wrong answer to a clerk, if the trace shows it."""
         self.last_line = remarks.last_line(events, focus, self.server)
         self._turning = events[-1].body.get("turning") if isinstance(events[-1].body, dict) else None
         self.events = events = events[: focus.end + 1]
         self.subject = subject = focus.subject
-        self._focus, self._table, self._is_complete = focus, table, is_complete and not remarks.is_cut(events)
-        self._groups = Groups(events)
+        self._focus, self._table = focus, table
         self._named = {*subject.servers, subject.asked, self.server} - {""}
         self._cluster = self._groups.cluster(self._named)
         in_last_line = next(iter(self.last_line.calls), None)
@@ -88,7 +90,7 @@ class Slice:
             Rule(5, self._values()),
             Rule(3, self._roles()),
             Rule(2, self._faults(is_in_force=False)),
-            Rule(2, self._about()),
+            Rule(2, self._named_in_messages()),
             Rule(1, self._absent()),
             Rule(2, self._between()),
             Rule(1, self._logs()),
@@ -129,15 +131,20 @@ class Slice:
             ]
         overdue = [each for each in self._all if self._is_of_a_client(each) and _is_overdue(each)]
         tries = self._in_turn(self._attempts)
-        return [*hasty[:1], *overdue[-1:], *tries[:2], *self._in_turn(filter(self._goes_on, self._exchanges)), *tries]
+        going_on = _one_each(self._in_turn(filter(self._goes_on, self._exchanges)), self._kind)
+        return [*hasty[:1], *overdue[-1:], *tries[:2], *going_on, *tries]
 
     def _values(self) -> list[Part]:
-        found = [each for each in self._exchanges if self._topics[each] == "value" and not self._is_last_line(each)]
-        writers = {each.request.src for each in found}
+        """First the clients' own requests, and then the way of each value through the servers."""
+        found = self._in_turn(self._about("value"))
+        of_clients = [each for each in found if each.request.src not in self._groups.servers]
+        writers = {each.request.src for each in of_clients}
         unseen = [[line] for line in remarks.writes(self.events, self.subject) if not writers & {*line.dst}]
-        parts: list[Part] = [*unseen]
-        for exchange in self._in_turn(found):
-            parts += [exchange, *self._earlier_round(exchange)]
+        first = [each for each in of_clients if self._is_unusual(each)][:1]
+        first += _one_each(of_clients, self._disputed_in)
+        parts: list[Part] = [*unseen[-2:], *first]
+        for exchange in found:
+            parts += [exchange, *self._earlier_round(exchange)] if exchange not in first else []
         return parts
 
     def _roles(self) -> list[Part]:
@@ -155,14 +162,12 @@ class Slice:
         chosen = sorted(first.values())
         return [[line] for line in reversed(remarks.roles(self.events, chosen))]
 
-    def _about(self) -> list[Part]:
-        """Between servers first. A client's message about the key with another value is of less interest."""
-        found = [each for each in self._exchanges if self._topics[each] == "subject" and not self._is_last_line(each)]
-        found = [each for each in found if self._is_visible(each) and not self._is_a_look(each)]
-        of_servers = self._in_turn(each for each in found if not self._is_of_a_client(each))
-        if self.subject.values and self.subject.key:
-            return [*of_servers, *self._in_turn(filter(self._is_of_a_client, found))[:1]]
-        return [*of_servers, *self._in_turn(filter(self._is_of_a_client, found))]
+    def _named_in_messages(self) -> list[Part]:
+        """A message about the key with another value is of little interest, unless it is unusual."""
+        numbered = [each for each in self._about("number") if self._is_visible(each) and not self._is_a_look(each)]
+        keyed = self._in_turn(filter(self._is_visible, self._about("key")))
+        unusual = [each for each in keyed if self._is_unusual(each)]
+        return [*unusual[:1], *self._in_turn(numbered), *(keyed[:1] if self.subject.values else keyed)]
 
     def _absent(self) -> list[Part]:
         if not self._is_complete:
@@ -176,14 +181,15 @@ class Slice:
 
         If no server calls another one, the test's own requests are all there is.
         """
-        found = [each for each in self._exchanges if self._topics[each] == "neither" and self._is_visible(each)]
-        found = [each for each in found if not self._is_a_look(each) and not self._is_last_line(each)]
+        found = [each for each in self._about("neither") if self._is_visible(each) and not self._is_a_look(each)]
         if not self._groups.talk:
             return [*self._in_turn(found)]
         changes = [] if self._owners else [each for each in found if _is_a_change(each)]
         found = [each for each in found if self._is_within_the_cast(each)]
         unusual = self._in_turn(filter(self._is_unusual, found))[:2]
-        others = [each for each in found if each.request.method not in self._routine]
+        # With a key, requests to a whole group are agreements on other operations.
+        agreements = {each.request.method for each in self._all if len(each.calls) > 1 and self.subject.key}
+        others = [each for each in found if each.request.method not in self._routine | agreements]
         restarted = [each for each in found if each.calls[0].lives[0] > 1 and each.replies]
         first_words = _one_each(restarted, lambda each: (each.request.src, each.calls[0].lives[0]))[-1:]
         return [*[*unusual, *first_words, *self._in_turn([*others, *changes])][:MOST_OTHERS]]
@@ -193,7 +199,7 @@ class Slice:
         told_as_role = {(role.server, self.events[role.event].t) for role in self._table.roles} if self._table else ()
         lines = {line.text.partition(" ")[2]: line for line in remarks.logs(self.events, self._cast)}
         topics = [(remarks.topic_of_log(text, self.subject), line) for text, line in reversed(lines.items())]
-        named = [line for topic, line in topics if topic == "subject"]
+        named = [line for topic, line in topics if topic in ("value", "number")]
         others = [line for topic, line in topics if topic == "neither" and line.dst[0] in (self._named or self._cast)]
         return [[line] for line in (*named, *others[:3]) if (line.dst[0], line.time) not in told_as_role]
 
@@ -229,7 +235,7 @@ class Slice:
     def _earlier_round(self, exchange: Exchange) -> list[Exchange]:
         """Return the sender's previous request of another kind with the same first number: the phase 1 of a ballot."""
         request = exchange.request
-        if request.src not in self._groups.servers or is_below(request) or not _numbers(request):
+        if request.src not in self._groups.servers or is_below(request) or self.subject.key:
             return []
         for each in reversed(self._exchanges):
             other = each.request
@@ -251,16 +257,24 @@ class Slice:
 
     # --- kinds of exchanges ------------------------------------------------------------------------------------------
 
+    def _about(self, topic: Topic) -> list[Exchange]:
+        return [each for each in self._exchanges if self._topics[each] == topic and not self._is_last_line(each)]
+
+    def _disputed_in(self, exchange: Exchange) -> frozenset[str]:
+        messages = exchange.request, *exchange.replies
+        return frozenset(value for message in messages for value in carried(message, self.subject))
+
     def _in_turn(self, exchanges: Iterable[Exchange]) -> list[Exchange]:
         """Put the newest exchange of each method, value and result before the others. Leave out repetitions."""
-        distinct = _one_each(sorted(exchanges, key=lambda each: each.request.t), self._identity)
-        newest_first = sorted(distinct, key=lambda each: -each.until)
+        first_answer_or_last_try = sorted(exchanges, key=lambda each: each.request.t if each.replies else -each.until)
+        distinct = _one_each(first_answer_or_last_try, self._identity)
+        newest_first = sorted(distinct, key=lambda each: -each.last_event)
         first = _one_each(newest_first, self._kind)
         return [*first, *(each for each in newest_first if each not in first)]
 
     def _kind(self, exchange: Exchange) -> Hashable:
         request = exchange.request
-        values = frozenset(value for each in (request, *exchange.replies) for value in carried(each, self.subject))
+        values = self._disputed_in(exchange)
         if is_below(request):
             return self._groups.party(request.src), values
         sender = self._groups.party(request.src) if request.src in self._groups.servers else request.src == HARNESS
@@ -292,6 +306,8 @@ class Slice:
             return True
         if request.t > self.events[-1].t - LATE and self.events[-1].kind != "crash":
             return False
+        if any(call.arrived for call in exchange.calls):
+            return True
         return exchange.until > max(self._serving.get(name, -math.inf) for name in exchange.callees)
 
     @cached_property

@@ -110,14 +110,14 @@ class _Draft:
             (part for part in self._parts if isinstance(part, Exchange)), key=lambda each: each.request.id
         )
         lines = [line for part in self._parts if not isinstance(part, Exchange) for line in part]
-        narrator = Narrator(run.subject, exchanges, [line.time for line in lines])
+        narrator = Narrator(run.subject, exchanges, [line.time for line in (*lines, run.last_line)])
         messages: list[Line] = []
         for exchange in exchanges:
             messages += narrator.lines(
                 exchange, run.setbacks.get(exchange), ROOMY if exchange in self._roomy else TIGHT
             )
         lines = [*messages, *lines]
-        lines += self._links.lines([*lines, run.last_line])
+        lines += self._links.lines([*lines, run.last_line], run.subject.servers)
         return [*sorted(lines, key=lambda line: line.event), run.last_line]
 
 

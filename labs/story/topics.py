@@ -24,8 +24,8 @@ FIELDS: Final = {
 """The names of the fields that hold such numbers, in lowercase."""
 
 Numbered = Literal["shard", "instance", "view"]
-Topic = Literal["value", "subject", "neither", "other"]
-"""A message has a value in dispute, names the subject, names nothing of its kind, or names only something else."""
+Topic = Literal["value", "key", "number", "neither", "other"]
+"""A message has a value in dispute, the key, or the shard, instance or view. Or it names none, or only other ones."""
 
 
 def topic_of(messages: list[Event], subject: Subject) -> Topic:
@@ -36,7 +36,7 @@ def topic_of(messages: list[Event], subject: Subject) -> Topic:
     if any(carried(message, subject) for message in messages):
         return "value"
     if subject.key and any(_keys(content(message)) for message in messages):
-        return "subject" if any(subject.key in _keys(content(message)) for message in messages) else "other"
+        return "key" if any(subject.key in _keys(content(message)) for message in messages) else "other"
     return number
 
 
@@ -45,7 +45,7 @@ def _by_number(messages: list[Event], subject: Subject) -> Topic:
     for name, number in wanted.items():
         found = {each for message in messages for each in numbers_named(content(message), name)}
         if number is not None and number in found:
-            return "subject"
+            return "number"
         if number is not None and found and name != "view":  # earlier views lead to a later one
             return "other"
     return "neither"
@@ -62,6 +62,8 @@ def numbers_named(body: Any, name: str) -> set[int]:
     is_configuration = any(True for _ in _configuration(body))
     for field, value in parts_of(body).items():
         if FIELDS[name].fullmatch(str(field).lower()) and not is_configuration:
+            if name == "instance" and is_count(value):  # news of other instances only rides along
+                return {value}
             found.update(_numbers(value))
         if name != "instance":
             found |= numbers_named(value, name)
@@ -112,7 +114,7 @@ def carried(message: Event, subject: Subject) -> list[str]:
     if not _count(texts, subject.key, may_be_part=False):
         return []
     found = []
-    for value in subject.values:
+    for value in filter(None, subject.values):  # many a Get has an empty value, too
         needed = 2 if value == subject.key else 1
         if _count(texts, value, may_be_part=len(value) >= DISTINCT) >= needed:
             found.append(value)

@@ -16,7 +16,8 @@ from labs.course import inherited_course
 from labs.debugger import shrinking
 from labs.debugger.cause import Simplest, search
 from labs.debugger.schedules import VERSION, Schedule, count, describe, listing
-from labs.debugger.shrinking import Shrinker, way_of
+from labs.debugger.shrinking import Shrinker
+from labs.traces.findings import Finding
 from labs.runner.selection import select_one
 from labs.simulation.choices import NEVER, Choice
 from labs.simulation.one_run import Outcome
@@ -26,8 +27,8 @@ from tests.commands import lab, planted, refused
 TEST: Final = "paxos::test_peers_in_a_storm"
 MISTAKE: Final = "an acceptor accepts without looking at what it promised"
 
-FAILED: Final = 'Traceback (most recent call last):\n  File "test.py", line 7, in test\nAssertionError: 1 and 2\n'
-OTHERWISE: Final = FAILED.replace("line 7", "line 8")
+FAILED: Final = Finding("AssertionError", "test.py:7")
+OTHERWISE: Final = Finding("AssertionError", "test.py:8")
 
 
 def some(of: str, number: int, value: Any = 1, simplest: Any = 0) -> Choice:
@@ -54,15 +55,15 @@ class Runs:
     def __call__(self, choices: Sequence[Choice]) -> Outcome:
         names = {(choice.of, choice.number) for choice in choices}
         if self.needs(names, choices):
-            return Outcome(1, "failed", FAILED, choices=list(choices))
+            return Outcome(1, "failed", finding=FAILED, choices=list(choices))
         if self.otherwise(names, choices):
-            return Outcome(1, "failed", OTHERWISE, choices=list(choices))
+            return Outcome(1, "failed", finding=OTHERWISE, choices=list(choices))
         return Outcome(1, "passed", choices=list(choices))
 
 
 def shrunk(runs: Runs, most: int = 1000, made: list[Choice] = MADE) -> tuple[list[tuple[str, int]], Shrinker]:
     """Shrink a failing run with these choices. Return the remaining choices, and the shrinker."""
-    shrinker = Shrinker(runs, Outcome(1, "failed", FAILED, choices=made), most, 60.0)
+    shrinker = Shrinker(runs, Outcome(1, "failed", finding=FAILED, choices=made), most, 60.0)
     left = [(choice.of, choice.number) for choice in shrinker.shrink().choices]
     return left, shrinker
 
@@ -150,17 +151,6 @@ def test_it_ends_after_the_maximum_number_of_runs() -> None:
     assert not shrinker.done
 
 
-@pytest.mark.parametrize(
-    ("message", "way"),
-    [
-        (FAILED, ("AssertionError", "test.py:7")),
-        (FAILED.replace("AssertionError", "labs.cluster.NotInTime"), ("NotInTime", "test.py:7")),
-        ("TimeLimit: not done after 9 s\n  the test waits at test.py:7 in test", ("TimeLimit", "")),
-        (f"{FAILED}\nDuring handling of the above exception, x:\n\n{OTHERWISE}", ("AssertionError", "test.py:8")),
-    ],
-)
-def test_failures_are_compared_by_exception_and_line(message: str, way: tuple[str, str]) -> None:
-    assert way_of(message) == way
 
 
 @pytest.mark.parametrize(

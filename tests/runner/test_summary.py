@@ -5,7 +5,8 @@ import re
 from rich.console import Console
 
 from labs.cluster.grading import NO_START
-from labs.runner import display, summary
+from labs.runner import summary
+from labs.traces.findings import Finding
 from labs.scoring.results import Attempt, Failure, summarise
 from tests import commands
 
@@ -28,15 +29,25 @@ def test_the_points_show_the_limit_by_an_essential_test():
     ]
 
 
-def test_failures_are_grouped_without_their_values_and_exceptions_by_their_line():
-    crash = 'a ended.\nTraceback (most recent call last):\n  File "a.py", line {}, in f\n    d[k]\nKeyError: {}'
-    messages = [crash.format(1, 5), crash.format(1, 6), crash.format(2, 5), 'p-1, p-2 lack "x"', 'p-3 lack "y"']
-    failed = [attempt(f"t{number}", message) for number, message in enumerate(messages)]
-    assert list(summary.other_failures(failed, failed[0])) == [
-        '  s::t3 and 1 more: p-1, p-2 lack "x"',
-        "  s::t1: fails in the same way",
-        "  s::t2: KeyError: 5",
-    ]
+def test_failures_are_grouped_by_their_signature_and_keep_the_end_of_their_message():
+    crash = 'a ended.\nTraceback (most recent call last):\n  File "a.py", line 1, in f\n    d[k]\nKeyError: 5'
+    long = f"the masters differ: {'1, ' * 20}does the result depend on the order of a map?"
+    found = [(crash, "a.py:1"), (crash, "a.py:1"), (crash, "a.py:2"), (long, "test.py:3"), ("others", "test.py:3")]
+    failed = [attempt(f"t{number}", message) for number, (message, _) in enumerate(found)]
+    for each, (_, origin) in zip(failed, found, strict=True):
+        each.failure.finding = Finding("AssertionError", origin)
+    assert " ".join(" ".join(summary.other_failures(failed, failed[0], 60)).split()) == (
+        f"s::t3 and 1 more: {long} s::t1: fails in the same way s::t2: KeyError: 5"
+    )
+
+
+def test_a_failure_that_repeats_and_is_simple_is_shown_first():
+    rare, busy, unknown, episode, plain = failed = [attempt(name, "wrong") for name in "abcde"]
+    rare.failure.repeats, episode.failure.repeats, plain.failure.repeats = False, True, True
+    unknown.part = episode.part = plain.part = "B"
+    busy.status, episode.failure.episode = "inconclusive", "an episode"
+    assert sorted(failed, key=lambda each: summary.difficulty(failed, each)) == [plain, episode, unknown, rare, busy]
+    assert summary.begin_with(failed, plain) == "5 tests do not pass. Begin with this one."
 
 
 TEST = """
@@ -53,7 +64,7 @@ def test_a_failure_of_a_fixture_is_not_shown_first():
     early, own = attempt("a", f"{NO_START}: no backup"), attempt("b", "a wrong view")
     early.suite = own.suite = "viewservice"
     early.failure.cause = "no start"
-    assert min([early, own], key=lambda each: display._difficulty([own], each)) is own
+    assert min([early, own], key=lambda each: summary.difficulty([own], each)) is own
 
 
 def test_first_seeds_run_first_and_no_seed_follows_a_failure(tmp_path):

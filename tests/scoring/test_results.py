@@ -1,4 +1,4 @@
-"""Test how the runs of a test are combined into one result, and how the text of a failure is parsed."""
+"""Test how the runs of a test are combined into one result, and which line of a test a failure shows."""
 
 from itertools import product
 from pathlib import Path
@@ -8,7 +8,8 @@ import pytest
 
 from labs.cluster.grading import GradingInfo
 from labs.course import inherited_course
-from labs.runner.failures import line_of_test, parse_traceback
+from labs.runner.failures import line_of_test
+from labs.traces.findings import Frame
 from labs.runner.graded_item import GradedItem
 from labs.runner.suites_run import _status
 from labs.scoring.confidence import Policy, RunCounts
@@ -129,62 +130,32 @@ def test_every_item_has_a_folder_of_its_own() -> None:
 
 # --- a failure's text ------------------------------------------------------------------------------------------------
 
-TRACEBACK = """Traceback (most recent call last):
-  File "/mine/core.py", line 7, in first
-    raise KeyError(1)
-KeyError: 1
-
-The above exception was the direct cause of the following exception:
-
-Traceback (most recent call last):
-  File "/tests/test_x.py", line 5, in test_x
-    await check()
-    ^^^^^^^^^^^^^
-  File "/tests/test_x.py", line 9, in check
-    expect()
-"""
-
-
-def test_the_message_is_the_text_below_the_last_traceback() -> None:
-    message, frames = parse_traceback(TRACEBACK + "AssertionError: expected 1, got 2\n  - and more\n")
-    assert message == "expected 1, got 2\n  - and more"
-    assert [(frame.filename, frame.lineno, frame.name) for frame in frames] == [
-        ("/tests/test_x.py", 5, "test_x"),
-        ("/tests/test_x.py", 9, "check"),
-    ]
-
-
-def test_a_traceback_within_the_message_is_kept() -> None:
-    inner = 'Traceback (most recent call last):\n  File "/mine/core.py", line 3, in ping\nZeroDivisionError: by zero'
-    message, frames = parse_traceback(f"{TRACEBACK}labs.cluster.ServerStopped: vs stopped by itself:\n{inner}\n")
-    assert message == f"vs stopped by itself:\n{inner}"
-    assert len(frames) == 2
-
-
-def test_other_exceptions_keep_their_names() -> None:
-    message, _ = parse_traceback(TRACEBACK + "common.host.CallFailed: vs does not run\n")
-    assert message == "CallFailed: vs does not run"
-
-
-def test_without_a_traceback_the_whole_text_is_the_message() -> None:
-    assert parse_traceback("Deadlock: all wait\n") == ("Deadlock: all wait", [])
-
 
 async def example_test(cluster: object) -> None:
     """This test is never run. Only its line numbers matter."""
     await helper()
+    await helper(
+        "a short statement",
+    )
+    if await helper():
+        raise AssertionError(
+            "a statement that is much too long for the line below the message, which a reader should be able to skip"
+        )
 
 
-async def helper() -> None:
+async def helper(*_: object) -> None:
     """A function that the test calls."""
 
 
-def test_a_failure_in_a_helper_is_shown_at_the_line_of_the_test() -> None:
+@pytest.mark.parametrize(
+    ("offset", "text"),
+    [(2, ": await helper()"), (3, ': await helper("a short statement")'), (6, ": if await helper():"), (7, "")],
+)
+def test_a_failure_in_a_helper_is_shown_with_the_whole_statement_of_the_test_or_none(offset, text):
     here = Path(__file__)
     item = GradedItem(
         "example_test", here, example_test, GradingInfo("Example", "A", 1, 1.0), inherited_course().main_suites[0], ""
     )
-    line = example_test.__code__.co_firstlineno + 2
-    text = f'Traceback (most recent call last):\n  File "{here}", line {line}, in example_test\n'
-    _, frames = parse_traceback(f'{text}  File "{here}", line {line + 5}, in helper\nAssertionError: no\n')
-    assert line_of_test(item, frames) == f"at test_results.py:{line}: await helper()"
+    line = example_test.__code__.co_firstlineno + offset
+    frames = [Frame(str(here), line), Frame(str(here), helper.__code__.co_firstlineno + 1)]
+    assert line_of_test(item, frames) == f"at test_results.py:{line}{text}"

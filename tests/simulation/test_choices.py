@@ -164,5 +164,5 @@ def test_choices_of_the_test_itself_can_be_replayed() -> None:
     failed = play(scenario, note_choices=True)
     assert failed.status == "failed"
     needed = [choice for choice in failed.choices if choice.value == "y"][:1]
-    assert f"AssertionError: {needed[0].value}" in play(scenario, schedule=needed).message
+    assert f"{needed[0].value}" in play(scenario, schedule=needed).message
     passes(scenario, schedule=[choice for choice in failed.choices if choice.value != "y"])

@@ -6,12 +6,13 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from labs.story import telling as story
+from labs.story import telling
 from labs.story.lines import WIDTH
 from labs.story.shortening import shortened
 from labs.traces.events import HARNESS, Event, Header
 from labs.traces.shapes import Shape
 from labs.traces.wording import NamedMessage
+from tests.story.evidence import check_lines
 
 HEADER = Header(world="sim", package="lab1_pbservice")
 STALE = 'Get("a") by ck-2 gave "", expected "new"'
@@ -44,10 +45,14 @@ class Run:
         self.events.append(Event(t, "call", client, id=number, method=method, body=body))
         self.events.append(Event(t + 0.01, "answer", client, id=number, method=method, body=result))
 
-    def told(self, message: str, t: float, header: Header = HEADER) -> str:
+    def told(self, message: str, t: float, header: Header = HEADER, **verdict_fields) -> str:
         """End the run with this failure, and return its story."""
-        verdict = Event(t, "verdict", text=message, body={"status": "failed"})
-        return "\n".join(story.tell(header, [*sorted(self.events, key=lambda event: event.t), verdict]))
+        verdict = Event(t, "verdict", text=message, body={"status": "failed", **verdict_fields})
+        events = [*sorted(self.events, key=lambda event: event.t), verdict]
+        story = telling.story_of(header, events)
+        check_lines(story, events)
+        self.heading = story.heading
+        return "\n".join(story.rows)
 
 
 def lost_write(forwarded: float | None) -> Run:
@@ -86,14 +91,14 @@ def test_the_story_follows_the_disputed_value() -> None:
     told = lost_write(1.004).told(STALE, 3.1)
     assert 'ck-1 → pb-1: Write("a", "new") → ' in told
     assert 'pb-1 → pb-2: Forward("a", "new") → ' in told
-    assert "pb-1 is killed" in told
+    assert "pb-1: killed" in told
     assert told.endswith('ck-2 gets "" from pb-2 for Get("a")')
     assert "no message" not in told
 
 
 def test_a_value_that_never_reached_the_server_is_named() -> None:
     for run in (lost_write(None), lost_write(-1)):
-        assert 'until then, no message with "new" reached pb-2' in run.told(STALE, 3.1)
+        assert 'until now, no message with "new" has reached pb-2' in run.told(STALE, 3.1)
 
 
 def test_nothing_is_said_about_values_if_a_message_was_cut() -> None:
@@ -112,7 +117,7 @@ def test_nothing_is_said_about_a_value_that_is_also_a_name() -> None:
 
 
 def test_a_late_message_has_its_time_of_arrival() -> None:
-    assert "pb-1 is killed\n   2.5000  pb-1's Forward of 1.0030 s arrives at pb-2" in lost_write(2.5).told(STALE, 3.1)
+    assert "pb-1: killed\n2.5000  pb-1's Forward of 1.0030 s arrives at pb-2" in lost_write(2.5).told(STALE, 3.1)
     assert "arrives at" not in lost_write(1.004).told(STALE, 3.1)
 
 
@@ -125,16 +130,16 @@ def test_messages_in_the_wrong_order_are_marked() -> None:
 def test_a_long_silence_is_reported() -> None:
     run = Run("px-0", "px-1")
     run.message(1.0, "px-0", "px-1", "Prepare", [1])
-    assert "after this, the servers send each other nothing, until 30.0 s" in run.told("waited 29 s", 30.0)
+    assert "from here to 30.0 s, px-0,1 send each other nothing" in run.told("waited 29 s", 30.0)
     run.message(29.0, "px-0", "px-1", "Ping", [])
-    assert "after this, the servers send each other no Prepare, until 30.0 s" in run.told("waited 29 s", 30.0)
+    assert "from here to 30.0 s, px-0,1 send each other no Prepare" in run.told("waited 29 s", 30.0)
 
 
 def test_requests_to_several_servers_share_a_line() -> None:
     run = Run("px-0", "px-1", "px-2")
     run.message(1.0, "px-0", "px-1", "Accept", [7, "old"])
     run.message(1.0, "px-0", "px-2", "Accept", [7, "old"], -1)
-    assert 'px-0 → Accept(7, "old") → px-1: Done(); px-2: lost' in run.told('gave "old", expected "new"', 1.1)
+    assert 'px-0: Accept(7, "old") → px-1: Done(); px-2: lost' in run.told('gave "old", expected "new"', 1.1)
 
 
 def test_a_server_that_repeats_a_request_without_a_pause_is_shown() -> None:
@@ -157,9 +162,12 @@ def test_a_restart_separates_equal_requests() -> None:
     assert told.count('Write(…456, 1, "a", "new") → ') == 2
 
 
-def test_an_incomplete_trace_has_no_story() -> None:
-    incomplete = Header(world="process", package="lab1_pbservice", complete=False)
-    assert lost_write(None).told(STALE, 3.1, incomplete) == ""
+def test_an_incomplete_trace_says_so_and_claims_neither_who_answered_nor_what_did_not_happen() -> None:
+    run, incomplete = lost_write(None), Header(world="process", package="lab1_pbservice", complete=False)
+    told = run.told(STALE, 3.1, incomplete)
+    assert run.heading == 'What happened to key "a", as far as messages were recorded'
+    assert told.endswith('ck-2 gets "" for Get("a")')
+    assert "no message" not in told
 
 
 def test_a_long_story_is_cut() -> None:
@@ -167,8 +175,8 @@ def test_a_long_story_is_cut() -> None:
     for number in range(100):
         run.message(1.1 + number / 1000, "pb-1", "pb-2", f"Forward{number}", ["a", "new"])
     lines = run.told(STALE, 3.1).splitlines()
-    assert len(lines) == story.LINES
-    assert all(len(line) <= WIDTH + 11 for line in lines)
+    assert len(lines) == telling.ROWS
+    assert all(len(line) <= WIDTH + 8 for line in lines)
 
 
 @pytest.mark.parametrize("quotes", ['""', "''", "``", "\u201c\u201d"])
@@ -204,16 +212,15 @@ def sharded() -> Run:
     return run
 
 
-def test_the_story_has_the_changes_and_configurations_and_folds_the_layer_below() -> None:
+def test_the_story_has_the_changes_and_configurations_and_not_the_layer_below() -> None:
     run = sharded()
     run.operation(2, 3.0, "ck-2", "get", "1", None, "")
     run.message(3.001, "ck-2", "pb-2", "Read", ["1"])
     told = run.told('Get("1") by ck-2 gave "", expected "1"', 3.1)
     assert "the test → mck: Leave(100) → Done()" in told
     assert "Config(num=2, shards=[0 (10 times)])" in told
-    assert 'no message with "1" reached pb-2' in told
-    assert told.count("Agree") == 1
-    assert told.endswith("(the report has 50 calls of the layer below: Agree)")
+    assert 'no message with "1" has reached pb-2' in told
+    assert "Agree" not in told
 
 
 def test_the_story_shows_what_a_waiting_client_tries_and_its_links() -> None:
@@ -222,7 +229,7 @@ def test_the_story_shows_what_a_waiting_client_tries_and_its_links() -> None:
     for number in range(20):
         run.message(3.0 + number / 2, "ck-2", "pb-2", "Where", [])
     told = run.told("Get was not answered within 10 s", 13.0)
-    assert "links cut: ck-2 → pb-1" in told
+    assert "cut now: ck-2 → pb-1" in told
     assert "ck-2 → pb-2: Where(), 20 times" in told
 
 
@@ -276,13 +283,13 @@ def test_a_refused_call_stands_out():
 def test_a_link_that_is_cut_and_restored_at_once_has_not_changed():
     run = Run("a", "b", "c")
     run.events += [Event(1.0, "cut", "a", "b"), Event(1.0, "cut", "a", "c"), Event(1.0, "join", "a", "b")]
-    assert "links cut: a → c\n" in run.told("it failed", 2.0)
+    assert "cut now: a → c\n" in run.told("it failed", 2.0)
 
 
 def test_links_that_change_one_after_the_other_share_a_line():
     run = Run("pb-1", "pb-2", "pb-3")
     run.events += [Event(1.0, "cut", "pb-1", "pb-2"), Event(1.001, "cut", "pb-1", "pb-3")]
-    assert "links cut: pb-1 → pb-2 pb-3" in run.told("it failed", 2.0)
+    assert "cut now: pb-1 → pb-2,3" in run.told("it failed", 2.0)
 
 
 def test_without_shapes_the_layer_below_is_found_by_its_traffic():
@@ -295,7 +302,7 @@ def test_without_shapes_the_layer_below_is_found_by_its_traffic():
     told = run.told("it failed", 2.0)
     assert "kv-1 → kv-2: Pull(7)" in told
     assert "kv-1 → sm-1: Ask()" in told
-    assert told.endswith("(the report has 2 calls of the layer below: Agree)")
+    assert "Agree" not in told
 
 
 TEXTS = st.sampled_from(["hex", "0x1f", "91a161", "93…", "…", "", "a", "new", "Config", "… (cut)"])
@@ -329,7 +336,7 @@ def test_a_link_that_was_used_between_two_changes_has_both():
     run = Run("a", "b")
     run.events += [Event(1.0, "join", "a", "b"), Event(1.002, "cut", "a", "b")]
     run.message(1.001, "a", "b", "Go", [])
-    assert "1.0020  links cut: a → b" in run.told("it failed", 2.0)
+    assert "1.0020  cut now: a → b" in run.told("it failed", 2.0)
 
 
 @pytest.mark.parametrize(
@@ -350,3 +357,57 @@ def test_a_copy_shows_its_own_reply():
     call = {"src": "pb-1", "dst": "pb-2", "id": 2, "method": "Forward"}
     run.events += [Event(2.5, "arrive", **call), Event(2.5, "reply", **call, body=["Twice"])]
     assert "Twice" in run.told(STALE, 3.1)
+
+
+def test_the_stated_subject_counts_and_not_the_words_of_the_message():
+    run = lost_write(1.004)
+    run.message(1.5, "pb-1", "pb-2", "Forward", [{"Key": "b", "Value": "other"}])
+    subject = {"asked": "ck-2", "key": "a", "shard": 7, "values": ["", "new"]}
+    told = run.told('Get("b") by ck-1 is "other"', 3.1, subject=subject, symptom="wrong")
+    assert run.heading == 'What happened to key "a" of shard 7'
+    assert 'Forward("a", "new")' in told
+    assert "other" not in told
+
+
+@pytest.mark.parametrize(("kind", "field"), [("instance", "Seq"), ("shard", "ShardID")])
+def test_the_story_has_the_messages_about_its_number_and_no_others(kind, field):
+    run = Run("px-0", "px-1")
+    for number in range(30):
+        run.message(1 + number / 10, "px-0", "px-1", "Go", [{field: number}])
+    told = run.told("it failed", 5.0, subject={kind: 8}, symptom="wrong")
+    assert told == f"1.8000  px-0 → px-1: Go({field}=8) → Done()\n5.0000  the test fails"
+
+
+def test_the_story_leaves_out_another_cluster():
+    run = Run("px-0", "px-1", "py-0", "py-1")
+    for t, group in ((1.0, "px"), (1.1, "py")):
+        run.message(t, f"{group}-0", f"{group}-1", "Accept", ["x"])
+        run.events += [Event(t + 0.5, "cut", f"{group}-0", f"{group}-1"), Event(t + 0.6, "kill", f"{group}-0")]
+    told = run.told("it failed", 2.0, subject={"servers": ["px-1"], "values": ["x"]}, symptom="wrong")
+    assert told.count("px-0") == 3
+    assert "py" not in told
+
+
+def test_a_later_reply_about_something_else_is_not_the_answer():
+    run = lost_write(None)
+    run.message(3.004, "ck-2", "pb-1", "Where", [])
+    assert run.told(STALE, 3.1).endswith('ck-2 gets "" from pb-2 for Get("a")')
+
+
+def test_a_server_is_not_said_to_have_given_an_answer_that_its_reply_lacks():
+    run = lost_write(None)
+    run.events[-5].body = "cached"
+    assert run.told('Get("a") by ck-2 gave "cached", expected "new"', 3.1).endswith('ck-2 gets "cached" for Get("a")')
+
+
+@pytest.mark.parametrize(("shows_timeouts", "words"), [(True, "gave up after 2 s"), (False, "asked again after 2 s")])
+def test_a_reply_after_its_caller_has_given_up_is_called_so(shows_timeouts, words):
+    run = Run("kv-1", "kv-2")
+    run.events += [Event(0.0, "start", "ck-1", text="clerk"), Event(1.0, "call", "ck-1", "", 1, "get", {"key": "a"})]
+    run.message(1.0, "ck-1", "kv-1", "Op", ["a"])
+    run.events[-2].t = run.events[-1].t = 17.0
+    if shows_timeouts:
+        run.events[-1] = Event(3.0, "fail", "ck-1", "kv-1", 1, "Op", text="no reply within 2 s")
+    run.message(3.0, "ck-1", "kv-2", "Op", ["a"], -1)
+    told = " ".join(run.told("no answer", 30.0, subject={"asked": "ck-1", "key": "a"}, symptom="hang").split())
+    assert f"Done() after 16 s, but ck-1 {words}" in told

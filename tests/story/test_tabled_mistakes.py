@@ -1,0 +1,87 @@
+"""The story of each tabled mistake has its failing operation and its subject, and says only what the trace shows."""
+
+import re
+
+import msgspec
+import pytest
+
+from labs.course import inherited_course
+from labs.course.mistakes import load_all, plant
+from labs.mistakes.measuring import expected_tests
+from labs.runner.failures import failure_of, header_of_simulation, keep
+from labs.runner.options import TestOptions as Options
+from labs.simulation.workers import SimWorker
+from labs.story import telling
+from labs.traces import events
+from tests.story.evidence import check_lines
+
+COURSE = inherited_course()
+TABLED = [(lab, mistake) for lab, mistakes in load_all(COURSE).items() for mistake in mistakes if mistake.caught_by]
+
+
+def failed_trace(lab, mistake, folder):
+    """Return the trace of the first seed with which the mistake's first test fails."""
+    item = expected_tests(COURSE, lab, mistake)[0]
+    package = item.suite.package
+    plant(mistake, COURSE.lab_of(package).solution / package, folder)
+    options = Options(course=COURSE, submission=folder, world="sim")
+    header = header_of_simulation(item, 1, "", None)
+    with SimWorker() as worker:
+        job = item.job(options, range(1, 51), until_failure=True, digests=False, folder=str(folder), header=header)
+        *_, outcome = worker.run(job)
+    place = folder / str(outcome.seed)
+    if not (place / events.FILE).exists():
+        assert outcome.is_wrong
+        pytest.skip("a run that never ends, or that cannot be simulated, has no trace")
+    keep(outcome, place, failure_of(item.playing(outcome.episode), outcome, "", str(place)))
+    return events.read(place / events.FILE)
+
+
+def check_story(header, trace):
+    story = telling.story_of(header, trace, COURSE)
+    verdict = msgspec.convert(trace[-1].body, events.RunVerdict)
+    subject, text = verdict.subject, "\n".join(line.text for line in story.lines)
+    check_lines(story, trace)
+    assert len(story.rows) <= telling.ROWS
+    if verdict.symptom == "stop":
+        assert all(f"{name} ends by itself" in story.lines[-1].text for name in subject.servers)
+        return
+    if subject.asked:
+        assert subject.asked in story.lines[-1].text
+        assert (subject.request or quoted_key(subject)) in story.lines[-1].text
+    if re.match(r'(\w+ \w+: )?(Get|Put|Append)\("', trace[-1].text):
+        assert subject.asked
+        assert subject.key
+    if subject.key and any(event.text == "shardkv" for event in trace):
+        assert f"of shard {subject.shard}" in story.heading
+        assert subject.shard is not None
+    check_subject(subject, story, trace)
+    if any(event.text.startswith(events.BEGINS) for event in trace[: story.lines[-1].event]):
+        stopped = next(at for at, event in enumerate(trace) if event.text.startswith(events.BEGINS))
+        sent = [event.id for event in trace[:stopped] if event.kind in ("request", "reply")]
+        assert any(sent[-1] in line.calls for line in story.lines), text
+
+
+def quoted_key(subject):
+    return msgspec.json.encode(subject.key).decode()[:20]
+
+
+def check_subject(subject, story, trace):
+    """The messages of the story name the instance or shard of the failure, and no other one alone."""
+    is_episode = any(event.text.startswith(events.BEGINS) for event in trace)
+    for field, number in (("seq", subject.instance), ("shard", subject.shard)):
+        if number is None:
+            continue
+        assert str(number) in story.heading
+        named = [{*re.findall(rf"\b{field}=(\d+)", line.text)} for line in story.lines if "key=" not in line.text]
+        others = [numbers for numbers in named if numbers and str(number) not in numbers]
+        assert len(others) <= is_episode, story.rows
+
+
+@pytest.mark.parametrize(
+    ("lab", "mistake"),
+    [pytest.param(*each, marks=pytest.mark.slow if number % 60 else ()) for number, each in enumerate(TABLED)],
+    ids=[f"{lab}-{mistake.name}" for lab, mistake in TABLED],
+)
+def test_the_story_of_a_mistake_rests_on_its_trace(lab, mistake, tmp_path):
+    check_story(*failed_trace(lab, mistake, tmp_path))
