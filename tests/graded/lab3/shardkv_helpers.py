@@ -11,9 +11,10 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Collection, Coroutine, Iterable, Sequence
 from contextlib import AbstractContextManager
+from contextvars import ContextVar
 from functools import partial
 from itertools import chain, product
-from typing import Any, Final, Self
+from typing import Any, Final, Self, TypeVar
 
 from lab3_parameters import is_unhurried, masters_push, plain_changes, shard_count
 from majority_scenarios import Scenarios, store_scenarios
@@ -61,6 +62,10 @@ MEGABYTE: Final = 1_000_000
 LARGE: Final = 100_000
 """If a group has sent this many bytes to another group, it has begun to send the data of a shard."""
 
+_AWAITED: Final = ContextVar["asyncio.Task[Any] | None"]("awaited", default=None)
+"""The operation for which the current task has last waited with `Service.finish`."""
+
+T = TypeVar("T")
 Change = Join | Leave | Move
 Reports = dict[str, Shards]
 """What each server has answered to GetShards."""
@@ -129,8 +134,8 @@ class Service(Asking):
         """The group of each shard when `settle` last returned."""
         self._report_within = A_WHILE
         """How long `settle` waits for GetShards. This gets shorter each time that the reports do not help."""
-        self._probed: set[int] = set()
-        """The shards in which `settle` waits for a Get."""
+        self._probed: dict[str, int] = {}
+        """For each clerk of `settle`, the shard of its latest Get."""
         self._refusal = ""
         """If a server has refused GetShards: its name and the reason."""
 
@@ -295,16 +300,23 @@ class Service(Asking):
         """Return the number of a server's group."""
         return next(gid for gid, group in self.groups.items() if name in group)
 
+    async def finish(self, task: "asyncio.Task[T]", what: str, within: float | None = None) -> T:
+        """Like `Waiting.finish`. If the time runs out, the message describes the operation's shard."""
+        _AWAITED.set(task)
+        return await super().finish(task, what, within)
+
     async def situation(self) -> str:
-        """Describe the state of the shards in which operations wait, or else of one whose move is not finished."""
-        said = await self.look()
-        if self._refusal:
-            return ""
-        keys = [key for each in self.cluster.history if each.return_ is None for key in each.all_keys]
-        awaited = {shard_of(key, self.shards) for key in keys} | self._probed
-        unfinished = self._unfinished(said)
-        shards = sorted(awaited, key=lambda shard: (shard not in unfinished, shard))[:2] or unfinished[:1]
-        return "; ".join(self._describe(said, shard) for shard in shards)
+        """Describe the shard of the operation that was not answered, or else one whose move is not finished."""
+        shard, said = self._awaited_shard(), await self.look()
+        if shard is None:
+            shard = min(self._unfinished(said), default=None)
+        return "" if self._refusal or shard is None else self._describe(said, shard)
+
+    def _awaited_shard(self) -> int | None:
+        if (task := _AWAITED.get()) is None:
+            return None
+        request = self._request_of(task)
+        return shard_of(request.key, self.shards) if request.key else self._probed.get(request.asked)
 
     def _unfinished(self, said: Reports) -> list[int]:
         """Return the shards that are not simply served by one group, and gone from all others."""
@@ -429,10 +441,9 @@ class Service(Asking):
         for shard, key in sorted(keys.items()):
             if config.shards[shard] == gid:
                 what = f'Get("{key}") by {name} (configuration {config.num} assigns its shard to group {gid})'
-                self._probed.add(shard)
+                self._probed[name] = shard
                 with about(key=key, shard=shard):
                     await self.answer(self.cluster.call(name, Get(key), timeout=None), what, self.limit(within))
-                self._probed.discard(shard)
         self.corner(probe, *self.masters, *self.servers())  # or reports about later failures would list its cut links
 
     async def give_time(self, seconds: float) -> None:

@@ -569,7 +569,7 @@ class Masters(Waiting):
                 what = f"Query({seen[-1].num}) by {at[number].name}"
                 again = await self.answer(self.cluster.call(at[number].name, Query(seen[-1].num), timeout=None), what)
                 with at[number].about_config():
-                    expect_config(what, again, seen[-1], "an earlier Query gave that")
+                    expect_config(what, again, seen[-1], "a configuration never changes")
             seen.append(newest)
 
         return Scenarios(self.cluster, self.names, join, check)

@@ -173,7 +173,7 @@ async def test_last_group_leaves(cluster: Cluster) -> None:
         await service.until_leaving(0, leaving)
         get = cluster.spawn(ck.get("1"))
         append = cluster.spawn(other.append("2", "+"))
-        await service.unanswered(append, 'Append("2", "+") by ck-2', "no group has its shard")
+        await service.unanswered(append, 'Append("2", "+") by ck-2', "it began after the Leave of the last group")
         await service.join(B)
         await service.finish(append, f'Append("2", "+") by ck-2, after group {B} had joined,')
         expect_value(ck, "1", await service.finish(get, 'Get("1") by ck-1'), "1")
@@ -252,7 +252,7 @@ async def test_untouched_shards_go_on(cluster: Cluster) -> None:
         if untouched != key:
             await service.append(ck, untouched, "+")
             await service.check(ck, untouched, values[untouched])
-    hint = f"its shard {shard} now belongs to group {B}, and group {A} could not hand it over"
+    hint = f"group {B} has been cut off from group {A} since before Move({shard}, {B})"
     await service.unanswered(append, f'Append("{key}", "+") by ck-2', hint)
     await service.unanswered(get, f'Get("{key}") by ck-stale, which reaches only group {A},', hint, within=0.0)
     service.part()
@@ -289,7 +289,7 @@ async def test_served_as_they_arrive(cluster: Cluster) -> None:
         await service.check(
             ck, service.keys[shard], service.keys[shard], f"the Join of group {C} took its shard from group {B}"
         )
-    hint = f"its shard {of_a[0]} now belongs to group {C}, and group {A} could not hand it over"
+    hint = f"its shard now belongs to group {C}, which is cut off from group {A}"
     await service.unanswered(get, f'Get("{service.keys[of_a[0]]}") by ck-2', hint)
     service.part()
     key = service.keys[of_a[0]]
@@ -649,7 +649,7 @@ async def test_wrong_group_leaves_no_trace(cluster: Cluster) -> None:
     await service.begin_move(shard, B)
     await service.until_leaving(shard, A)
     appends = [cluster.spawn(ck.append(key, token(client, 1))) for client, ck in enumerate(clerks)]
-    hint = f"its shard {shard} now belongs to group {B}, and group {A} could not hand it over"
+    hint = f"group {B} has been cut off from group {A} since before Move({shard}, {B})"
     if service.masters_push:  # the Move has not returned, so the old group may still serve the shard
         await cluster.finishes(appends[0], 2 * A_WHILE)
     else:
