@@ -115,7 +115,7 @@ def _fill(section: Section, trace: Path, course: Course | None) -> None:
     story = story_of(header, found, course)
     section.data = pack(header, found, story, course)
     if story.lines:
-        section.heading = getattr(story, "heading", "What happened")
+        section.heading = story.heading
         section.figure = figure_of(story.lines, found)
         section.parting = found[-1].body.get("parting", "")
 
@@ -138,18 +138,8 @@ def _script() -> str:
 
 def pack(header: Header, found: list[Event], story: Story, course: Course | None) -> str:
     """Return a trace as base64 text, which is safe inside HTML."""
-    history = tables.follow(header, found, course)
-    lines = [
-        {
-            "t": line.time,
-            "calls": line.calls,
-            "event": line.event,
-            "kind": line.kind,
-            "fate": line.fate,
-            "dst": line.dst,
-        }
-        for line in story.lines
-    ]
+    history = tables.follow(header, found, course, story.subject)
+    lines = [{"t": line.time, **line._asdict()} for line in story.lines]
     data = {"header": header, "columns": columns(found) | meanings(found), "story": {"end": story.end, "lines": lines}}
-    whole = msgspec.json.encode(data | {"table": history and history.for_page()})
+    whole = msgspec.json.encode(data | {"table": history and history.for_page(story.servers)})
     return b64encode(gzip.compress(whole, COMPRESSION, mtime=0)).decode()

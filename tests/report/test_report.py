@@ -13,6 +13,7 @@ from labs.report.gathering import FailedTest, ReportedRun, gather
 from labs.report.page import page as page_of
 from labs.report.showing import write
 from labs.scoring.results import Failure
+from labs.story.telling import Story
 from labs.traces import events, tables
 from labs.traces.events import Event, Header
 from labs.traces.naming import named_run
@@ -242,9 +243,11 @@ def test_bands_show_faults_and_their_duration(opened: Open) -> None:
     ]
 
 
-def test_without_a_story_the_event_that_the_verdict_mentions_is_marked(opened: Open) -> None:
+def test_without_a_story_the_event_that_the_verdict_mentions_is_marked(
+    opened: Open, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("labs.report.page.story_of", lambda *_: Story(0.91))
     header, found = old_primary()
-    header.complete = False
     crash, verdict = Event(0.906, "crash", "pb-2", text="exit status 1"), found[-1]
     for text, events_, marked in (
         ("pb-2 ended by itself", [*found[:-1], crash], 19),
@@ -257,7 +260,6 @@ def test_without_a_story_the_event_that_the_verdict_mentions_is_marked(opened: O
 
 def test_events_can_be_added_in_small_groups(opened: Open) -> None:
     header, found = made_up(COUNT)
-    header.complete = False  # a trace that still grows has no story
     page = opened(header, found)
     history = tables.follow(header, named_run(found))
     assert history
@@ -269,6 +271,7 @@ def test_events_can_be_added_in_small_groups(opened: Open) -> None:
             const ends = arrows.map(({first, last, state, from, to}) => [first, last, state, from, to]);
             return JSON.stringify([logical, bands, roles, ends, operations, culprit?.event]);
           };
+          diagram.load(diagram.trace.header, events, {roles});  // a trace that still grows has no story
           const whole = told();
           diagram.load(diagram.trace.header, []);
           for (let i = 0; i < events.length; i += 7) {

@@ -580,11 +580,16 @@ export function lastEvent(call) {
 }
 
 /** Returns the event on which the test failed, as the last line of the story has it: a crash, or a server's answer. */
-function culpritOf(trace, {event, calls, dst = []}) {
+function culpritOf(trace, {event, src, dst = [], calls}) {
   if (trace.kind[event] === CODE.crash) return {event, lane: trace.lane[event], operation: null, call: null, states: []};
   const operation = trace.operations[trace.operation[event]] ?? null;
-  const call = calls.findLast((each) => each.replied >= 0 && each.returned >= 0 && dst.includes(trace.lanes[each.to].name));
-  if (call && dst.length === 1) return {event: call.replied, lane: call.to, operation, call, states: trace.stateAt(call.to, call.replied)};
+  const server = trace.laneOf.get(src), caller = trace.laneOf.get(dst[0]);
+  const call = calls[0]
+    ?? trace.calls.filter((each) => each.from === caller && each.to === server && each.returned >= 0 && each.returned <= event)
+      .sort((one, other) => one.returned - other.returned).at(-1);
+  if (call && call.to === server && call.replied >= 0) {
+    return {event: call.replied, lane: server, operation, call, states: trace.stateAt(server, call.replied)};
+  }
   return operation && {event: -1, lane: -1, operation, call: null, states: []};
 }
 

@@ -446,14 +446,14 @@ export class Painter {
     }
   }
 
-  /** Labels one request of each line of the story with its letter, and with its method if there is room. The last come first. */
+  /** Labels one arrow of each line of the story with its letter, and with its method if there is room. The last come first. */
   _story(labels) {
-    const {context: c} = this;
-    const requests = this.arrows.filter(({arrow}) => arrow.call.isTold && arrow.forward).sort((one, other) => one.arrow.state - other.arrow.state);
-    for (const {letter, calls} of this.plan.trace.story.lines.toReversed()) {
-      const arrows = requests.filter(({arrow}) => calls.includes(arrow.call));
+    const {context: c} = this, {trace} = this.plan;
+    const inStory = this.arrows.filter(({arrow}) => arrow.call.isTold).sort((one, other) => one.arrow.state - other.arrow.state);
+    for (const {letter, calls, src} of trace.story.lines.toReversed()) {
+      const arrows = inStory.filter(({arrow}) => calls.includes(arrow.call) && (src ? trace.lanes[arrow.from].name === src : arrow.forward));
       [true, false].some((isNamed) => arrows.some((drawn) => {
-        const {arrow} = drawn, text = isNamed ? arrow.call.method : "";
+        const {arrow} = drawn, text = isNamed ? `${arrow.forward ? "" : "reply to "}${arrow.call.method}` : "";
         const box = labels.place(drawn, this.extent(arrow.from), LABEL_HEIGHT + (text ? text.length * CHARACTER + 6 : 0), true);
         return box && this.tags.push({...box, letter, text, arrow});
       }));
