@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from labs.story.lines import Line
+from labs.story.lines import Fate, Line
 from labs.support.text import visible
 from labs.traces.events import HARNESS, Event
 
@@ -24,6 +24,8 @@ PADDING: Final = 12
 SHORT_OF_LANE: Final = 15
 """A message that does not arrive ends this far before its lane."""
 
+_JOURNEY: Final = ("arrive", "reply", "lose request", "fail")
+"""The events that show whether a request has arrived."""
 _NUMBERED: Final = re.compile(r"(.*\D)\d+")
 
 
@@ -43,6 +45,7 @@ class Tip(NamedTuple):
     x: int
     direction: int
     """1 if the arrow points to the right, and -1 if it points to the left."""
+    fate: Fate
 
 
 class Arrow(NamedTuple):
@@ -50,8 +53,8 @@ class Arrow(NamedTuple):
 
     start: int
     tips: list[Tip]
-    has_loop: bool
-    """Whether a receiver is on the sender's lane: the sender itself, or another server of its group."""
+    loop: Tip | None
+    """The end of a loop, if a receiver is on the sender's lane: the sender itself, or another server of its group."""
 
 
 class Row(NamedTuple):
@@ -85,12 +88,14 @@ def figure_of(lines: Sequence[Line], events: Sequence[Event]) -> Figure:
     lanes = _lanes(_groups(lines, roles), roles)
     lane_of = {name: lane for lane in lanes for name in lane.members}
     lives = [(index, event) for index, event in enumerate(events) if event.kind in ("start", "kill", "crash")]
+    calls = {call for line in lines for call in line.calls}
+    journeys = [event for event in events if event.id in calls and event.kind in _JOURNEY]
     rows: list[Row] = []
     for line in lines:
         dead = _dead_servers(lives, line)
         dead_after = {lane.x for lane in lanes if dead.issuperset(lane.members)}
         dead_before = rows[-1].dead_after if rows else set()
-        arrow = _arrow(line, lane_of) if line.src and line.dst else None
+        arrow = _arrow(line, lane_of, _fates(line, lines, journeys)) if line.src and line.dst else None
         marked = [] if arrow else sorted({lane_of[name].x for name in _names(line)})
         rows.append(Row(line, _text(line, lane_of), arrow, marked, dead_before, dead_after))
     return Figure(lanes, rows)
@@ -174,11 +179,37 @@ def _dead_servers(lives: Iterable[tuple[int, Event]], line: Line) -> set[str]:
     return {name for name, kind in latest.items() if kind != "start"}
 
 
-def _arrow(line: Line, lane_of: Mapping[str, Lane]) -> Arrow:
-    start, ends = lane_of[line.src].x, {lane_of[name].x for name in line.dst}
-    gap = SHORT_OF_LANE if line.fate in ("lost", "held") else 0
-    tips = [Tip(x - gap, 1) if x > start else Tip(x + gap, -1) for x in sorted(ends - {start})]
-    return Arrow(start, tips, start in ends)
+def _fates(line: Line, lines: Iterable[Line], journeys: Sequence[Event]) -> dict[str, Fate]:
+    """Return the fate of a message for each receiver. A line has a fate only if it is the same for all."""
+    fates = dict.fromkeys(line.dst, line.fate)
+    if line.fate or line.kind != "message":
+        return fates
+    late = {call for each in lines if each.fate == "late" and each.src == line.src for call in each.calls}
+    for name in line.dst:
+        journey = [event for event in journeys if event.id in line.calls and event.dst == name]
+        arrivals = [event.id for event in journey if event.kind == "arrive"]
+        if journey and all(event.kind in ("lose request", "fail") for event in journey):
+            fates[name] = "lost"
+        elif len(arrivals) == 1 and arrivals[0] in late:
+            fates[name] = "held"
+    return fates
+
+
+def _arrow(line: Line, lane_of: Mapping[str, Lane], fates: Mapping[str, Fate]) -> Arrow:
+    start = lane_of[line.src].x
+    fate_at: dict[int, Fate] = {}
+    for name, fate in fates.items():
+        x = lane_of[name].x
+        if x not in fate_at or fate_at[x] == "lost":  # a message has reached a group if it has reached one member
+            fate_at[x] = fate
+    tips = [_tip(start, x, fate) for x, fate in sorted(fate_at.items()) if x != start]
+    return Arrow(start, tips, _tip(start, start, fate_at[start]) if start in fate_at else None)
+
+
+def _tip(start: int, end: int, fate: Fate) -> Tip:
+    direction = 1 if end > start else -1
+    gap = SHORT_OF_LANE if fate in ("lost", "held") else 0
+    return Tip(end - direction * gap, direction, fate)
 
 
 def _text(line: Line, lane_of: Mapping[str, Lane]) -> str:

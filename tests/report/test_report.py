@@ -263,6 +263,8 @@ def test_events_can_be_added_in_small_groups(opened: Open) -> None:
     page = opened(header, found)
     history = tables.follow(header, named_run(found))
     assert history
+    table = history.for_page()
+    assert table
     one, other = page.evaluate(
         """([events, roles]) => {
           const {diagram} = report;
@@ -279,7 +281,7 @@ def test_events_can_be_added_in_small_groups(opened: Open) -> None:
           }
           return [whole, told()];
         }""",
-        msgspec.to_builtins([found, history.for_page()["roles"]]),
+        msgspec.to_builtins([found, table["roles"]]),
     )
     assert len(one) > 10_000
     assert one == other

@@ -82,8 +82,20 @@ def test_peers_that_only_call_each_other_keep_their_lanes() -> None:
     assert [lane.name for lane in figure.lanes] == peers
     arrow = figure.rows[0].arrow
     assert arrow
-    assert arrow.has_loop
+    assert arrow.loop
     assert [tip.direction for tip in arrow.tips] == [-1, 1, 1, 1, 1, 1, 1, 1]
+
+
+def test_an_arrow_has_a_head_only_where_the_request_has_arrived() -> None:
+    found = [
+        Event(1.0, "arrive", "a", "b", 1),
+        Event(1.0, "fail", "a", "c", 2),
+        Event(2.0, "arrive", "a", "d", 3),
+    ]
+    lines = [message("a", "b", "c", "d", calls=(1, 2, 3)), message("a", "d", time=2.0, calls=(3,), fate="late")]
+    arrow = figure_of(lines, found).rows[0].arrow
+    assert arrow
+    assert [tip.fate for tip in arrow.tips] == ["", "lost", "held"]
 
 
 def test_a_lane_is_dead_from_the_kill_to_the_next_start() -> None:
