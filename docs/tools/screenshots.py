@@ -1,6 +1,6 @@
 """Take the screenshots of the report in `docs/pictures`: `python -m docs.tools.screenshots`. Needs Chromium.
 
-They show a real failure: the script plants a mistake in a copy of lab 1, runs its tests, and opens the report.
+They show real failures: the script plants a mistake in a copy of a lab, runs its tests, and opens the report.
 """
 
 import subprocess
@@ -8,101 +8,108 @@ import sys
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal, NamedTuple
 
-from playwright.sync_api import Browser, Page
+from playwright.sync_api import Browser, FloatRect, Page
 
 from labs.course import mistakes
 from labs.report.browser import MISSING, chromium, program, settle, until
-from labs.report.gathering import gather
-from labs.report.page import page
-from labs.traces import events
-from tests.traces.made_up import made_up
 
 ROOT: Final = Path(__file__).parents[2]
 FOLDER: Final = ROOT / "docs" / "pictures"
-MISTAKE: Final = "Gets do not ask the backup"
-TESTS: Final = "old_primary_serves_no_gets or get_after_put or basic_fail"
 LIMIT: Final = 300_000
 """The maximum size of a screenshot, in bytes."""
-SIZE: Final = (1280, 860)
-TALL: Final = (1280, 1100)
-"""There is room for the story and all lanes below it."""
-MANY: Final = 100_000
+WIDTH: Final = 1400
+HEIGHT: Final = 900
+MARGIN: Final = 8
 
 
-def failing_run(folder: Path, world: str) -> Path:
-    """Run the tests of lab 1 with the mistake, and return the report."""
-    (mistake,) = (each for each in mistakes.load(ROOT / "tests/graded/lab1/mistakes/lab1.py") if each.name == MISTAKE)
-    if not (folder / "mine").exists():
-        mistakes.plant(mistake, ROOT / "lab1_pbservice", folder / "mine")
-    words = [
-        "test",
-        "pbservice",
-        "-k",
-        TESTS,
-        "--world",
-        world,
-        "--submission",
-        folder / "mine",
-        "--out",
-        folder / world,
-    ]
-    command = [sys.executable, "-m", "labs", *map(str, words)]
+class Example(NamedTuple):
+    """A mistake of the tables, and the tests that show it."""
+
+    package: str
+    table: str
+    mistake: str
+    suite: str
+    tests: str
+
+
+LAB1: Final = Example(
+    "lab1_pbservice",
+    "tests/graded/lab1/mistakes/lab1.py",
+    "Gets do not ask the backup",
+    "pbservice",
+    "old_primary_serves_no_gets or get_after_put or basic_fail",
+)
+LAB3: Final = Example(
+    "lab3_shardkv",
+    "tests/graded/lab3/mistakes/shardkv.py",
+    "the duplicate table stays behind when a shard moves",
+    "shardkv",
+    "retry_where_the_shard_has_moved",
+)
+
+
+def failing_run(folder: Path, example: Example) -> Path:
+    """Run the tests of an example in the simulation, and return the report."""
+    (mistake,) = (each for each in mistakes.load(ROOT / example.table) if each.name == example.mistake)
+    folder = folder / example.package
+    folder.mkdir()
+    mistakes.plant(mistake, ROOT / example.package, folder / "mine")
+    command = [sys.executable, "-m", "labs", "test", example.suite, "-k", example.tests, "--world", "sim"]
+    command += ["--submission", str(folder / "mine"), "--out", str(folder / "latest")]
     subprocess.run(command, cwd=ROOT, check=False, stdout=subprocess.DEVNULL)
-    report = folder / world / "report.html"
-    report.write_text(report.read_text().replace(f"{folder}/", ""))  # the temporary folder means nothing to a reader
+    report = folder / "latest" / "report.html"
+    text = report.read_text()
+    for path in (folder, folder.relative_to(ROOT)):  # the temporary folder means nothing to a reader
+        text = text.replace(f"{path}/", "")
+    report.write_text(text)
     return report
 
 
-def made_up_run(folder: Path) -> Path:
-    """Write the report of a long made-up trace, and return it."""
-    trace = folder / "trace.jsonl"
-    events.write(trace, *made_up(MANY))
-    file = folder / "many.html"
-    file.write_text(page(gather(trace)))
-    return file
-
-
 def picture(
-    browser: Browser,
-    name: str,
-    file: Path,
-    scheme: str = "light",
-    size: tuple[int, int] = SIZE,
-    prepare: Callable[[Page], None] = lambda _: None,
+    browser: Browser, name: str, file: Path, part: Callable[[Page], FloatRect], scheme: Literal["light", "dark"]
 ) -> None:
-    """Open the report, prepare the page, and take a screenshot of its visible part."""
-    opened = browser.new_page(viewport={"width": size[0], "height": size[1]}, color_scheme=scheme)  # type: ignore[arg-type]
+    """Open the report, and take a screenshot. `part` prepares the page, and returns the area to show."""
+    opened = browser.new_page(viewport={"width": WIDTH, "height": HEIGHT}, color_scheme=scheme)
     opened.goto(file.as_uri())
     opened.evaluate("report.ready")
-    prepare(opened)
-    settle(opened)
     target = FOLDER / name
-    opened.screenshot(path=target, quality=70 if target.suffix == ".jpeg" else None)
+    opened.screenshot(path=target, clip=part(opened), full_page=True)
     opened.close()
     if target.stat().st_size > LIMIT:
         raise SystemExit(f"{target} is too large: {target.stat().st_size:,} bytes. The limit is {LIMIT:,}.")
     print(f"{target.relative_to(ROOT)}: {target.stat().st_size:,} bytes")
 
 
-def the_failure(opened: Page) -> None:
-    """Open the failed test that docs/students/report.md explains."""
-    opened.get_by_role("link", name="Old primary does not serve Gets (").click()
+def area(opened: Page, first: str, last: str) -> FloatRect:
+    """Return the area of the page from one visible element to another."""
+    settle(opened)
+    top, bottom = (opened.locator(each).filter(visible=True).bounding_box() for each in (first, last))
+    assert top
+    assert bottom
+    y = max(0, top["y"] - MARGIN)
+    return {"x": 0, "y": y, "width": WIDTH, "height": bottom["y"] + bottom["height"] + MARGIN - y}
+
+
+def overview(opened: Page) -> FloatRect:
+    """Show the list of all tests."""
+    opened.get_by_role("link", name="overview").click()
+    return area(opened, "header", "#overview")
+
+
+def story(opened: Page) -> FloatRect:
+    """Show the headline, the story and the table of the failed test that docs/students/report.md explains."""
+    if opened.is_visible("#overview"):
+        opened.get_by_role("link", name="Old primary does not serve Gets (").click()
     until(opened, lambda: opened.evaluate("report.diagram?.trace.length > 0"), "the picture of the failure")
-    opened.evaluate("report.ready")
+    return area(opened, "header", ".account")
 
 
-def the_message(opened: Page) -> None:
-    """Select the wrong answer, so that the events before and after it are highlighted."""
-    the_failure(opened)
-    opened.evaluate("report.diagram.toFailure(); report.diagram.select(report.diagram.state.culprit.call.replied)")
-
-
-def whole_run(opened: Page) -> None:
-    """Show the whole run, without the text around the picture."""
-    opened.evaluate("report.diagram.fit()")
-    opened.add_style_tag(content=".account, .command, .files { display: none; }")
+def timeline(opened: Page) -> FloatRect:
+    """Show the whole run of this test."""
+    story(opened)
+    return area(opened, ".explore", ".picture")
 
 
 def main() -> None:
@@ -113,12 +120,12 @@ def main() -> None:
     (ROOT / "runs").mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="for-pictures-", dir=ROOT / "runs") as place:
         folder = Path(place)
-        real, simulated, many = failing_run(folder, "process"), failing_run(folder, "sim"), made_up_run(folder)
+        lab1, lab3 = failing_run(folder, LAB1), failing_run(folder, LAB3)
         with chromium() as browser:
-            picture(browser, "report-overview.png", simulated)
-            picture(browser, "report-failure.png", real, size=TALL, prepare=the_failure)
-            picture(browser, "report-message-dark.png", simulated, "dark", TALL, the_message)
-            picture(browser, "report-many.jpeg", many, prepare=whole_run)
+            picture(browser, "report-overview.png", lab1, overview, "light")
+            picture(browser, "report-failure.png", lab1, story, "light")
+            picture(browser, "report-timeline.png", lab1, timeline, "light")
+            picture(browser, "report-lab3-dark.png", lab3, story, "dark")
 
 
 if __name__ == "__main__":
