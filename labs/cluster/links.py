@@ -21,6 +21,7 @@ import msgspec
 from labs.cluster.errors import ForbiddenReply
 from labs.cluster.faults import NONE, WATCHING, Faults, Slowdown
 from labs.cluster.recording import Recording
+from labs.cluster.subjects import about
 from labs.cluster.traps import MOST_CAUGHT, Catcher, Message, Trap
 from labs.traces.recorder import Recorder
 
@@ -376,10 +377,10 @@ class Links(Recording):
         tap = self.link(src, dst).tap
         self._change(src, dst, tap=tap or NONE)
         before = self.calls(dst, src)
+        what = f"{count} more requests from {src} to {dst}"
         try:
-            await self.until(
-                lambda: self.calls(dst, src) >= before + count, within, f"{count} more requests from {src} to {dst}"
-            )
+            with about(servers=[src, dst]):
+                await self.until(lambda: self.calls(dst, src) >= before + count, within, what)
         finally:
             self._change(src, dst, tap=tap)
 

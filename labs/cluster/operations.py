@@ -81,20 +81,20 @@ class Asking(Waiting):
 
     async def get(self, ck: Clerk, key: str) -> str:
         """Do a Get that must be answered soon."""
-        return await self.answer(ck.get(key), f'Get("{key}") by {ck.name}')
+        return await self.answer(ck.get(key), f"Get({shown(key)}) by {ck.name}")
 
     async def put(self, ck: Clerk, key: str, value: str) -> None:
         """Do a Put that must be answered soon."""
-        await self.answer(ck.put(key, value), f'Put("{key}", …) by {ck.name}')
+        await self.answer(ck.put(key, value), f"Put({shown(key)}, …) by {ck.name}")
 
     async def append(self, ck: Clerk, key: str, value: str) -> None:
         """Do an Append that must be answered soon."""
-        await self.answer(ck.append(key, value), f'Append("{key}", …) by {ck.name}')
+        await self.answer(ck.append(key, value), f"Append({shown(key)}, …) by {ck.name}")
 
     async def check(self, ck: Clerk, key: str, expected: str, hint: str = "") -> None:
         """Do a Get that must be answered soon, with the value `expected`."""
         with about(asked=ck.name, key=key):
-            expect_equal(f'Get("{key}") by {ck.name}', await self.get(ck, key), expected, hint)
+            expect_equal(f"Get({shown(key)}) by {ck.name}", await self.get(ck, key), expected, hint)
 
     async def check_same(self, clerks: Sequence[Clerk], key: str) -> str:
         """Do a Get with each clerk in turn. All must get the same value, since nobody writes in the meantime."""

@@ -102,7 +102,8 @@ class ProcessRun:
         cluster, failure = self._cluster, self._failure
         if space.is_full(self._folder):  # ask now, because closing the cluster frees the space of its logs
             raise Inconclusive("the disk with the run's folder is full. Free some space.") from error
-        failure.where = line_of_test(self._item, describe(error, cluster).frames)
+        finding = describe(error, cluster)
+        failure.where = line_of_test(self._item, finding.frames)
         logs = {name: cluster.log(name) for name in cluster.names}
         if not isinstance(error, ServerStopped):  # this error already shows the log of its server
             failure.logs = log_tails(logs)
@@ -116,7 +117,7 @@ class ProcessRun:
                     notes += _task_errors(await stuck.examine(cluster))
             failure.stuck = notes.rstrip()
         if self._launcher.is_trusted:
-            await last_look(cluster)
+            await last_look(cluster, finding.subject)
 
     def _failed(self, error: Exception) -> Status:
         """Complete a failure. Return "inconclusive" if a busy machine may have caused it."""

@@ -118,11 +118,11 @@ class Exchange:
         return max(max(call.until, call.returned, *call.arrived) for call in self.calls)
 
 
-def exchanges_of(events: Sequence[Event], alone: int | None = None) -> list[Exchange]:
-    """Return the exchanges of a run, in the order in which they began, without the call whose id is `alone`."""
+def exchanges_of(calls: Sequence[Call]) -> list[Exchange]:
+    """Return the exchanges of these calls, in the order in which they began."""
     found: list[Exchange] = []
     latest: dict[tuple[str, str, str], Exchange] = {}
-    for call in _without_repeats([call for call in calls_of(events) if call.request.id != alone]):
+    for call in _without_repeats(calls):
         request = call.request
         same = request.src, request.method, repr(request.body)
         last = latest.get(same)
@@ -134,8 +134,8 @@ def exchanges_of(events: Sequence[Event], alone: int | None = None) -> list[Exch
     return found
 
 
-def calls_of(events: Iterable[Event]) -> list[Call]:
-    """Return the calls of a run."""
+def calls_of(events: Iterable[Event], shows_timeouts: bool) -> list[Call]:
+    """Return the calls of a run. Only the simulation `shows_timeouts` of servers."""
     calls: dict[int, Call] = {}
     newest: dict[tuple[str, str, str], int] = {}
     lives: Counter[str] = Counter()
@@ -153,7 +153,8 @@ def calls_of(events: Iterable[Event]) -> list[Call]:
             way = event.kind, event.src, event.dst
             newest[way] = max(event.id, newest.get(way, 0))
             _follow(calls[event.id], event, index, event.id < newest[way] and event.src != HARNESS)
-    _note_retries(calls.values())
+    if not shows_timeouts:
+        _note_retries(calls.values())
     return list(calls.values())
 
 

@@ -122,10 +122,8 @@ class LinkFaults:
         used = {(event.src, event.dst) for event in events if event.kind == "request"}
         self._taps = _states(events, used & {*links}, ("tap",))
 
-    def lines(self, others: Sequence[Line], named: Iterable[str]) -> Iterator[Line]:
-        """Yield the faults that are in force at these lines. Only the links of their servers count, and of `named`."""
-        cast = {*named, *(name for line in others for name in (line.src, *line.dst))} - {""}
-        moments = sorted(line.event for line in others)
+    def lines(self, moments: Sequence[int], cast: frozenset[str]) -> Iterator[Line]:
+        """Yield the faults that are in force at these events. Only the links from or to the `cast` count."""
         for before, state in pairwise(_in_force(self._cuts, moments, cast)):
             if state.faults != before.faults:
                 yield self._line(state, _cuts(state) or "the links work again")
@@ -163,7 +161,7 @@ def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[
     return states
 
 
-def _in_force(states: Sequence[_State], moments: Iterable[int], cast: set[str]) -> list[_State]:
+def _in_force(states: Sequence[_State], moments: Iterable[int], cast: frozenset[str]) -> list[_State]:
     """Return the first state, and those at these events. Keep only the links from or to the `cast`, if any."""
     beginnings = [state.event for state in states]
     found = []

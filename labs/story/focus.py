@@ -45,7 +45,7 @@ def focus_of(events: Sequence[Event]) -> Focus:
     if asked is not None:
         subject = _with_operation(subject, events[asked])
     if subject.key:
-        subject = replace(subject, values=_disputed(events[: end + 1], subject, asked))
+        subject = replace(subject, values=_disputed(events[: end + 1], subject, asked, is_hang))
     if subject.key and subject.shard is None:
         subject = replace(subject, shard=_shard(events, subject.key))
     return Focus(subject, end, asked, is_hang)
@@ -88,7 +88,8 @@ def _asked(events: Sequence[Event], subject: Subject, symptom: Symptom) -> int |
 
 def _is_asked(event: Event, subject: Subject) -> bool:
     if event.kind == "call":
-        return not subject.request and event.src == subject.asked and subject.key in ("", event.body["key"])
+        keys = "", event.body["key"], *event.body.get("reads", ()), *event.body.get("writes", ())
+        return not subject.request and event.src == subject.asked and subject.key in keys
     if (event.kind, event.src, event.dst, event.method) != ("request", HARNESS, subject.asked, subject.request):
         return False
     instances = numbers_named(content(event), "instance")
@@ -114,7 +115,7 @@ def _open(events: Sequence[Event]) -> Iterator[int]:
 def _with_operation(subject: Subject, asked: Event) -> Subject:
     """Add what the failing operation itself names."""
     if asked.kind == "call":
-        return replace(subject, asked=asked.src, key=asked.body["key"])
+        return replace(subject, asked=asked.src, key=subject.key or asked.body["key"])
     subject = replace(subject, asked=asked.dst, request=asked.method)
     fields = parts_of(content(asked))
     if not subject.key and isinstance(fields.get("key"), str):
@@ -126,10 +127,11 @@ def _with_operation(subject: Subject, asked: Event) -> Subject:
     return replace(subject, values=texts) if len(fields) == 1 and not subject.values else subject
 
 
-def _disputed(events: Sequence[Event], subject: Subject, asked: int | None) -> tuple[str, ...]:
+def _disputed(events: Sequence[Event], subject: Subject, asked: int | None, is_hang: bool) -> tuple[str, ...]:
     """Return the values in dispute, among those that were written to the key.
 
     If the failure names none, or only the old value that a Get has returned, the last write before it counts, too.
+    In a hang, only the value of the waiting operation does.
     """
     calls = [(at, each) for at, each in enumerate(events) if each.kind == "call" and each.body["key"] == subject.key]
     writes = [(at, call.body["value"]) for at, call in calls if isinstance(call.body.get("value"), str)]
@@ -137,7 +139,9 @@ def _disputed(events: Sequence[Event], subject: Subject, asked: int | None) -> t
     found = [value for value in written if value in subject.values]
     if len(subject.values) == 2:
         found = found if len(found) == 2 else _differences(*subject.values, written) or found
-    if not found or (events[-1].kind == "answer" and found == [events[-1].body]):
+    if is_hang:
+        found += [value for at, value in writes if at == asked]
+    elif not found or (events[-1].kind == "answer" and found == [events[-1].body]):
         found += [value for at, value in writes if asked is None or at <= asked][-1:]
     return tuple(dict.fromkeys(found))
 

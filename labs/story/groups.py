@@ -55,9 +55,11 @@ def stem(name: str) -> str:
 
 
 def listed(names: Sequence[str]) -> str:
-    """Join names as in `kv-100-0,1,2 sm-0`."""
-    text = names[0] if names else ""
+    """Join names as in `kv-100-0,1,2, sm-0 and vs`."""
+    groups = list(names[:1])
     for before, name in pairwise(names):
-        is_same_group = stem(name) == stem(before) and stem(name) not in (name, before)
-        text += f",{name.removeprefix(stem(name))}" if is_same_group else f" {name}"
-    return text
+        if stem(name) == stem(before) and stem(name) not in (name, before):
+            groups[-1] += f",{name.removeprefix(stem(name))}"
+        else:
+            groups.append(name)
+    return " and ".join(filter(None, [", ".join(groups[:-1]), *groups[-1:]]))

@@ -7,7 +7,7 @@ from labs.story.exchanges import TOGETHER, Call, Exchange
 from labs.story.groups import listed
 from labs.story.lines import Fate, Line
 from labs.story.setbacks import Setback
-from labs.story.shortening import OMITTED, is_count, shortened
+from labs.story.shortening import LONGEST_TEXT, OMITTED, is_count, shortened
 from labs.story.topics import carried
 from labs.traces.events import HARNESS, Event, Subject
 from labs.traces.wording import NamedMessage, content, said
@@ -155,12 +155,17 @@ class Narrator:
         wanted = [f"{setback.field}={setback.value}", said(setback.field)] if setback else []
         wanted += [said(text) for text in (*values[-2:], self._subject.key) if text]
         if (shard := self._subject.shard) is not None:
-            wanted += [f"shard={shard}", f'"shard" {shard}', f'"Shard":{shard}', f'"Shard" {shard}']  # inside, or on top
+            wanted += [
+                f"shard={shard}",
+                f'"shard" {shard}',
+                f'"Shard":{shard}',
+                f'"Shard" {shard}',
+            ]  # inside, or on top
         others = [self._without_riders(each, size) for each in self._similar(exchange, message)]
         text = shortened(value, most, wanted, others, message.src if is_request else None)
         if is_request and not isinstance(value, NamedMessage):
             text = f"{message.method}({text})"
-        hidden = [each for each in values if said(each)[1:-1] not in text]
+        hidden = [each for each in values if said(each)[1:-1][: LONGEST_TEXT // 2 - 1] not in text]
         return f"{text} with {shortened(hidden[0], most)}" if len(hidden) == 1 else text
 
     def _without_riders(self, message: Event, size: Size) -> Any:

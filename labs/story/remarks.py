@@ -32,7 +32,8 @@ def last_line(events: Sequence[Event], focus: Focus, server: str) -> Line:
     asked = events[focus.asked]
     what = operation_text(asked)
     if end.kind == "verdict":
-        return line._replace(text=_waiting(events, focus.asked, what), dst=(client,))
+        calls = (asked.id,) if asked.kind == "request" else ()
+        return line._replace(text=_waiting(events, focus.asked, what), calls=calls, dst=(client,))
     result = _result(events, focus.asked, focus.end)
     if server:
         text = f"{client} gets {result} from {server} for {what}"
@@ -106,13 +107,18 @@ def owners(events: Sequence[Event], shard: int) -> list[Line]:
             for number, groups in configurations(content(event)):
                 if shard < len(groups):
                     first.setdefault(number, (index, groups[shard]))
-    lines, before = [], 0
+    lines: list[Line] = []
+    owner = earlier_owner = shown = 0
     for number, (index, group) in sorted(first.items()):
+        if group != owner:
+            earlier_owner, owner = owner, group
         is_outdated = any(later > number and at < index for later, (at, _) in first.items())
-        if group != before and not is_outdated:
-            text = f"configuration {number} gives shard {shard} to {f'group {group}' if group else 'no group'}"
-            lines.append(Line(events[index].t, f"{text}; {before} had it" if before else text, event=index))
-        before = group
+        if owner != shown and not is_outdated:
+            text = f"configuration {number} gives shard {shard} to {f'group {owner}' if owner else 'no group'}"
+            lines.append(
+                Line(events[index].t, f"{text}; {earlier_owner} had it" if earlier_owner else text, event=index)
+            )
+            shown = owner
     return lines
 
 

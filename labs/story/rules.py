@@ -1,7 +1,7 @@
 """The rules that choose the events of a story.
 
 A story ends with the failing operation. It never has a message of another cluster, or one that names only another key,
-shard or instance. Each rule offers events, the most important first:
+shard or instance, unless a rule says so. Each rule offers events, the most important first:
 
 1. `episode`: the message that a sweep has stopped, or that decides whether the run fails.
 2. `in_force`: the servers that are dead or paused at the failure. The cut links follow from the other lines.
@@ -18,21 +18,22 @@ First each rule gets its share of the lines. Then the rules fill the rest, in th
 """
 
 import math
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import Final, NamedTuple
 
 from labs.story import faults, remarks
-from labs.story.exchanges import LATE, Call, Exchange, exchanges_of
+from labs.story.exchanges import LATE, TOGETHER, Call, Exchange, calls_of, exchanges_of
 from labs.story.focus import Focus, answering_server
 from labs.story.groups import Groups
 from labs.story.lines import Line
 from labs.story.setbacks import setbacks
-from labs.story.shortening import is_count, is_telling, parts_of
+from labs.story.shortening import is_count, is_id, is_telling, parts_of
 from labs.story.topics import Topic, carried, numbers_named, topic_of
-from labs.traces.events import HARNESS, Event
+from labs.traces.events import HARNESS, Event, Header
 from labs.traces.tables import TableHistory
-from labs.traces.wording import NamedMessage, content, is_below
+from labs.traces.wording import NamedMessage, content, is_below, said, scalars
 
 HASTE: Final = 100
 """A server that repeats a request this often in a second should pause."""
@@ -58,12 +59,12 @@ class Rule(NamedTuple):
 class Slice:
     """The events of a run that have to do with its failure."""
 
-    def __init__(self, events: Sequence[Event], focus: Focus, table: TableHistory | None, is_complete: bool) -> None:
-        """`events` are the whole trace. `is_complete` means that it has all messages between servers."""
-        self._is_complete = is_complete and not remarks.is_cut(events)
+    def __init__(self, header: Header, events: Sequence[Event], focus: Focus, table: TableHistory | None) -> None:
+        """`events` are the whole trace."""
+        self._is_complete = header.complete and not remarks.is_cut(events)
         self._groups = Groups(events)
         is_of_a_clerk = focus.subject.asked not in self._groups.servers
-        self.server = answering_server(events, focus) if is_complete and is_of_a_clerk else ""
+        self.server = answering_server(events, focus) if header.complete and is_of_a_clerk else ""
         """The server that has given the wrong answer to a clerk, if the trace shows it."""
         self.last_line = remarks.last_line(events, focus, self.server)
         self._turning = events[-1].body.get("turning") if isinstance(events[-1].body, dict) else None
@@ -72,14 +73,16 @@ class Slice:
         self._focus, self._table = focus, table
         self._named = {*subject.servers, subject.asked, self.server} - {""}
         self._cluster = self._groups.cluster(self._named)
-        in_last_line = next(iter(self.last_line.calls), None)
-        self._all = [each for each in exchanges_of(events, in_last_line) if self._has_happened(each)]
+        calls = [
+            call for call in calls_of(events, header.world == "sim") if call.request.id not in self.last_line.calls
+        ]
+        self._all = [each for each in exchanges_of(calls) if self._has_happened(each)]
         self._topics: dict[Exchange, Topic] = {
             each: topic_of([each.request, *each.replies], subject) for each in self._all
         }
         self._exchanges = [each for each in self._all if self._topics[each] != "other"]
         self.setbacks = setbacks(self._all)
-        self._routine = {each.request.method for each in self._all if _is_routine(each)}
+        self._routine = _routine_methods(self._all)
 
     def rules(self) -> list[Rule]:
         """Return the rules in their order."""
@@ -96,8 +99,14 @@ class Slice:
             Rule(1, self._logs()),
         ]
 
-    def link_faults(self) -> faults.LinkFaults:
-        """Return the faults of the links between the cluster's servers, and of those of the failing client."""
+    def link_faults(self, lines: Sequence[Line]) -> Iterator[Line]:
+        """Yield the faults of links that are in force at these lines, and that concern their servers or groups."""
+        names = {*self.subject.servers, *(name for line in lines for name in (line.src, *line.dst))} - {""}
+        return self._links.lines([line.event for line in lines], self._groups.with_their_groups(names))
+
+    @cached_property
+    def _links(self) -> faults.LinkFaults:
+        """The faults of the links between the cluster's servers, and of those of the failing client."""
         servers = self._cluster & self._groups.servers
         callers = servers | {self.subject.asked}
         return faults.LinkFaults(self.events, {(src, dst) for src in callers for dst in servers})
@@ -142,7 +151,7 @@ class Slice:
         unseen = [[line] for line in remarks.writes(self.events, self.subject) if not writers & {*line.dst}]
         first = [each for each in of_clients if self._is_unusual(each)][:1]
         first += _one_each(of_clients, self._disputed_in)
-        parts: list[Part] = [*unseen[-2:], *first]
+        parts: list[Part] = [*unseen[-2:], *first, *self._between_retries(of_clients)]
         for exchange in found:
             parts += [exchange, *self._earlier_round(exchange)] if exchange not in first else []
         return parts
@@ -167,7 +176,7 @@ class Slice:
         numbered = [each for each in self._about("number") if self._is_visible(each) and not self._is_a_look(each)]
         keyed = self._in_turn(filter(self._is_visible, self._about("key")))
         unusual = [each for each in keyed if self._is_unusual(each)]
-        return [*unusual[:1], *self._in_turn(numbered), *(keyed[:1] if self.subject.values else keyed)]
+        return [*unusual[:1], *self._in_turn(numbered), *(keyed[:1])]
 
     def _absent(self) -> list[Part]:
         if not self._is_complete:
@@ -192,7 +201,8 @@ class Slice:
         others = [each for each in found if each.request.method not in self._routine | agreements]
         restarted = [each for each in found if each.calls[0].lives[0] > 1 and each.replies]
         first_words = _one_each(restarted, lambda each: (each.request.src, each.calls[0].lives[0]))[-1:]
-        return [*[*unusual, *first_words, *self._in_turn([*others, *changes])][:MOST_OTHERS]]
+        slow = [] if self.subject.key else self._slow_change()
+        return [*[*slow, *unusual, *first_words, *self._in_turn([*others, *changes])][:MOST_OTHERS]]
 
     def _logs(self) -> list[Part]:
         """Lines about the subject first. A group often writes the same line, which is told once."""
@@ -225,12 +235,40 @@ class Slice:
         return [each for each in self._all if each.request.src == self.subject.asked and each.until >= began]
 
     def _for_the_answer(self) -> list[Exchange]:
-        """Return the last request that the answering server has sent while it prepared the wrong answer."""
-        asked = [call.arrived[0] for each in self._attempts for call in each.calls if self._is_answered(call)][-1:]
-        sent = [
-            each for each in self._exchanges if asked and each.request.src == self.server and each.until >= asked[0]
-        ]
-        return [each for each in sent if self._is_visible(each) and each.request.method not in self._polls][-1:]
+        """Return the last request that the answering server has sent while it prepared the wrong answer.
+
+        A routine request counts only if it was sent at once. Otherwise it has just fallen into that time.
+        """
+        asked = [call.arrived[0] for each in self._attempts for call in each.calls if self._is_answered(call)]
+        if not asked:
+            return []
+        sent = [each for each in self._exchanges if each.request.src == self.server and each.until >= asked[-1]]
+        sent = [each for each in sent if each.request.method not in self._polls or each.until <= asked[-1] + TOGETHER]
+        return [each for each in sent if self._is_visible(each)][-1:]
+
+    def _slow_change(self) -> list[Exchange]:
+        """Return the last change of the test that took long, such as a Join, and what its clerk has tried for it."""
+        slow = [each for each in self._exchanges if _is_a_change(each) and each.calls[0].returns_late]
+        for change in reversed(slow):
+            call = change.calls[0]
+            tries = [each for each in self._all if each.request.src == call.request.dst and self._is_of_a_client(each)]
+            if tries := [each for each in tries if call.request.t <= each.request.t <= call.returned]:
+                return [change, *self._in_turn(tries)[:3]]
+        return []
+
+    def _between_retries(self, requests: Sequence[Exchange]) -> list[Exchange]:
+        """Return the last message about another shard that names a client, between two tries of its disputed request.
+
+        Such a message carries a table of executed requests, which decides what becomes of the retry.
+        """
+        for retried in (each for each in requests if any(call.lost == "reply" for call in each.calls)):
+            tries = [each for each in requests if each.request.src == retried.request.src]
+            ids = [str(value) for _, value in scalars(content(retried.request)) if is_id(value)]
+            moves = [each for each in self._all if self._topics[each] == "other" and not is_below(each.request)]
+            moves = [each for each in moves if each.replies and numbers_named(content(each.request), "shard")]
+            moves = [each for each in moves if retried.request.t < each.request.t < max(one.until for one in tries)]
+            return [each for each in moves if any(one in said(content(each.request)) for one in ids)][-1:]
+        return []
 
     def _earlier_round(self, exchange: Exchange) -> list[Exchange]:
         """Return the sender's previous request of another kind with the same first number: the phase 1 of a ballot."""
@@ -340,10 +378,11 @@ class Slice:
         return bool(call.returned and call.arrived) and call.request.dst == self.server
 
     def _is_last_line(self, exchange: Exchange) -> bool:
-        """Whether this is the prompt request for the wrong result of a Get, which the last line describes."""
+        """Whether this is the prompt request for the wrong result of a Get or a Query, which the last line describes."""
         call = exchange.calls[0]
         is_prompt = self._is_answered(call) and not call.is_late and not call.is_stopped and exchange.times == 1
-        is_a_read = self.events[-1].kind == "answer" and self.events[-1].body is not None
+        end = self.events[-1]
+        is_a_read = end.kind == "return" or (end.kind == "answer" and end.body is not None)
         return is_a_read and is_prompt and exchange in self._attempts[-1:]
 
     def _goes_on(self, exchange: Exchange) -> bool:
@@ -372,8 +411,13 @@ def _one_each(exchanges: Iterable[Exchange], kind: Callable[[Exchange], Hashable
     return list(first.values())
 
 
-def _is_routine(exchange: Exchange) -> bool:
-    return any(call.reply and len(call.repeats) + 1 >= ROUTINE for call in exchange.calls)
+def _routine_methods(exchanges: Iterable[Exchange]) -> set[str]:
+    """Return the methods that are sent like a heartbeat: again and again with the same reply, or by several servers."""
+    repeats: dict[str, Counter[str]] = {}
+    for call in (call for each in exchanges for call in each.calls if call.repeats):
+        senders = repeats.setdefault(call.request.method, Counter())
+        senders[call.request.src] = max(senders[call.request.src], len(call.repeats) if call.reply else 0)
+    return {method for method, senders in repeats.items() if senders.total() + 1 >= ROUTINE}
 
 
 def _is_hasty(exchange: Exchange) -> bool:

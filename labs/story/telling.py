@@ -66,7 +66,7 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
         return Story(events[-1].t if events else 0.0)
     events = named_run(events, course)
     focus = focus_of(events)
-    run = Slice(events, focus, follow(header, events[: focus.end + 1], course), header.complete)
+    run = Slice(header, events, focus, follow(header, events[: focus.end + 1], course))
     lines = _Draft(run, ROWS_OF_A_HANG if focus.is_hang else ROWS).filled(run.rules())
     if len(lines) == 1 and focus.asked is None:
         lines = []
@@ -79,7 +79,6 @@ class _Draft:
     def __init__(self, run: Slice, room: int) -> None:
         self._run = run
         self._room = room
-        self._links = run.link_faults()
         self._parts: list[Part] = []
         self._roomy: set[Exchange] = set()
 
@@ -117,8 +116,9 @@ class _Draft:
                 exchange, run.setbacks.get(exchange), ROOMY if exchange in self._roomy else TIGHT
             )
         lines = [*messages, *lines]
-        lines += self._links.lines([*lines, run.last_line], run.subject.servers)
-        return [*sorted(lines, key=lambda line: line.event), run.last_line]
+        lines += run.link_faults([*lines, run.last_line])
+        # A role comes before the request that shows it.
+        return [*sorted(lines, key=lambda line: (line.event, line.kind != "note" or not line.label)), run.last_line]
 
 
 def _in_order(rules: Sequence[Rule]) -> Iterator[Part]:

@@ -12,7 +12,7 @@ import msgspec
 from labs.story.shortening import is_count, parts_of
 from labs.traces.events import Event, Subject
 from labs.traces.naming import kept_bytes
-from labs.traces.wording import content
+from labs.traces.wording import NamedMessage, content
 
 DISTINCT: Final = 5
 """A value of this length is recognised inside a longer text, too, such as the result of several Appends."""
@@ -43,10 +43,12 @@ def topic_of(messages: list[Event], subject: Subject) -> Topic:
 def _by_number(messages: list[Event], subject: Subject) -> Topic:
     wanted: dict[Numbered, int | None] = {"instance": subject.instance, "shard": subject.shard, "view": subject.view}
     for name, number in wanted.items():
+        if number is None:
+            continue
         found = {each for message in messages for each in numbers_named(content(message), name)}
-        if number is not None and number in found:
+        if number in found:
             return "number"
-        if number is not None and found and name != "view":  # earlier views lead to a later one
+        if found and name != "view":  # earlier views lead to a later one
             return "other"
     return "neither"
 
@@ -54,8 +56,10 @@ def _by_number(messages: list[Event], subject: Subject) -> Topic:
 def numbers_named(body: Any, name: str) -> set[int]:
     """Return the shards, instances or views that a message names.
 
-    An instance counts only at the top of a message, because `seq` inside a value numbers the requests of a client.
+    An instance does not count inside a value or a list, where `seq` numbers the requests of a client.
     """
+    if isinstance(body, int | str):
+        return set()
     if isinstance(body, list) and len(body) == 1:  # Go sends one struct as its only parameter
         body = body[0]
     found: set[int] = set()
@@ -65,7 +69,7 @@ def numbers_named(body: Any, name: str) -> set[int]:
             if name == "instance" and is_count(value):  # news of other instances only rides along
                 return {value}
             found.update(_numbers(value))
-        if name != "instance":
+        if name != "instance" or (isinstance(value, NamedMessage) and not str(field).lower().startswith("v")):
             found |= numbers_named(value, name)
     return found
 
@@ -89,6 +93,8 @@ def configurations(body: Any) -> Iterator[tuple[int, list[int]]]:
 
 
 def _configuration(record: Any) -> Iterator[tuple[int, list[int]]]:
+    if isinstance(record, list) or len(parts_of(record)) < 3:  # this saves much time in a long trace
+        return
     match {str(field).lower(): value for field, value in parts_of(record).items()}:
         case {"num": int(number), "shards": [_, *_] as owners, "groups": _} if all(map(is_count, owners)):
             yield number, list(owners)

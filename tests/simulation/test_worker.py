@@ -1,5 +1,6 @@
 """Test the worker processes that run simulations, and the harness's connection to them."""
 
+import linecache
 import os
 import subprocess
 import sys
@@ -43,8 +44,8 @@ def test_each_seed_has_an_outcome(worker: SimWorker) -> None:
 def test_a_failure_shows_the_compared_values(worker: SimWorker, tmp_path: Path) -> None:
     outcomes = run(worker, "test_fails_for_odd_seeds", range(4), tmp_path)
     assert [outcome.status for outcome in outcomes] == ["passed", "failed", "passed", "failed"]
-    assert "assert counted == cluster.seed % 2" in outcomes[1].message
-    assert "assert 0 == 1" in outcomes[1].message
+    assert outcomes[1].message == "assert 0 == 1"
+    assert "assert counted == cluster.seed % 2" in linecache.getline(*outcomes[1].finding.frames[-1])
     assert "hello from a" in outcomes[1].logs["a"]
     assert sorted(path.relative_to(tmp_path).as_posix() for path in tmp_path.rglob("*.jsonl")) == [
         "1/trace.jsonl",

@@ -9,9 +9,9 @@ from labs.traces.wording import content, said
 
 
 def names_in(text):
-    """Expand a list such as `kv-0,1 vs`."""
+    """Expand a list such as `kv-0,1 and vs`."""
     names = []
-    for word in text.split():
+    for word in re.split(", | and ", text):
         first, *numbers = word.split(",")
         names += [first, *(re.sub(r"\d+$", number, first) for number in numbers)]
     return names

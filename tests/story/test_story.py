@@ -409,5 +409,6 @@ def test_a_reply_after_its_caller_has_given_up_is_called_so(shows_timeouts, word
     if shows_timeouts:
         run.events[-1] = Event(3.0, "fail", "ck-1", "kv-1", 1, "Op", text="no reply within 2 s")
     run.message(3.0, "ck-1", "kv-2", "Op", ["a"], -1)
-    told = " ".join(run.told("no answer", 30.0, subject={"asked": "ck-1", "key": "a"}, symptom="hang").split())
+    header = Header(world="sim" if shows_timeouts else "process", package="lab1_pbservice")
+    told = " ".join(run.told("no answer", 30.0, header, subject={"asked": "ck-1", "key": "a"}, symptom="hang").split())
     assert f"Done() after 16 s, but ck-1 {words}" in told

@@ -67,15 +67,18 @@ def quoted_key(subject):
 
 
 def check_subject(subject, story, trace):
-    """The messages of the story name the instance or shard of the failure, and no other one alone."""
-    is_episode = any(event.text.startswith(events.BEGINS) for event in trace)
+    """The messages of the story name the instance or shard of the failure, and no other one alone.
+
+    One line may: the step of an episode, or the move of a table of executed requests while a client retries.
+    """
+    has_a_cause = any(event.text.startswith(events.BEGINS) or event.kind == "lose reply" for event in trace)
     for field, number in (("seq", subject.instance), ("shard", subject.shard)):
         if number is None:
             continue
         assert str(number) in story.heading
-        named = [{*re.findall(rf"\b{field}=(\d+)", line.text)} for line in story.lines if "key=" not in line.text]
+        named = [{*re.findall(rf"\b{field}=(\d+)", line.text)} for line in story.lines[:-1] if "key=" not in line.text]
         others = [numbers for numbers in named if numbers and str(number) not in numbers]
-        assert len(others) <= is_episode, story.rows
+        assert len(others) <= has_a_cause, story.rows
 
 
 @pytest.mark.parametrize(
