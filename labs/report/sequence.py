@@ -3,10 +3,10 @@
 Time runs down. All positions are pixels from the left edge of the first lane. `sequence.html` draws the result.
 """
 
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
+from labs.story.groups import stem
 from labs.story.lines import Fate, Line
 from labs.support.text import visible
 from labs.traces.events import HARNESS, Event
@@ -26,7 +26,6 @@ SHORT_OF_LANE: Final = 15
 
 _JOURNEY: Final = ("arrive", "reply", "lose request", "fail")
 """The events that show whether a request has arrived."""
-_NUMBERED: Final = re.compile(r"(.*\D)\d+")
 
 
 class Lane(NamedTuple):
@@ -117,12 +116,6 @@ def _in_order(names: Iterable[str], roles: Mapping[str, str]) -> list[str]:
     )
 
 
-def _stem(name: str) -> str:
-    """Return a name without the number at its end."""
-    numbered = _NUMBERED.fullmatch(name)
-    return numbered[1] if numbered else name
-
-
 def _groups(lines: Sequence[Line], roles: Mapping[str, str]) -> list[list[str]]:
     """Return the servers of each lane. Groups are merged one by one, until there are few enough lanes."""
     names = _in_order({name for line in lines for name in _names(line)}, roles)
@@ -143,7 +136,7 @@ def _mergeable(names: Iterable[str], lines: Sequence[Line], roles: Mapping[str, 
     """
     groups: dict[tuple[str, str], list[str]] = {}
     for name in names:
-        groups.setdefault((roles.get(name, ""), _stem(name)), []).append(name)
+        groups.setdefault((roles.get(name, ""), stem(name)), []).append(name)
     arrows = [line for line in lines if line.src]
 
     def hidden(group: list[str]) -> int:
@@ -165,7 +158,7 @@ def _lanes(groups: Sequence[list[str]], roles: Mapping[str, str]) -> list[Lane]:
 
 def _title(group: Sequence[str]) -> str:
     if len(group) > 1:
-        return f"{visible(_stem(group[0]))}*"
+        return f"{visible(stem(group[0]))}*"
     return "the test" if group[0] == HARNESS else visible(group[0])
 
 

@@ -26,8 +26,10 @@ class Call:
     lives: tuple[int, int]
     """How often the caller and the called server were started before the request."""
     indexes: dict[Kind, int]
-    """Where the events of the call are in the trace. Of several arrivals, this has the last."""
+    """Where the events of the call are in the trace. Of several of a kind, this has the first."""
     arrived: list[float] = field(default_factory=list)
+    last_arrival: int = -1
+    """The index of the event at which the last copy of the request has arrived."""
     overtaken: bool = False
     """Whether a later request from the same server to the same server arrived before this one."""
     reply_overtaken: bool = False
@@ -54,8 +56,8 @@ class Call:
 
     @property
     def arrives_late(self) -> bool:
-        """Whether the request was slow, was overtaken, or came more than once."""
-        return self.overtaken or len(self.arrived) > 1 or any(time > self.request.t + LATE for time in self.arrived)
+        """Whether the request was slow or was overtaken."""
+        return self.overtaken or (bool(self.arrived) and self.arrived[0] > self.request.t + LATE)
 
     @property
     def returns_late(self) -> bool:
@@ -64,8 +66,8 @@ class Call:
 
     @property
     def is_late(self) -> bool:
-        """Whether the request or its reply has arrived late."""
-        return self.arrives_late or self.returns_late
+        """Whether the request or its reply has arrived late, or the request more than once."""
+        return self.arrives_late or self.returns_late or len(self.arrived) > 1
 
     @property
     def is_overdue(self) -> bool:
@@ -159,11 +161,11 @@ def calls_of(events: Iterable[Event], shows_timeouts: bool) -> list[Call]:
 
 
 def _follow(call: Call, event: Event, index: int, is_overtaken: bool) -> None:
-    if event.kind == "arrive" or event.kind not in call.indexes:
-        call.indexes[event.kind] = index
+    call.indexes.setdefault(event.kind, index)
     match event.kind:
         case "arrive":
-            call.overtaken |= is_overtaken
+            call.overtaken |= is_overtaken and not call.arrived
+            call.last_arrival = index
             call.arrived.append(event.t)
         case "reply":
             call.reply = call.reply or event

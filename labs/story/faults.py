@@ -116,11 +116,17 @@ class LinkFaults:
     Each line names the links that have a fault from then on, and not the change. So it needs no earlier line.
     """
 
-    def __init__(self, events: Sequence[Event], links: Collection[Link]) -> None:
+    def __init__(self, events: Sequence[Event], servers: frozenset[str], client: str, asked: int | None) -> None:
+        """The links between `servers` count, and those of the `client` from the event `asked` on."""
+        links = {(src, dst) for src in (*servers, client) for dst in servers}
+        used = {(event.src, event.dst) for event in events if event.kind == "request"}
         self._events = events
         self._cuts = _states(events, links, ("cut", "join"))
-        used = {(event.src, event.dst) for event in events if event.kind == "request"}
-        self._taps = _states(events, used & {*links}, ("tap",))
+        self._taps = _states(events, links & used, ("tap",))
+        for state, following in pairwise(self._cuts):
+            if asked is not None and following.event < asked:
+                for link in [link for link in state.faults if link[0] not in servers]:
+                    del state.faults[link]
 
     def lines(self, moments: Sequence[int], cast: frozenset[str]) -> Iterator[Line]:
         """Yield the faults that are in force at these events. Only the links from or to the `cast` count."""

@@ -1,8 +1,9 @@
 """Put an exchange into words: who sent what, what came back, and what was late or lost."""
 
 from collections.abc import Iterator, Sequence
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
+from common.wire import LOST
 from labs.story.exchanges import TOGETHER, Call, Exchange
 from labs.story.groups import listed
 from labs.story.lines import Fate, Line
@@ -26,8 +27,17 @@ ROOMY: Final = (Size(170, 90), Size(108, 56), Size(90, 50), Size(68, 44), Size(6
 TIGHT: Final = (*ROOMY, Size(56, 30), Size(48, 24))
 """A line has the first of these sizes with which it needs the fewest rows."""
 MOST_BARE_FIELDS: Final = 3
-NO_REASON: Final = "the request or its reply was lost"
+NO_REASONS: Final = (LOST, "the request or its reply was lost", "the connection was closed")
 """All that a caller learns if the test makes it give up. The trace shows what has really become of the message."""
+
+
+class _Delivery(NamedTuple):
+    """A message of a call has arrived late."""
+
+    call: Call
+    what: Literal["request", "copy", "reply"]
+    time: float
+    event: int
 
 
 class Narrator:
@@ -45,20 +55,25 @@ class Narrator:
     def lines(self, exchange: Exchange, setback: Setback | None, sizes: Sequence[Size]) -> Iterator[Line]:
         """Yield the line of an exchange. A late message gets a second one, if other lines come before it arrives."""
         yield min((self._sending(exchange, setback, size) for size in sizes), key=lambda line: len(line.wrapped()))
-        groups: list[list[Call]] = []
-        for call in sorted(filter(self._is_apart, exchange.calls), key=_arrival):
-            first = groups[-1][0] if groups else None
-            if first and _arrival(call) <= _arrival(first) + TOGETHER and self._are_alike(exchange, call, first):
-                groups[-1].append(call)
+        groups: list[list[_Delivery]] = []
+        for delivery in sorted(self._apart(exchange), key=lambda each: each.event):
+            if groups and self._are_alike(exchange, delivery, groups[-1][0]):
+                groups[-1].append(delivery)
             else:
-                groups.append([call])
-        for calls in groups:
-            versions = (self._arriving(exchange, calls, size) for size in sizes)
+                groups.append([delivery])
+        for group in groups:
+            versions = (self._arriving(exchange, group, size) for size in sizes)
             yield min(versions, key=lambda line: len(line.wrapped()))
 
-    def _are_alike(self, exchange: Exchange, call: Call, other: Call) -> bool:
-        one, two = (self._arriving(exchange, [each], ROOMY[0]).label for each in (call, other))
-        return one == two and call.arrives_late
+    def _apart(self, exchange: Exchange) -> list[_Delivery]:
+        """Return the late deliveries that need a line of their own, because other lines come before them."""
+        sent = exchange.request.t
+        found = [delivery for call in exchange.calls for delivery in _late_deliveries(call)]
+        return [each for each in found if any(sent + TOGETHER < time < each.time for time in self._times)]
+
+    def _are_alike(self, exchange: Exchange, one: _Delivery, first: _Delivery) -> bool:
+        labels = {self._arriving(exchange, [each], ROOMY[0]).label for each in (one, first)}
+        return len(labels) == 1 and one.what != "reply" and one.time <= first.time + TOGETHER
 
     def _sending(self, exchange: Exchange, setback: Setback | None, size: Size) -> Line:
         request = exchange.request
@@ -85,46 +100,41 @@ class Narrator:
         """Return what has become of all calls of an exchange, if that is the same for all."""
         if not any(call.arrived for call in exchange.calls):
             return "lost" if all(call.lost or call.failure for call in exchange.calls) else "held"
-        if all(self._is_apart(call) and call.arrives_late and len(call.arrived) == 1 for call in exchange.calls):
+        if sum(each.what == "request" for each in self._apart(exchange)) == len(exchange.calls):
             return "held"
         return "reply lost" if all(call.lost == "reply" for call in exchange.calls) else ""
 
-    def _is_apart(self, call: Call) -> bool:
-        """Whether the late arrival needs a line of its own."""
-        return call.is_late and any(call.request.t + TOGETHER < time < _arrival(call) for time in self._times)
-
     def _end(self, exchange: Exchange, call: Call, size: Size) -> str:
         """Say what has become of a call, as far as its first line does so."""
-        if not self._is_apart(call):
-            parts = [self._result(exchange, call, size), _timing(call)]
-            return ", ".join(filter(None, parts)) + self._second_reply(exchange, call, size)
-        if len(call.arrived) > 1:
-            return self._result(exchange, call, size)
-        if not call.arrives_late:
+        apart = {each.what for each in self._apart(exchange) if each.call is call}
+        if "request" in apart:
+            held = "held back by the episode" if call.is_stopped else "delayed"
+            return f"{held}, and {name_of(call.request.src)} gives up" if _gave_up_first(call) else held
+        if "reply" in apart:
             return _late_reply(call)
-        held = "held back by the episode" if call.is_stopped else "delayed"
-        return f"{held}, and {name_of(call.request.src)} gives up" if _gave_up_first(call) else held
+        end = ", ".join([self._result(exchange, call, size), *_timing(call)])
+        if len(call.arrived) > 1 and "copy" not in apart:
+            end += f", arrives again at {call.arrived[-1]:.4f} s{self._second_reply(exchange, call, size)}"
+        return end
 
-    def _arriving(self, exchange: Exchange, calls: Sequence[Call], size: Size) -> Line:
-        """Return the line at which late requests arrive, or a late reply does."""
-        call, request = calls[0], exchange.request
+    def _arriving(self, exchange: Exchange, deliveries: Sequence[_Delivery], size: Size) -> Line:
+        """Return the line at which late requests or their copies arrive, or a late reply does."""
+        call, what, time, index = deliveries[0]
+        calls, request = [each.call for each in deliveries], exchange.request
         caller, which = name_of(request.src), f"{request.method} of {request.t:.4f} s"
-        callees = tuple(each.request.dst for each in calls)
-        if not call.arrives_late:
-            label = f"the reply to the {which} arrives: {self._result(exchange, call, size)}"
-            text = f"{caller} gets {self._result(exchange, call, size)} from {_callees(calls)} for its {which}"
-            index, src, dst = call.indexes["return"], call.request.dst, (request.src,)
-            return Line(call.returned, text, _ids(calls), "message", index, src, dst, label, "late")
-        if len(call.arrived) > 1:
+        result = self._result(exchange, call, size)
+        if what == "reply":
+            text = f"{caller} gets {result} from {_callees(calls)} for its {which}"
+            label = f"the reply to the {which} arrives: {result}"
+            return Line(time, text, _ids(calls), "message", index, call.request.dst, (request.src,), label, "late")
+        if what == "copy":
             end = f" again{self._second_reply(exchange, call, size)}"
-        elif call.reply:
-            end = f" → {self._result(exchange, call, size)}"
-            end += f", back at {call.returned:.4f} s" if call.returns_late else ""
         else:
-            end = ""
+            end = f" → {result}" if call.reply else ""
+            end += f", back at {call.returned:.4f} s" if call.returns_late else ""
         text, label = f"{caller}'s {which} arrives at {_callees(calls)}{end}", f"the {which} arrives{end}"
-        index = call.indexes["arrive"]
-        return Line(call.arrived[-1], text, _ids(calls), "message", index, request.src, callees, label, "late")
+        callees = tuple(each.request.dst for each in calls)
+        return Line(time, text, _ids(calls), "message", index, request.src, callees, label, "late")
 
     def _second_reply(self, exchange: Exchange, call: Call, size: Size) -> str:
         return f" → then {self._brief(exchange, call.other_reply, size)}" if call.other_reply else ""
@@ -223,12 +233,12 @@ def _value(message: Event) -> Any:
 def _without_reply(call: Call) -> str:
     if call.lost == "request":
         return "lost"
-    if call.failure and call.failure.text != NO_REASON and call.request.src != HARNESS:
+    if call.failure and call.failure.text not in NO_REASONS and call.request.src != HARNESS:
         return call.failure.text.removeprefix("there is ")
+    if call.is_stopped and (call.arrives_late or not call.arrived):
+        return "stopped by the episode"
     if call.failure and call.arrived:
         return f"{name_of(call.request.src)} gives up"
-    if call.is_stopped and not call.arrived:
-        return "stopped by the episode"
     if call.arrived:
         return "no reply"
     return "does not arrive" if call.failure else "not delivered"
@@ -254,23 +264,25 @@ def _overdue(call: Call) -> str:
     return f"after {call.reply.t - sent:.3g} s, but {caller} asked again after {call.asked_again - sent:.3g} s"
 
 
-def _arrival(call: Call) -> float:
-    """Return when the late request or the late reply arrived."""
-    return call.arrived[-1] if call.arrives_late else call.returned
-
-
-def _timing(call: Call) -> str:
-    """Say when a late request arrived, and when a late reply did."""
-    parts = []
+def _late_deliveries(call: Call) -> Iterator[_Delivery]:
     if call.arrives_late:
-        parts.append(f"arrives at {' and again at '.join(f'{time:.4f}' for time in call.arrived)} s")
+        yield _Delivery(call, "request", call.arrived[0], call.indexes["arrive"])
+    elif call.returns_late and not call.is_overdue:
+        yield _Delivery(call, "reply", call.returned, call.indexes["return"])
+    if len(call.arrived) > 1:
+        yield _Delivery(call, "copy", call.arrived[-1], call.last_arrival)
+
+
+def _timing(call: Call) -> Iterator[str]:
+    """Say when a late request arrived, and when a late reply did."""
+    if call.arrives_late:
+        yield f"arrives at {call.arrived[0]:.4f} s"
         if call.overtaken:
-            parts.append("after a later request")
+            yield "after a later request"
     if call.returns_late and not call.is_overdue:
-        parts.append(f"back at {call.returned:.4f} s")
+        yield f"back at {call.returned:.4f} s"
         if call.reply_overtaken:
-            parts.append("after a later reply")
-    return ", ".join(parts)
+            yield "after a later reply"
 
 
 def name_of(caller: str) -> str:

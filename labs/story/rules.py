@@ -5,10 +5,10 @@ shard or instance, unless a rule says so. Each rule offers events, the most impo
 
 1. `episode`: the message that a sweep has stopped, or that decides whether the run fails.
 2. `in_force`: the servers that are dead or paused at the failure. The cut links follow from the other lines.
-3. `tries`: what the client has sent for the failing operation, and what the servers did for it.
-4. `values`: the messages with a value in dispute.
-5. `roles`: the changes of view, leader or owner.
-6. `faults`: the earlier deaths, restarts and pauses.
+3. `roles`: the changes of view, leader or owner.
+4. `faults`: the earlier deaths, restarts and pauses.
+5. `tries`: what the client has sent for the failing operation, and what the servers did for it.
+6. `values`: the messages with a value in dispute.
 7. `named_in_messages`: the messages that name the key, shard, instance or view.
 8. `absent`: what did not happen.
 9. `between`: other messages between the servers of the story, unless they are routine.
@@ -73,9 +73,8 @@ class Slice:
         self._focus, self._table = focus, table
         self._named = {*subject.servers, subject.asked, self.server} - {""}
         self._cluster = self._groups.cluster(self._named)
-        calls = [
-            call for call in calls_of(events, header.world == "sim") if call.request.id not in self.last_line.calls
-        ]
+        calls = [call for call in calls_of(events, header.world == "sim") if call.request.dst in self._cluster]
+        calls = [call for call in calls if call.request.id not in self.last_line.calls]
         self._all = [each for each in exchanges_of(calls) if self._has_happened(each)]
         self._topics: dict[Exchange, Topic] = {
             each: topic_of([each.request, *each.replies], subject) for each in self._all
@@ -89,11 +88,11 @@ class Slice:
         return [
             Rule(3, self._episode()),
             Rule(3, self._faults(is_in_force=True)),
-            Rule(4 if self._focus.is_hang else 2, self._tries()),
-            Rule(5, self._values()),
             Rule(3, self._roles()),
             Rule(2, self._faults(is_in_force=False)),
-            Rule(2, self._named_in_messages()),
+            Rule(2, self._tries()),
+            Rule(4, self._values()),
+            Rule(3, self._named_in_messages()),
             Rule(1, self._absent()),
             Rule(2, self._between()),
             Rule(1, self._logs()),
@@ -106,10 +105,9 @@ class Slice:
 
     @cached_property
     def _links(self) -> faults.LinkFaults:
-        """The faults of the links between the cluster's servers, and of those of the failing client."""
-        servers = self._cluster & self._groups.servers
-        callers = servers | {self.subject.asked}
-        return faults.LinkFaults(self.events, {(src, dst) for src in callers for dst in servers})
+        return faults.LinkFaults(
+            self.events, self._cluster & self._groups.servers, self.subject.asked, self._focus.asked
+        )
 
     # --- the rules ---------------------------------------------------------------------------------------------------
 
@@ -139,9 +137,9 @@ class Slice:
                 *self._in_turn(filter(self._is_unusual, self._attempts)),
             ]
         overdue = [each for each in self._all if self._is_of_a_client(each) and _is_overdue(each)]
-        tries = self._in_turn(self._attempts)
+        tries = sorted(self._in_turn(self._attempts), key=lambda each: (self._topics[each] == "neither", -each.times))
         going_on = _one_each(self._in_turn(filter(self._goes_on, self._exchanges)), self._kind)
-        return [*hasty[:1], *overdue[-1:], *tries[:2], *going_on, *tries]
+        return [*hasty[:1], *overdue[-1:], *tries[:1], *going_on[:1], *tries[1:2], *going_on[1:], *tries[2:]]
 
     def _values(self) -> list[Part]:
         """First the clients' own requests, and then the way of each value through the servers."""
@@ -159,7 +157,7 @@ class Slice:
     def _roles(self) -> list[Part]:
         """Offer the owners of the shard, or else the labels of leaders and of a server that is alone, like `vs`."""
         if self._owners:
-            return [[line] for line in reversed(self._owners)]
+            return [[line] for line in reversed(self._owners[1:] or self._owners)]  # each names the owner before it
         if self._table is None or (self._is_complete and not self._groups.talk):  # then each reply shows its role
             return []
         servers = self._cluster & self._groups.servers
@@ -176,7 +174,9 @@ class Slice:
         numbered = [each for each in self._about("number") if self._is_visible(each) and not self._is_a_look(each)]
         keyed = self._in_turn(filter(self._is_visible, self._about("key")))
         unusual = [each for each in keyed if self._is_unusual(each)]
-        return [*unusual[:1], *self._in_turn(numbered), *(keyed[:1])]
+        # A Move adds little to the line about the new owner.
+        numbered = sorted(self._in_turn(numbered), key=lambda each: not each.replies or self._is_a_move(each))
+        return [*unusual[:1], *numbered, *keyed[:1]]
 
     def _absent(self) -> list[Part]:
         if not self._is_complete:
@@ -194,11 +194,11 @@ class Slice:
         if not self._groups.talk:
             return [*self._in_turn(found)]
         changes = [] if self._owners else [each for each in found if _is_a_change(each)]
-        found = [each for each in found if self._is_within_the_cast(each)]
-        unusual = self._in_turn(filter(self._is_unusual, found))[:2]
         # With a key, requests to a whole group are agreements on other operations.
         agreements = {each.request.method for each in self._all if len(each.calls) > 1 and self.subject.key}
-        others = [each for each in found if each.request.method not in self._routine | agreements]
+        found = [each for each in found if self._is_within_the_cast(each) and each.request.method not in agreements]
+        unusual = self._in_turn(filter(self._is_unusual, found))[:2]
+        others = [each for each in found if each.request.method not in self._routine]
         restarted = [each for each in found if each.calls[0].lives[0] > 1 and each.replies]
         first_words = _one_each(restarted, lambda each: (each.request.src, each.calls[0].lives[0]))[-1:]
         slow = [] if self.subject.key else self._slow_change()
@@ -336,10 +336,8 @@ class Slice:
         return self._routine - {each.request.method for each in self._exchanges if self._topics[each] == "value"}
 
     def _has_happened(self, exchange: Exchange) -> bool:
-        """Leave out other clusters, requests that the end has cut short, and those to a server that is starting."""
+        """Leave out requests that the end has cut short, and those to a server that is starting."""
         request = exchange.request
-        if exchange.callees[0] not in self._cluster:
-            return False
         if any(call.reply or call.is_stopped or call.lost for call in exchange.calls):
             return True
         if request.t > self.events[-1].t - LATE and self.events[-1].kind != "crash":
@@ -374,11 +372,14 @@ class Slice:
             return False
         return not any(isinstance(field, str) for field in parts_of(content(request)).values())
 
+    def _is_a_move(self, exchange: Exchange) -> bool:
+        return self.subject.shard is not None and _is_a_change(exchange)
+
     def _is_answered(self, call: Call) -> bool:
         return bool(call.returned and call.arrived) and call.request.dst == self.server
 
     def _is_last_line(self, exchange: Exchange) -> bool:
-        """Whether this is the prompt request for the wrong result of a Get or a Query, which the last line describes."""
+        """Whether this is the prompt request for the result of a Get or a Query, which the last line describes."""
         call = exchange.calls[0]
         is_prompt = self._is_answered(call) and not call.is_late and not call.is_stopped and exchange.times == 1
         end = self.events[-1]

@@ -2,10 +2,10 @@
 
 import textwrap
 from collections.abc import Collection, Sequence
-from itertools import pairwise
 from typing import Final
 
 from labs.course import Course
+from labs.story.groups import listed
 from labs.traces.events import Event, Header, Subject
 from labs.traces.state_table import NO_SUBJECT, Cell, Column, cut
 from labs.traces.tables import Grid, TableFeed, TableHistory, follow
@@ -98,8 +98,5 @@ def _text(cell: Cell | None) -> str:
 
 
 def _names(names: list[str]) -> str:
-    """Join names as in `kv-100-0,1,2`."""
-    text = names[0]
-    for before, name in pairwise(names):
-        text += "," + name.removeprefix(before[: before.rfind("-") + 1])
+    text = listed(names)
     return cut(text if len(text) <= LONGEST_NAMES or len(names) == 1 else f"{names[0]} and {len(names) - 1} more", 40)

@@ -1,10 +1,11 @@
 """Tell in a few lines how a run came to its failure. `rules` says which events may be told, and in which order."""
 
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import Final, NamedTuple
 
 from labs.course import Course
-from labs.story.exchanges import Exchange
+from labs.story.exchanges import TOGETHER, Exchange
 from labs.story.focus import focus_of
 from labs.story.lines import Line, rows_of
 from labs.story.narrator import ROOMY, TIGHT, Narrator
@@ -16,7 +17,7 @@ from labs.traces.tables import follow
 
 ROWS: Final = 18
 """A story has at most this many rows, so that the whole failure fits a screen."""
-ROWS_OF_A_HANG: Final = 15
+ROWS_OF_A_HANG: Final = 16
 """The screen of a hang also shows where each server waits."""
 MOST_MISFITS: Final = 4
 """A story is full when this many parts have been too long for it."""
@@ -88,11 +89,10 @@ class _Draft:
         for part in _in_order(rules):
             if misfits == MOST_MISFITS:
                 break
-            if part not in self._parts:
-                self._parts.append(part)
-                if not self._fits():
-                    self._parts.pop()
-                    misfits += 1
+            self._parts.append(part)
+            if not self._fits():
+                self._parts.pop()
+                misfits += 1
         for part in self._parts:
             if isinstance(part, Exchange):
                 self._roomy.add(part)
@@ -115,16 +115,28 @@ class _Draft:
             messages += narrator.lines(
                 exchange, run.setbacks.get(exchange), ROOMY if exchange in self._roomy else TIGHT
             )
-        lines = [*messages, *lines]
+        lines = [*(line for line in messages if not _is_the_answer(line, run.last_line)), *lines]
         lines += run.link_faults([*lines, run.last_line])
         # A role comes before the request that shows it.
         return [*sorted(lines, key=lambda line: (line.event, line.kind != "note" or not line.label)), run.last_line]
 
 
+def _is_the_answer(line: Line, last: Line) -> bool:
+    """Whether a line only says that the reply arrives which the last line describes."""
+    return line.fate == "late" and (line.src, line.dst) == (last.src, last.dst) and last.time <= line.time + TOGETHER
+
+
 def _in_order(rules: Sequence[Rule]) -> Iterator[Part]:
-    """Yield the share of each rule, and then one more part of each in turn."""
-    for rule in rules:
-        yield from rule.parts[: rule.share]
-    for number in range(max(len(rule.parts) for rule in rules)):
-        for rule in rules:
-            yield from rule.parts[rule.share + number : rule.share + number + 1]
+    """Yield the share of each rule, and then one more part of each in turn. No part comes twice."""
+    offered: list[Part] = []
+    offers = [(part for part in rule.parts if part not in offered) for rule in rules]
+    shares = [rule.share for rule in rules]
+    while True:
+        count = len(offered)
+        for parts, share in zip(offers, shares, strict=True):
+            for part in islice(parts, share):
+                offered.append(part)
+                yield part
+        if len(offered) == count:
+            return
+        shares = [1] * len(rules)

@@ -9,6 +9,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
+from common.protocol import DoneUpTo
 from labs.story.shortening import is_count, parts_of
 from labs.traces.events import Event, Subject
 from labs.traces.naming import kept_bytes
@@ -46,7 +47,7 @@ def _by_number(messages: list[Event], subject: Subject) -> Topic:
         if number is None:
             continue
         found = {each for message in messages for each in numbers_named(content(message), name)}
-        if number in found:
+        if number in found or (messages[0].method == DoneUpTo.__name__ and number < max(found, default=0)):
             return "number"
         if found and name != "view":  # earlier views lead to a later one
             return "other"

@@ -207,7 +207,7 @@ def test_the_last_answers_replace_what_messages_have_shown() -> None:
     query = call("Query", [-1], [1, [100], {"100": ["a"]}])
     reply = {"num": 1, "shards": [{"shard": 0, "state": "serving", "keys": 0}]}
     verdict = RunVerdict("failed", answers=[LastAnswer("a", {"class": "GetShards"}, reply)])
-    assert rows("transactions", *query) == ["a,b 1 100"]
+    assert rows("transactions", *query) == ["a and b 1 100"]
     assert rows("transactions", *query, Event(0, "verdict", body=verdict)) == ["a 1 on*", "b 1 100"]
 
 
@@ -220,7 +220,7 @@ def test_the_terminal_shows_no_state_from_after_the_failure():
 
 def test_a_second_decision_does_not_hide_the_first():
     first, second = (call("Paxos.Decide", [{"Seq": 0, "V": value}], {}) for value in "xy")
-    assert rows("lab2_kvpaxos", *first, *second) == ["a,b x*"]
+    assert rows("lab2_kvpaxos", *first, *second) == ["a and b x*"]
 
 
 @pytest.mark.parametrize(
