@@ -130,8 +130,11 @@ def report(
     )
     handlers = {name: _waiting_handlers(snapshot) for name, snapshot in found.items()}
     lasting = {wait for wait in waits if _lasts(wait, handlers[wait.dst][wait.request], is_for_ever)}
-    shown_waits = [wait for wait in waits if wait.seconds >= LONG or is_for_ever or wait in lasting]
-    paragraphs = ["\n".join(_summary(cluster, found, shown_waits, lasting, now))]
+    # A paused server cannot read its replies, and a held request has not arrived. Neither is a deadlock.
+    awake = [wait for wait in waits if found[wait.src].state != "paused"]
+    cycle = find_cycle([wait for wait in awake if wait in lasting and not cluster.link(wait.src, wait.dst).held])
+    others = [wait for wait in awake if wait not in cycle and (wait.seconds >= LONG or is_for_ever)]
+    paragraphs = ["\n".join(_summary(cluster, found, cycle, others, now))]
     open_operations = [operation for operation in cluster.history if operation.return_ is None]
     if open_operations:
         lines = [
@@ -168,17 +171,13 @@ def _lasts(wait: Wait, handlers: int, is_for_ever: bool) -> bool:
 
 
 def _summary(
-    cluster: Cluster, found: Mapping[str, Snapshot], waits: list[Wait], lasting: set[Wait], now: float
+    cluster: Cluster, found: Mapping[str, Snapshot], cycle: list[Wait], others: list[Wait], now: float
 ) -> Iterator[str]:
     yield from log_warnings.describe(map(cluster.log, found)).splitlines()
     yield f"At {now:.1f} s:"
     yield from _clerks(cluster, found)
-    # A paused server cannot read its replies, and a held request has not arrived. Neither is a deadlock.
-    waits = [wait for wait in waits if found[wait.src].state != "paused"]
-    cycle = find_cycle([wait for wait in waits if wait in lasting and not cluster.link(wait.src, wait.dst).held])
     if cycle:
         yield f"  {', '.join(map(str, cycle))}: a cycle"
-    others = [wait for wait in waits if wait not in cycle]
     for wait in others[:MOST_WAITS]:
         state = found[wait.dst].state if wait.dst in found else "running"
         yield f"  {wait}" + (f", which is {state}" if state != "running" else "")
@@ -200,7 +199,7 @@ def _summary(
     yield from islice(_suspects(cluster, found), MOST_SUSPECTS)
     running = {name: snapshot for name, snapshot in found.items() if snapshot.state == "running"}
     # If a real process reports no tasks, it is a program in another language. We do not know what it waits for.
-    if not (waits or unanswered) and (cluster.world == "sim" or all(each.tasks for each in running.values())):
+    if not (cycle or others or unanswered) and (cluster.world == "sim" or all(each.tasks for each in running.values())):
         yield "  no server waits for a reply from another server"
     yield from _activities(cluster, {name: each for name, each in running.items() if name not in cluster._clerks})
 
@@ -214,9 +213,14 @@ def _clerks(cluster: Cluster, found: Mapping[str, Snapshot]) -> Iterator[str]:
             alike.setdefault((task.name, tuple(_own(task.places)[-MOST_CLERK_PLACES:])), []).append(name)
     for (request, places), names in list(alike.items())[:MOST_CLERKS]:
         yield f"  {', '.join(names)} {'has' if len(names) == 1 else 'have'} not answered {request}, waiting at"
-        yield from (f"    {each._replace(file='/'.join(each.file.split('/')[-2:]))}" for each in places)
+        yield from (f"    {_short(each)}" for each in places)
     if len(alike) > MOST_CLERKS:
         yield f"  … more clerks that wait are in {FILE}"
+
+
+def _short(place: Place) -> Place:
+    """Return a place with only the last folder of its file."""
+    return place._replace(file="/".join(place.file.split("/")[-2:]))
 
 
 def _is_handler(task: Task) -> bool:
@@ -250,7 +254,7 @@ def _unanswered(found: Mapping[str, Snapshot]) -> Iterator[str]:
         for task in _deepest_first(snapshot)
         if _is_handler(task)
     )
-    for (name, request, doing, _), count in sorted(waiting.items(), key=lambda item: not item[0][3]):
+    for (name, request, doing, _), count in sorted(waiting.items(), key=lambda item: (not item[0][3], -item[1])):
         times = f" ({count} times)" if count > 1 else ""
         yield f"  {name} has not answered {request}{times}: it {doing}"
 
@@ -283,7 +287,7 @@ def _doing(task: Task) -> str:
     """Say what a task does, and at which line. For a goroutine, add the callers: one of them may hold a mutex."""
     innermost, *callers = reversed(_telling(task.places))
     if not task.activity:
-        return f"waits at {innermost}"
+        return f"waits at {_short(innermost)}"
     return "\n    called from ".join([f"{task.activity} at {innermost}", *map(str, callers)])
 
 

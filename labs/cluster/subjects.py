@@ -22,6 +22,7 @@ def about(
     view: int | None = None,
     servers: Iterable[str] = (),
     values: Iterable[str] = (),
+    rules: str = "",
 ) -> Iterator[None]:
     """Say what a failure inside this `with` block is about. The story and the table keep to this subject.
 
@@ -29,12 +30,16 @@ def about(
     such as "Status". For a clerk's Get, Put or Append, `asked` and `key` are enough. `servers` are other servers that
     the message names, and `values` the texts in dispute. If blocks are nested, the inner one wins for each field.
 
+    A check that watches many tests names the `rules` whose breach it shows, as in "A11 A12". If a test is about none
+    of them, the failure points to these rules, and not to the test's hint.
+
     `expect_equal` supplies its values itself, and so does an operation that is not answered in time.
     """
     try:
         yield
     except Exception as error:
-        attach(error, Subject(asked, request, key, shard, instance, view, tuple(servers), tuple(values)))
+        numbers = shard, instance, view
+        attach(error, Subject(asked, request, key, *numbers, tuple(servers), tuple(values), tuple(rules.split())))
         raise
 
 

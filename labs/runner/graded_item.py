@@ -55,8 +55,12 @@ class GradedItem:
         if finding.cause or finding.symptom not in ("wrong", "hang"):
             return ""
         if self.grade.episodes:
-            return self._in_this_course(finding.episode or Hint())
-        return self.hint if self.grade.symptom in ("", finding.symptom) else ""
+            hint = finding.episode or Hint()
+        else:
+            hint = Hint(self.grade.catches, self.grade.rules) if self.grade.symptom in ("", finding.symptom) else Hint()
+        broken = finding.subject.rules
+        is_about_others = broken and self.grade.rules and set(broken).isdisjoint(hint.rules)
+        return self._in_this_course(Hint("", broken) if is_about_others else hint)
 
     def _in_this_course(self, hint: Hint) -> str:
         rules = hint.rules if self.grade.rules else ()  # a reused test has none, because its assignment is another one

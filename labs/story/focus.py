@@ -32,7 +32,7 @@ def focus_of(events: Sequence[Event]) -> Focus:
     """Return the focus of a failed run. The last event is its verdict."""
     last = len(events) - 1
     verdict = _verdict(events[last])
-    subject = verdict.subject
+    subject = replace(verdict.subject, rules=())
     if subject == Subject(values=subject.values):
         subject = subject_in(events[last], events)
         subject = replace(subject, values=verdict.subject.values or subject.values)

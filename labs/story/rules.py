@@ -11,8 +11,9 @@ shard or instance, unless a rule says so. Each rule offers events, the most impo
 6. `values`: the messages with a value in dispute.
 7. `named_in_messages`: the messages that name the key, shard, instance or view.
 8. `absent`: what did not happen.
-9. `between`: other messages between the servers of the story, unless they are routine.
-10. `logs`: what these servers wrote.
+9. `more_tries`: in a hang, what else the client and the servers keep sending.
+10. `between`: other messages between the servers of the story, unless they are routine.
+11. `logs`: what these servers wrote.
 
 First each rule gets its share of the lines. Then the rules fill the rest, in the same order.
 """
@@ -90,10 +91,11 @@ class Slice:
             Rule(3, self._faults(is_in_force=True)),
             Rule(3, self._roles()),
             Rule(2, self._faults(is_in_force=False)),
-            Rule(2, self._tries()),
+            Rule(3, self._tries()),
             Rule(4, self._values()),
             Rule(3, self._named_in_messages()),
             Rule(1, self._absent()),
+            Rule(2, self._more_tries()),
             Rule(2, self._between()),
             Rule(1, self._logs()),
         ]
@@ -137,9 +139,11 @@ class Slice:
                 *self._in_turn(filter(self._is_unusual, self._attempts)),
             ]
         overdue = [each for each in self._all if self._is_of_a_client(each) and _is_overdue(each)]
-        tries = sorted(self._in_turn(self._attempts), key=lambda each: (self._topics[each] == "neither", -each.times))
-        going_on = _one_each(self._in_turn(filter(self._goes_on, self._exchanges)), self._kind)
-        return [*hasty[:1], *overdue[-1:], *tries[:1], *going_on[:1], *tries[1:2], *going_on[1:], *tries[2:]]
+        overdue = [each for each in overdue if each in self._attempts] or overdue
+        return [*hasty[:1], *overdue[-1:], *self._kinds_of_tries[:1], *self._going_on[:1]]
+
+    def _more_tries(self) -> list[Part]:
+        return [*self._kinds_of_tries, *self._going_on] if self._focus.is_hang else []
 
     def _values(self) -> list[Part]:
         """First the clients' own requests, and then the way of each value through the servers."""
@@ -172,7 +176,7 @@ class Slice:
     def _named_in_messages(self) -> list[Part]:
         """A message about the key with another value is of little interest, unless it is unusual."""
         numbered = [each for each in self._about("number") if self._is_visible(each) and not self._is_a_look(each)]
-        keyed = self._in_turn(filter(self._is_visible, self._about("key")))
+        keyed = [] if self._focus.is_hang else self._in_turn(filter(self._is_visible, self._about("key")))
         unusual = [each for each in keyed if self._is_unusual(each)]
         # A Move adds little to the line about the new owner.
         numbered = sorted(self._in_turn(numbered), key=lambda each: not each.replies or self._is_a_move(each))
@@ -233,6 +237,16 @@ class Slice:
             return []
         began = self.events[self._focus.asked].t
         return [each for each in self._all if each.request.src == self.subject.asked and each.until >= began]
+
+    @cached_property
+    def _kinds_of_tries(self) -> list[Exchange]:
+        """One of each kind of the attempts. Those with the key come first, and then the most frequent ones."""
+        tries = _one_each(self._in_turn(self._attempts), self._kind)
+        return sorted(tries, key=lambda each: (self._topics[each] == "neither", -each.times))
+
+    @cached_property
+    def _going_on(self) -> list[Exchange]:
+        return _one_each(self._in_turn(filter(self._goes_on, self._exchanges)), self._kind)
 
     def _for_the_answer(self) -> list[Exchange]:
         """Return the last request that the answering server has sent while it prepared the wrong answer.

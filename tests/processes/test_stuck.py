@@ -122,7 +122,7 @@ async def test_the_report_contains_no_line_of_a_file_that_only_a_server_has_name
     waiting = Snapshot(tasks=[Task("Add", [Place("tcp.py", 1, "_wait"), Place(str(secret), 1, "handle")])])
     for snapshot in (busy, waiting):
         said = stuck.report(cluster, {"a": snapshot}, {}, now=1.0)
-        assert f"{secret}:1 in " in stuck.summary(said)
+        assert "/secret.py:1 in " in stuck.summary(said)
         assert "the solution" not in said
 
 
