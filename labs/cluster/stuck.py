@@ -199,7 +199,8 @@ def _summary(
     yield from islice(_suspects(cluster, found), MOST_SUSPECTS)
     running = {name: snapshot for name, snapshot in found.items() if snapshot.state == "running"}
     # If a real process reports no tasks, it is a program in another language. We do not know what it waits for.
-    if not (cycle or others or unanswered) and (cluster.world == "sim" or all(each.tasks for each in running.values())):
+    is_waiting = cycle or others or unanswered or any(running[name].calls for name in running.keys() - cluster._clerks)
+    if not is_waiting and (cluster.world == "sim" or all(each.tasks for each in running.values())):
         yield "  no server waits for a reply from another server"
     yield from _activities(cluster, {name: each for name, each in running.items() if name not in cluster._clerks})
 

@@ -6,7 +6,8 @@ Every line repeats recorded events. Nothing here guesses the cause, or the fault
 * `topics`: Decides whether a message is about the subject, about something else, or neither.
 * `groups`: Finds the groups and clusters of servers.
 * `exchanges`: Finds what became of each request. `setbacks` finds old records that come again.
-* `rules`: The rules that choose the events of a story.
+* `slicing`: Cuts the run down to the cluster and the time of the failure, and sorts its messages by topic.
+* `rules`: The rules that choose the events of a story. `variety` puts different kinds of message first.
 * `lines`: A line of a story. `narrator` words those about messages, with `shortening` for long ones.
 * `faults`: The lines about deaths, pauses, disks and links.
 * `remarks`: The other lines: roles, logs, what did not happen, and the failure itself.

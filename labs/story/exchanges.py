@@ -6,9 +6,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal
 
+from common.protocol import Done
 from labs.story.shortening import parts_of
 from labs.traces.events import BEGINS, HARNESS, Event, Kind
-from labs.traces.wording import content
+from labs.traces.wording import NamedMessage, content
 
 LATE: Final = 0.05
 """A request or a reply that takes more seconds than this is late."""
@@ -103,6 +104,20 @@ class Exchange:
     def callees(self) -> tuple[str, ...]:
         """The servers to which the request was sent."""
         return tuple(call.request.dst for call in self.calls)
+
+    @property
+    def is_a_change(self) -> bool:
+        """Whether the test has asked for something, such as Join or Start, and not for a state."""
+        replies = [content(reply) for reply in self.replies]
+        is_done = all(isinstance(reply, NamedMessage) and reply.name == Done.__name__ for reply in replies)
+        return self.request.src == HARNESS and is_done
+
+    @property
+    def is_a_look(self) -> bool:
+        """Whether the test only asks for a state, and names no server, key or value."""
+        if self.request.src != HARNESS or self.is_a_change:
+            return False
+        return not any(isinstance(value, str) for value in parts_of(content(self.request)).values())
 
     @property
     def times(self) -> int:

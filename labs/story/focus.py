@@ -26,6 +26,8 @@ class Focus(NamedTuple):
     asked: int | None = None
     """The beginning of the failing operation: the `call` of a clerk, or a `request` of the test."""
     is_hang: bool = False
+    turning: int = 0
+    """The id of the call whose delay or fault decides whether the run fails, if that is known."""
 
 
 def focus_of(events: Sequence[Event]) -> Focus:
@@ -37,7 +39,7 @@ def focus_of(events: Sequence[Event]) -> Focus:
         subject = subject_in(events[last], events)
         subject = replace(subject, values=verdict.subject.values or subject.values)
     if verdict.symptom in ("stop", "") and (crash := _crash(events, subject)) is not None:
-        return Focus(Subject(servers=(events[crash].src,)), crash)
+        return Focus(Subject(servers=(events[crash].src,)), crash, turning=verdict.turning)
     asked = _operation(events, verdict, subject)
     answer = None if asked is None else _answers(events).get((events[asked].kind, events[asked].id))
     is_hang = verdict.symptom == "hang" or (not verdict.symptom and answer is None)
@@ -48,7 +50,7 @@ def focus_of(events: Sequence[Event]) -> Focus:
         subject = replace(subject, values=_disputed(events[: end + 1], subject, asked, is_hang))
     if subject.key and subject.shard is None:
         subject = replace(subject, shard=_shard(events, subject.key))
-    return Focus(subject, end, asked, is_hang)
+    return Focus(subject, end, asked, is_hang, verdict.turning)
 
 
 def _verdict(event: Event) -> RunVerdict:

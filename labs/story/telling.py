@@ -9,7 +9,8 @@ from labs.story.exchanges import TOGETHER, Exchange
 from labs.story.focus import focus_of
 from labs.story.lines import Line, rows_of
 from labs.story.narrator import ROOMY, TIGHT, Narrator
-from labs.story.rules import Part, Rule, Slice
+from labs.story.rules import RULES, Part
+from labs.story.slicing import Slice
 from labs.support.text import shown, visible
 from labs.traces.events import HARNESS, Event, Header, Subject
 from labs.traces.naming import named_run
@@ -67,8 +68,9 @@ def story_of(header: Header, events: Sequence[Event], course: Course | None = No
         return Story(events[-1].t if events else 0.0)
     events = named_run(events, course)
     focus = focus_of(events)
-    run = Slice(header, events, focus, follow(header, events[: focus.end + 1], course))
-    lines = _Draft(run, ROWS_OF_A_HANG if focus.is_hang else ROWS).filled(run.rules())
+    table = follow(header, events[: focus.end + 1], course)
+    run = Slice(header, events, focus, table.roles if table else ())
+    lines = _Draft(run, ROWS_OF_A_HANG if focus.is_hang else ROWS).filled()
     if len(lines) == 1 and focus.asked is None:
         lines = []
     return Story(events[focus.end].t, lines, focus.subject, header.complete)
@@ -83,10 +85,10 @@ class _Draft:
         self._parts: list[Part] = []
         self._roomy: set[Exchange] = set()
 
-    def filled(self, rules: Sequence[Rule]) -> list[Line]:
+    def filled(self) -> list[Line]:
         """Add the parts that fit. Use the rows that are left to show more of the messages between servers."""
         misfits = 0
-        for part in _in_order(rules):
+        for part in _in_order(self._run):
             if misfits == MOST_MISFITS:
                 break
             self._parts.append(part)
@@ -126,11 +128,11 @@ def _is_the_answer(line: Line, last: Line) -> bool:
     return line.fate == "late" and (line.src, line.dst) == (last.src, last.dst) and last.time <= line.time + TOGETHER
 
 
-def _in_order(rules: Sequence[Rule]) -> Iterator[Part]:
+def _in_order(run: Slice) -> Iterator[Part]:
     """Yield the share of each rule, and then one more part of each in turn. No part comes twice."""
     offered: list[Part] = []
-    offers = [(part for part in rule.parts if part not in offered) for rule in rules]
-    shares = [rule.share for rule in rules]
+    offers = [(part for part in rule.offer(run) if part not in offered) for rule in RULES]
+    shares = [rule.share for rule in RULES]
     while True:
         count = len(offered)
         for parts, share in zip(offers, shares, strict=True):
@@ -139,4 +141,4 @@ def _in_order(rules: Sequence[Rule]) -> Iterator[Part]:
                 yield part
         if len(offered) == count:
             return
-        shares = [1] * len(rules)
+        shares = [1] * len(RULES)

@@ -72,11 +72,12 @@ def check_subject(subject, story, trace):
     One line may: the step of an episode, or the move of a table of executed requests while a client retries.
     """
     has_a_cause = any(event.text.startswith(events.BEGINS) or event.kind == "lose reply" for event in trace)
+    lines = [line for line in story.lines[:-1] if not re.search("key=|DoneUpTo", line.text)]  # other meanings of seq
     for field, number in (("seq", subject.instance), ("shard", subject.shard)):
         if number is None:
             continue
         assert str(number) in story.heading
-        named = [{*re.findall(rf"\b{field}=(\d+)", line.text)} for line in story.lines[:-1] if "key=" not in line.text]
+        named = [{*re.findall(rf"\b{field}=(\d+)", line.text)} for line in lines]
         others = [numbers for numbers in named if numbers and str(number) not in numbers]
         assert len(others) <= has_a_cause, story.rows
 

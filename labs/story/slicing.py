@@ -1,0 +1,144 @@
+"""Cut a run down to what has to do with its failure: one cluster, up to the failure, and its messages by topic."""
+
+import math
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
+from typing import Final
+
+from labs.story import faults, remarks
+from labs.story.exchanges import LATE, Call, Exchange, calls_of, exchanges_of
+from labs.story.focus import Focus, answering_server
+from labs.story.groups import Groups
+from labs.story.lines import Line
+from labs.story.setbacks import setbacks
+from labs.story.topics import Topic, carried, topic_of
+from labs.traces.events import HARNESS, Event, Header
+from labs.traces.tables import Role
+from labs.traces.wording import is_below
+
+ROUTINE: Final = 3
+"""A method is routine if its requests get the same reply this often in a row, like a heartbeat."""
+
+
+class Slice:
+    """The part of a failed run from which the rules choose."""
+
+    def __init__(self, header: Header, trace: Sequence[Event], focus: Focus, roles: Sequence[Role]) -> None:
+        """`roles` are the labels that the lab's table has given to servers."""
+        self.focus, self.subject, self.roles = focus, focus.subject, roles
+        self.events = trace[: focus.end + 1]
+        self.groups = Groups(trace)
+        self.has_all_messages = header.complete and not remarks.is_cut(trace)
+        is_of_a_clerk = self.subject.asked not in self.groups.servers
+        self.answerer = answering_server(trace, focus) if header.complete and is_of_a_clerk else ""
+        """The server that has given the wrong answer to a clerk, if the trace shows it."""
+        self.last_line = remarks.last_line(trace, focus, self.answerer)
+        self.named = frozenset({*self.subject.servers, self.subject.asked, self.answerer} - {""})
+        """The servers and clerks that the failure names."""
+        self.servers = self.groups.cluster(self.named) & self.groups.servers
+        """All servers of their cluster."""
+        self.exchanges = self._exchanges(shows_timeouts=header.world == "sim")
+        self.topics = {each: topic_of([each.request, *each.replies], self.subject) for each in self.exchanges}
+        self.setbacks = setbacks(self.exchanges)
+        self._links = faults.LinkFaults(self.events, self.servers, self.subject.asked, focus.asked)
+
+    def _exchanges(self, shows_timeouts: bool) -> list[Exchange]:
+        """Leave out other clusters, requests that the end has cut short, and those to a server that is starting."""
+        end, others = self.events[-1], self.groups.servers - self.servers
+        serves = {event.src: event.t for event in reversed(self.events) if event.kind == "serve"}
+
+        def has_happened(exchange: Exchange) -> bool:
+            if any(call.reply or call.is_stopped or call.lost for call in exchange.calls):
+                return True
+            if exchange.request.t > end.t - LATE and end.kind != "crash":
+                return False
+            is_too_early = exchange.until <= max(serves.get(name, -math.inf) for name in exchange.callees)
+            return any(call.arrived for call in exchange.calls) or not is_too_early
+
+        calls = [call for call in calls_of(self.events, shows_timeouts) if call.request.dst not in others]
+        calls = [call for call in calls if call.request.id not in self.last_line.calls]
+        return list(filter(has_happened, exchanges_of(calls)))
+
+    def about(self, *topics: Topic) -> list[Exchange]:
+        """Return the exchanges with these topics, without the one that the last line describes."""
+        return [each for each in self.exchanges if self.topics[each] in topics and each is not self._in_last_line]
+
+    @cached_property
+    def related(self) -> list[Exchange]:
+        """The exchanges that are not about something else."""
+        return self.about("value", "key", "number", "neither")
+
+    @cached_property
+    def cast(self) -> frozenset[str]:
+        """The servers that the failure names or that have handled its subject, with their groups. Or else all."""
+        about = [each for each in self.about("value", "key", "number") if not each.is_a_look]
+        names = {name for each in (*about, *self.attempts) for name in (each.request.src, *each.callees)}
+        return self.groups.with_their_groups(names | self.named) & self.groups.servers if about else self.servers
+
+    @cached_property
+    def attempts(self) -> list[Exchange]:
+        """What a clerk has sent for the failing operation."""
+        if self.focus.asked is None or self.subject.asked in self.groups.servers:
+            return []
+        began = self.events[self.focus.asked].t
+        return [each for each in self.exchanges if each.request.src == self.subject.asked and each.until >= began]
+
+    @cached_property
+    def answered_call(self) -> Call | None:
+        """The clerk's request that has got the wrong answer."""
+        calls = [call for each in self.attempts for call in each.calls if call.request.dst == self.answerer]
+        return next((call for call in reversed(calls) if call.returned and call.arrived), None)
+
+    @cached_property
+    def _in_last_line(self) -> Exchange | None:
+        """The prompt request for the result of a Get or a Query. The last line says all about it."""
+        call, end = self.answered_call, self.events[-1]
+        is_a_read = end.kind == "return" or (end.kind == "answer" and end.body is not None)
+        if call is None or not is_a_read or call.is_late or call.is_stopped or call.repeats:
+            return None
+        return next(each for each in self.attempts if call in each.calls)
+
+    @cached_property
+    def owners(self) -> list[Line]:
+        """The lines about the groups that the subject's shard has belonged to."""
+        return [] if self.subject.shard is None else remarks.owners(self.events, self.subject.shard)
+
+    @cached_property
+    def routine(self) -> set[str]:
+        """The methods that are sent again and again with the same reply, by one server or by several."""
+        repeats: dict[str, Counter[str]] = {}
+        for call in (call for each in self.exchanges for call in each.calls if call.repeats and call.reply):
+            senders = repeats.setdefault(call.request.method, Counter())
+            senders[call.request.src] = max(senders[call.request.src], len(call.repeats))
+        return {method for method, senders in repeats.items() if senders.total() + 1 >= ROUTINE}
+
+    @cached_property
+    def polls(self) -> set[str]:
+        """The routine methods that never carry a value in dispute, such as Ping."""
+        return self.routine - {each.request.method for each in self.about("value")}
+
+    def values_in(self, exchange: Exchange) -> frozenset[str]:
+        """Return the values in dispute that a request or its replies have."""
+        messages = exchange.request, *exchange.replies
+        return frozenset(value for message in messages for value in carried(message, self.subject))
+
+    def is_of_a_clerk(self, exchange: Exchange) -> bool:
+        """Whether neither a server nor the test has sent the request."""
+        return exchange.request.src != HARNESS and exchange.request.src not in self.groups.servers
+
+    def is_unusual(self, exchange: Exchange) -> bool:
+        """Whether a message was late, copied, refused or out of date, or a reply was lost."""
+        is_refused = any(reply.text for reply in exchange.replies) and exchange.request.src != HARNESS
+        is_late = any(call.is_late or call.is_overdue or call.lost == "reply" for call in exchange.calls)
+        return is_refused or is_late or exchange in self.setbacks
+
+    def worth_a_line(self, exchanges: Iterable[Exchange]) -> list[Exchange]:
+        """Leave out the test's mere questions, and the layer below unless it brings an old record again."""
+        found = [each for each in exchanges if not each.is_a_look]
+        return [each for each in found if not is_below(each.request) or each in self.setbacks]
+
+    def link_faults(self, lines: Sequence[Line]) -> Iterator[Line]:
+        """Yield the faults of links that are in force at these lines, and that concern their servers or groups."""
+        names = {*self.subject.servers, *(name for line in lines for name in (line.src, *line.dst))} - {""}
+        return self._links.lines([line.event for line in lines], self.groups.with_their_groups(names))

@@ -1,0 +1,69 @@
+"""Order exchanges so that a few lines say as much as possible: each kind once, before any kind comes twice."""
+
+from collections.abc import Callable, Hashable, Iterable
+from functools import partial
+
+from labs.story.exchanges import Exchange
+from labs.story.shortening import is_telling, parts_of
+from labs.story.slicing import Slice
+from labs.story.topics import numbers_named
+from labs.traces.events import HARNESS
+from labs.traces.wording import NamedMessage, content, is_below
+
+
+def varied(run: Slice, exchanges: Iterable[Exchange]) -> list[Exchange]:
+    """Return the newest exchange of each kind, and then the others, newest first. Leave out mere repetitions."""
+    first_answer_or_last_try = sorted(exchanges, key=lambda each: each.request.t if each.replies else -each.until)
+    distinct = one_each(first_answer_or_last_try, partial(_news, run))
+    newest_first = sorted(distinct, key=lambda each: -each.last_event)
+    return list(dict.fromkeys([*one_each(newest_first, partial(_kind, run)), *newest_first]))
+
+
+def kinds(run: Slice, exchanges: Iterable[Exchange]) -> list[Exchange]:
+    """Return only the newest exchange of each kind."""
+    return one_each(varied(run, exchanges), partial(_kind, run))
+
+
+def one_each(exchanges: Iterable[Exchange], key: Callable[[Exchange], Hashable]) -> list[Exchange]:
+    """Return the first exchange for each key."""
+    first: dict[Hashable, Exchange] = {}
+    for exchange in exchanges:
+        first.setdefault(key(exchange), exchange)
+    return list(first.values())
+
+
+def _kind(run: Slice, exchange: Exchange) -> Hashable:
+    """Return the sender, the method, the values in dispute, and whether the replies said yes or no.
+
+    All clerks count as one sender. If the test plays the servers, the first field of its request names the sender.
+    """
+    request, values = exchange.request, run.values_in(exchange)
+    if is_below(request):
+        return run.groups.party(request.src), values
+    sender = "" if run.is_of_a_clerk(exchange) else run.groups.party(request.src)
+    if request.src == HARNESS and not run.groups.talk:
+        sender = repr(list(parts_of(content(request)).values())[:1])
+    return sender, request.method, values, _answers(exchange), run.is_unusual(exchange)
+
+
+def _news(run: Slice, exchange: Exchange) -> Hashable:
+    """Return a value that is equal for exchanges that tell the reader the same."""
+    request, kind = exchange.request, _kind(run, exchange)
+    if is_below(request):
+        return kind, frozenset(numbers_named(content(request), "instance"))
+    sender = run.groups.party(request.src)
+    if not exchange.replies and not run.is_unusual(exchange):
+        return kind, sender
+    callees = frozenset(map(run.groups.party, exchange.callees))
+    replies = frozenset(repr(reply.body) for reply in exchange.replies)
+    return kind, sender, callees, repr(request.body), replies, exchange.calls[0].lives
+
+
+def _answers(exchange: Exchange) -> frozenset[str]:
+    """Return the parts of the replies that say yes or no."""
+    found = set()
+    for reply in exchange.replies:
+        value = content(reply)
+        name = value.name if isinstance(value, NamedMessage) else reply.text
+        found.add(repr([name, *filter(is_telling, parts_of(value).values())]))
+    return frozenset(found)
