@@ -122,8 +122,9 @@ def _disputed(verdict: linearizability.Verdict) -> Subject:
     if not verdict.operations:
         return Subject(key=verdict.key or "")
     wrong = verdict.operations[0]
-    written = tuple(operation.value for operation in verdict.operations if operation.value)
-    return Subject(asked=wrong.client, key=verdict.key or wrong.key, values=written)
+    key = verdict.key or wrong.key
+    written = (each.writes.get(key) if each.writes else each.value for each in verdict.operations)
+    return Subject(asked=wrong.client, key=key, values=tuple(filter(None, written)))
 
 
 def _proof(verdict: linearizability.Verdict, cluster: Cluster) -> tuple[int, ...]:

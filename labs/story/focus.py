@@ -135,8 +135,7 @@ def _disputed(events: Sequence[Event], subject: Subject, asked: int | None, is_h
     If the failure names none, or only the old value that a Get has returned, the last write before it counts, too.
     In a hang, only the value of the waiting operation does.
     """
-    calls = [(at, each) for at, each in enumerate(events) if each.kind == "call" and each.body["key"] == subject.key]
-    writes = [(at, call.body["value"]) for at, call in calls if isinstance(call.body.get("value"), str)]
+    writes = [(at, value) for at, each in enumerate(events) if (value := written_by(each, subject.key)) is not None]
     written = list(dict.fromkeys(value for _, value in writes))
     found = [value for value in written if value in subject.values]
     if len(subject.values) == 2:
@@ -146,6 +145,15 @@ def _disputed(events: Sequence[Event], subject: Subject, asked: int | None, is_h
     elif not found or (events[-1].kind == "answer" and found == [events[-1].body]):
         found += [value for at, value in writes if asked is None or at <= asked][-1:]
     return tuple(dict.fromkeys(found))
+
+
+def written_by(event: Event, key: str) -> str | None:
+    """Return the value that an operation writes to a key. None for any other event."""
+    if event.kind != "call" or event.method == "swap":
+        return None
+    value: str | None = event.body.get("value") if event.body["key"] == key else None
+    writes: dict[str, str] = event.body.get("writes", {})
+    return writes.get(key, value)
 
 
 def _differences(one: str, other: str, written: Sequence[str]) -> list[str]:

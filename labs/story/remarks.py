@@ -6,10 +6,10 @@ from typing import Any, Final
 
 from labs.course.tracebacks import ERROR
 from labs.story.exchanges import TOGETHER
-from labs.story.focus import Focus
+from labs.story.focus import Focus, written_by
 from labs.story.groups import listed
 from labs.story.lines import Line
-from labs.story.shortening import shortened
+from labs.story.shortening import LONGEST_TEXT, shortened
 from labs.story.topics import Topic, configurations
 from labs.traces.events import GO_ON, HARNESS, Event, Subject
 from labs.traces.recorder import LEFT_OUT
@@ -34,7 +34,7 @@ def last_line(events: Sequence[Event], focus: Focus, server: str) -> Line:
     if end.kind == "verdict":
         calls = (asked.id,) if asked.kind == "request" else ()
         return line._replace(text=_waiting(events, focus.asked, what), calls=calls, dst=(client,))
-    result = _result(events, focus.asked, focus.end)
+    result = _result(events, focus.asked, focus.end, focus.subject.key)
     if server:
         text = f"{client} gets {result} from {server} for {what}"
         return line._replace(text=text, src=server, dst=(client,), label=f"{what} gives {result}")
@@ -55,9 +55,9 @@ def _waiting(events: Sequence[Event], index: int, what: str) -> str:
     return f"the test fails; {asked.dst} has not answered its {what} of {asked.t:.4f} s"
 
 
-def _result(events: Sequence[Event], asked: int, end: int) -> str:
+def _result(events: Sequence[Event], asked: int, end: int, key: str = "") -> str:
     if events[end].kind == "answer":
-        return "an answer" if events[end].body is None else shortened(events[end].body, 0)
+        return "an answer" if events[end].body is None else shortened(events[end].body, LONGEST_TEXT, [said(key)])
     replies = (each for each in events[asked : end + 1] if (each.kind, each.id) == ("reply", events[asked].id))
     reply = next(replies, None)
     if reply is None:
@@ -67,6 +67,9 @@ def _result(events: Sequence[Event], asked: int, end: int) -> str:
 
 def operation_text(asked: Event) -> str:
     """Write an operation of a clerk, or a request of the test."""
+    if asked.kind == "call" and asked.method == "txn":
+        parts = [f"{name} {shortened(value, LONGEST_RESULT)}" for name, value in asked.body.items() if name != "key"]
+        return f"Txn({', '.join(parts)})"
     if asked.kind == "call":
         return f"{asked.method.capitalize()}({', '.join(shortened(each, 0) for each in asked.body.values())})"
     request = content(asked)
@@ -77,7 +80,7 @@ def writes(events: Sequence[Event], subject: Subject) -> Iterator[Line]:
     """Yield the operations that wrote a value in dispute. They are for traces that lack the clerks' messages."""
     answers = {event.id: event.t for event in events if event.kind == "answer"}
     for index, event in enumerate(events):
-        if event.kind == "call" and event.body["key"] == subject.key and event.body.get("value") in subject.values:
+        if written_by(event, subject.key) in subject.values:
             end = f"answered at {answers[event.id]:.4f} s" if event.id in answers else "not answered"
             text = f"{event.src}: {operation_text(event)}, {end}"
             yield Line(event.t, text, kind="operation", event=index, dst=(event.src,))
@@ -97,17 +100,29 @@ def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:
     return lines
 
 
-def owners(events: Sequence[Event], shard: int) -> list[Line]:
-    """Return a line for each configuration that gives this shard to another group, where a message first shows it."""
+def owners(events: Sequence[Event], shard: int, servers: Collection[str]) -> list[Line]:
+    """Return a line for each configuration that gives this shard to another group, where a message first shows it.
+
+    If these servers are stuck in an old configuration, the later ones have not concerned them. Only the last is told.
+    """
     first: dict[int, tuple[int, int]] = {}
-    searched: set[int] = set()
+    in_body: dict[int, list[tuple[int, list[int]]]] = {}
+    seen = 0
     for index, event in enumerate(events):
-        if event.kind in ("request", "reply") and id(content(event)) not in searched:  # equal bodies are one object
-            searched.add(id(content(event)))
-            for number, groups in configurations(content(event)):
-                if shard < len(groups):
-                    first.setdefault(number, (index, groups[shard]))
-    lines: list[Line] = []
+        if event.kind in ("request", "reply"):
+            body = content(event)
+            if id(body) not in in_body:  # equal bodies are one object
+                in_body[id(body)] = [(number, groups) for number, groups in configurations(body) if shard < len(groups)]
+            for number, groups in in_body[id(body)]:
+                first.setdefault(number, (index, groups[shard]))
+                seen = max(seen, number) if event.src in servers or event.dst in servers else seen
+    lines = _changes_of_owner(events, shard, first)
+    return [line for number, line in lines if number <= seen or not seen or line is lines[-1][1]]
+
+
+def _changes_of_owner(events: Sequence[Event], shard: int, first: dict[int, tuple[int, int]]) -> list[tuple[int, Line]]:
+    """Return the lines with their configurations. `first` has the first event and the owner of each."""
+    lines = []
     owner = earlier_owner = shown = 0
     for number, (index, group) in sorted(first.items()):
         if group != owner:
@@ -115,9 +130,8 @@ def owners(events: Sequence[Event], shard: int) -> list[Line]:
         is_outdated = any(later > number and at < index for later, (at, _) in first.items())
         if owner != shown and not is_outdated:
             text = f"configuration {number} gives shard {shard} to {f'group {owner}' if owner else 'no group'}"
-            lines.append(
-                Line(events[index].t, f"{text}; {earlier_owner} had it" if earlier_owner else text, event=index)
-            )
+            text += f"; {earlier_owner} had it" if earlier_owner else ""
+            lines.append((number, Line(events[index].t, text, event=index)))
             shown = owner
     return lines
 
@@ -187,7 +201,7 @@ def missing(events: Sequence[Event], focus: Focus, server: str) -> Iterator[Line
         return
     names = {event.src for event in events if event.kind == "start"}
     answered = {event.id for event in events[: focus.asked] if event.kind == "answer"}
-    written = [event.body.get("value") for event in events if event.kind == "call" and event.id in answered]
+    written = [written_by(event, focus.subject.key) for event in events if event.id in answered]
     for value in focus.subject.values:
         if value in written and not any(_may_have(body, value, focus.subject.key, names) for body in received):
             text = f"until now, no message with {shortened(value, 0)} has reached {server}"

@@ -144,6 +144,8 @@ def _for_the_answer(run: Slice) -> list[Exchange]:
 def disputed_values(run: Slice) -> Sequence[Part]:
     """The clients' requests with a value in dispute, and then the way of these values through the servers."""
     found = varied(run, run.about("value"))
+    if run.focus.is_hang and run.attempts:  # the tries have shown the request, but not whether it was agreed on
+        return [each for each in found if each.request.method not in {one.request.method for one in run.attempts}][:2]
     of_clients = [each for each in found if each.request.src not in run.groups.servers]
     writers = {each.request.src for each in of_clients}
     unseen = [[line] for line in remarks.writes(run.events, run.subject) if writers.isdisjoint(line.dst)]

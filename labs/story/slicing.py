@@ -102,7 +102,10 @@ class Slice:
     @cached_property
     def owners(self) -> list[Line]:
         """The lines about the groups that the subject's shard has belonged to."""
-        return [] if self.subject.shard is None else remarks.owners(self.events, self.subject.shard)
+        if self.subject.shard is None:
+            return []
+        callees = {name for each in self.about("value", "key") for name in each.callees}
+        return remarks.owners(self.events, self.subject.shard, self.groups.with_their_groups(callees))
 
     @cached_property
     def routine(self) -> set[str]:

@@ -102,11 +102,13 @@ def _configuration(record: Any) -> Iterator[tuple[int, list[int]]]:
 
 
 def _keys(body: Any) -> set[str]:
-    """Return the values of all fields that are called `key`."""
+    """Return the values of all fields that are called `key` or `keys`."""
     found = set()
     for field, value in parts_of(body).items():
         if str(field).lower() == "key" and isinstance(value, str) and value:
             found.add(value)
+        elif str(field).lower() == "keys" and isinstance(value, list):
+            found.update(each for each in value if isinstance(each, str))
         found |= _keys(value)
     return found
 
