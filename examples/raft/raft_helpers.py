@@ -59,7 +59,10 @@ class Watch:
         """Note a call of a peer's state machine."""
         index, before = applied.index, self.reached.get(name, 0)
         if applied.is_snapshot:
-            assert index >= before, f"{name} restored a snapshot of index {index} after it had applied {before} (§7)"
+            with about(rules="D2 D3"):
+                assert index >= before, (
+                    f"{name} restored a snapshot of index {index} after it had applied {before} (§7)"
+                )
         else:
             assert index == before + 1, (
                 f"{name} applied index {index} after {before}. Each entry must be applied once, in order (§5.3)"

@@ -1,19 +1,23 @@
 """The service for the graded tests of transactions, and a gate that stops requests between its groups."""
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from itertools import permutations
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple, TypeVar
+from weakref import WeakKeyDictionary
 
 from shardkv_helpers import Service, about_config, owners
 from transactions_messages import GetLocks, Locks, MultiGet, MultiPut, Swap
 
 from common.protocol import DEFAULT_SHARDS, shard_of
 from labs.testing import (
+    A_WHILE,
     ANSWER_WITHIN,
     Clerk,
     Cluster,
     NotInTime,
+    Waiting,
     about,
     expect_equal,
     fixture,
@@ -25,13 +29,49 @@ A_MOMENT: Final = 0.4
 LETTERS: Final = "ABCDEFGHIJ", "KLMNOPQRST", "abcdefghij"
 """The keys to choose from for the groups A, B and C. Each row has one key of each shard."""
 
+T = TypeVar("T")
+
+_subjects: "WeakKeyDictionary[asyncio.Task[Any], tuple[str, str]]" = WeakKeyDictionary()
+"""For each task, the clerk and the first key of its latest transaction."""
+
+
+def _about_transaction(ck: Clerk, key: str) -> AbstractContextManager[None]:
+    """Make a transaction the subject of a failure in this `with` block, and of a wait for the current task."""
+    if task := asyncio.current_task():
+        _subjects[task] = ck.name, key
+    return about(asked=ck.name, key=key)
+
+
+@contextmanager
+def _about_task(task: "asyncio.Task[Any]") -> Iterator[None]:
+    """Like `about`, for the transaction that a task has begun by the time of the failure."""
+    try:
+        yield
+    except (AssertionError, NotInTime):
+        clerk, key = _subjects.get(task, ("", ""))
+        with about(asked=clerk, key=key):
+            raise
+
+
+class WaitingForTransactions(Waiting):
+    """Waits whose failures are about the task's transaction. The harness does not know it, because it uses `peek`."""
+
+    async def finish(self, task: "asyncio.Task[T]", what: str, within: float | None = None) -> T:
+        with _about_task(task):
+            return await super().finish(task, what, within)
+
+    async def unanswered(self, task: "asyncio.Task[Any]", what: str, hint: str, within: float = A_WHILE) -> None:
+        with _about_task(task):
+            await super().unanswered(task, what, hint, within)
+
 
 async def multi_get(ck: Clerk, *keys: str) -> list[str]:
     """Read several keys, and return their values in the same order."""
     cluster = ck.cluster
     operation = cluster.history.begin_transaction(ck.name, cluster.now(), reads=keys)
-    reply = await cluster.peek(ck.name, MultiGet(list(keys)), timeout=None)
-    cluster.history.end_transaction(operation, cluster.now(), reply.values)
+    with _about_transaction(ck, keys[0]):
+        reply = await cluster.peek(ck.name, MultiGet(list(keys)), timeout=None)
+        cluster.history.end_transaction(operation, cluster.now(), reply.values)
     return [reply.values[key] for key in keys]
 
 
@@ -39,7 +79,8 @@ async def multi_put(ck: Clerk, values: dict[str, str]) -> None:
     """Write several keys."""
     cluster = ck.cluster
     operation = cluster.history.begin_transaction(ck.name, cluster.now(), writes=values)
-    await cluster.peek(ck.name, MultiPut(values), timeout=None)
+    with _about_transaction(ck, next(iter(values))):
+        await cluster.peek(ck.name, MultiPut(values), timeout=None)
     cluster.history.end_transaction(operation, cluster.now())
 
 
@@ -47,7 +88,8 @@ async def swap(ck: Clerk, first: str, second: str) -> None:
     """Exchange two values."""
     cluster = ck.cluster
     operation = cluster.history.begin_swap(ck.name, cluster.now(), first, second)
-    await cluster.peek(ck.name, Swap(first, second), timeout=None)
+    with _about_transaction(ck, first):
+        await cluster.peek(ck.name, Swap(first, second), timeout=None)
     cluster.history.end_transaction(operation, cluster.now())
 
 
@@ -63,9 +105,10 @@ def shard(key: str) -> int:
     return shard_of(key, DEFAULT_SHARDS)
 
 
-class Store(Service):
+class Store(WaitingForTransactions, Service):
     """The service of lab 3, with a clerk `ck` for operations that must be answered soon."""
 
+    names_rules = False
     ck: Clerk
 
     @fixture
@@ -87,18 +130,15 @@ class Store(Service):
 
     async def write(self, values: dict[str, str]) -> None:
         """Do a MultiPut."""
-        with about(asked=self.ck.name, key=next(iter(values))):
-            await self.answer(multi_put(self.ck, values), f"MultiPut of {list(values)} by {self.ck.name}")
+        await self.answer(multi_put(self.ck, values), f"MultiPut of {list(values)} by {self.ck.name}")
 
     async def read(self, *keys: str) -> list[str]:
         """Do a MultiGet."""
-        with about(asked=self.ck.name, key=keys[0]):
-            return await self.answer(multi_get(self.ck, *keys), f"MultiGet of {list(keys)} by {self.ck.name}")
+        return await self.answer(multi_get(self.ck, *keys), f"MultiGet of {list(keys)} by {self.ck.name}")
 
     async def swap(self, first: str, second: str) -> None:
         """Do a Swap."""
-        with about(asked=self.ck.name, key=first):
-            await self.answer(swap(self.ck, first, second), f"Swap of {first!r} and {second!r} by {self.ck.name}")
+        await self.answer(swap(self.ck, first, second), f"Swap of {first!r} and {second!r} by {self.ck.name}")
 
     async def expect(self, values: dict[str, str]) -> None:
         """Do a MultiGet that must return these values."""

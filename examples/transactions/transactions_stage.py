@@ -6,7 +6,7 @@ from types import MappingProxyType
 from typing import Any, Final, Self
 
 from shardkv_helpers import A, B, C
-from transactions_helpers import LETTERS, Store, multi_get, multi_put, shard, swap
+from transactions_helpers import LETTERS, Store, WaitingForTransactions, multi_get, multi_put, shard, swap
 from transactions_watch import Watch, phase_of
 
 from labs.testing import Clerk, Cluster, Episode, Message, Routine, StoreStage, about, fixture
@@ -33,7 +33,7 @@ FIRST: Final = {
 Operation = Coroutine[Any, Any, object]
 
 
-class Transactions(StoreStage):
+class Transactions(WaitingForTransactions, StoreStage):
     """One master and three groups. Each group has two keys in different shards, and group A has the smallest."""
 
     episode_rules = MappingProxyType(
@@ -147,7 +147,8 @@ class Transactions(StoreStage):
                 await self.store.give_time(SOON)  # so that all groups hear of the move
             await self._deliver_again(self.watch.requests(self.watch.earlier))
             holders = [gid for gid in self.keys_at if self.watch.must_hold_locks(gid)]
-            await self._check_locked(holders)
+            with about(rules="T7 T13"):  # the meanwhile has not begun, so it cannot be the cause
+                await self._check_locked(holders)
             await meanwhile()
             await self._check_locked(holders)
 

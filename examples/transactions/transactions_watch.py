@@ -74,7 +74,7 @@ class Watch:
     def check_participants(self, participants: Collection[int]) -> None:
         """Check that a finished transaction has used both phases with its participants, and no other group."""
         asked, told = ({self._gids[each.dst] for each, _ in self.sent(phase)} for phase in ("Prepare", "Commit"))
-        with about(servers=self.store.groups[A]):
+        with about(servers=self.store.groups[A], rules="T5 T6"):
             assert asked == {*participants} <= told, (
                 f"the participants are {sorted(participants)}, but group {A} sent Prepare to {sorted(asked)} and "
                 f"Commit to {sorted(told)} (rules T5 and T6)"

@@ -58,6 +58,14 @@ def test_a_failure_names_an_episode_that_fails_alone_in_either_world(counter_swe
     lab(*replay, "--world", other, status=1)
 
 
+def test_the_failure_of_an_episode_has_the_hint_of_its_meanwhile(counter_sweep, tmp_path):
+    wrong = mistaken(tmp_path / "wrong", COUNTER, "server.py", "number > newest", "number != newest")
+    done = lab("test", counter_sweep, "--submission", wrong, "--world", "sim", "--seed", 1, status=1)
+    said = " ".join(done.stdout.replace("│", " ").split())
+    assert "a late request that counts again after the clerk's next one." in said
+    assert "a request that counts twice." not in said
+
+
 @pytest.mark.parametrize("world", ["sim", "process"])
 def test_an_episode_that_does_not_arise_has_no_verdict(counter_sweep, world):
     episode = "ck-1:counter:Renamed:reply:1:held:the_clerk_goes_on"

@@ -118,7 +118,10 @@ class Service(Asking):
         with about_view(view):
             check_number("GetView()", view)
             if view.backup and view.primary in ("", view.backup):
-                raise AssertionError(f"GetView() gave {view}, but a view with a backup needs another server as primary")
+                with about(rules="A4"):
+                    raise AssertionError(
+                        f"GetView() gave {view}, but a view with a backup needs another server as primary"
+                    )
         return view
 
     def real(self, view: View) -> View:

@@ -69,7 +69,7 @@ class Players:
         """
         for earlier, later in pairwise(self._current):
             if later != earlier and later.viewnum <= earlier.viewnum:
-                with about(view=later.viewnum):
+                with about(view=later.viewnum, rules="A5"):
                     raise AssertionError(
                         f"GetView() gave {earlier} and then {later}, but a new view needs a higher number"
                     )
@@ -152,7 +152,8 @@ async def play(cluster: Cluster, scenario: Scenario, exact: bool = False) -> Non
 def check_number(what: str, view: View) -> None:
     """Raise `AssertionError` if the number of this view is negative, or if no test could cause so many views."""
     if not 0 <= view.viewnum < 2**62:
-        raise AssertionError(f"{what} gave {view}, but views are numbered 0, 1, 2 and so on")
+        with about(rules="A3 A5"):
+            raise AssertionError(f"{what} gave {view}, but views are numbered 0, 1, 2 and so on")
 
 
 def differs(view: View) -> Callable[[View], bool]:

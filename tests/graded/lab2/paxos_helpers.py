@@ -84,6 +84,10 @@ class Peers:
         """Split the peers into groups that cannot reach each other. "02" stands for the peers 0 and 2."""
         part(self.cluster, *groups, prefix=self.names[0].removesuffix("-0"))
 
+    def _breach(self, rules: str) -> AbstractContextManager[None]:
+        """Say which rules a failure in this `with` block breaks. Peers with disks have another assignment."""
+        return about() if self.disks else about(rules=rules)
+
     # --- calls to a peer ---------------------------------------------------------------------------------------------
 
     def value(self, number: int, seq: int) -> str:
@@ -118,11 +122,14 @@ class Peers:
         before = self._lowest[name]
         lowest = (await self.cluster.call(name, Min())).seq
         if lowest < before and name not in self.killed:
-            with about(asked=name, request="Min", instance=max(lowest, 0)):
+            with about(asked=name, request="Min", instance=max(lowest, 0)), self._breach(rules="A12"):
                 raise AssertionError(f"Min() at {name} gave {lowest} after it had given {before}: it must never fall")
         if lowest > min(self.done.values()) + 1:
             who = min(self.done, key=self.done.__getitem__)
-            with about(asked=name, request="Min", instance=self.done[who] + 1, servers=[who]):
+            with (
+                about(asked=name, request="Min", instance=self.done[who] + 1, servers=[who]),
+                self._breach(rules="A12"),
+            ):
                 raise AssertionError(
                     f"Min() at {name} gave {lowest}, but {who} may still need instance {self.done[who] + 1}"
                 )
@@ -135,7 +142,7 @@ class Peers:
         before = self._highest[name]
         highest = (await self.cluster.call(name, Max())).seq
         if highest < before and name not in self.killed:
-            with about(asked=name, request="Max", instance=before):
+            with about(asked=name, request="Max", instance=before), self._breach(rules="A11"):
                 raise AssertionError(f"Max() at {name} gave {highest} after it had given {before}: it must never fall")
         self._highest[name] = max(highest, self._highest[name])
         return highest
@@ -152,14 +159,14 @@ class Peers:
             # so it fails only `test_not_forgotten_too_early`, and not every test that waits for a decision.
             if knew or seq <= max(self.done.values()):
                 who = min(self.done, key=self.done.__getitem__)
-                with about(asked=name, request="Status", instance=seq, servers=[who]):
+                with about(asked=name, request="Status", instance=seq, servers=[who]), self._breach(rules="A12"):
                     raise AssertionError(
                         f"Status({seq}) at {name} gave Forgotten, but {who} may still need that instance: "
                         f"nobody has called Done({seq}) there"
                     )
         elif isinstance(status, Pending) and knew and name not in self.killed:
             before = f"Decided({shown(self.decided[seq][0])})"
-            with about(asked=name, request="Status", instance=seq):
+            with about(asked=name, request="Status", instance=seq), self._breach(rules="A12"):
                 raise AssertionError(f"Status({seq}) at {name} gave Pending, but {name} had already given {before}")
         return status
 
@@ -172,7 +179,8 @@ class Peers:
                     f"{name} decided {shown(value)} for instance {seq}, but {who} had decided {shown(first)}"
                 )
         if value not in self.proposed.get(seq, []):
-            with about(asked=name, request="Status", instance=seq, values=[value]):
+            breach = self._breach(rules="A3 A10" if "" in self.proposed.get(seq, []) else "A3")  # A10 allows ""
+            with about(asked=name, request="Status", instance=seq, values=[value]), breach:
                 raise AssertionError(
                     f"{name} decided {shown(value)} for instance {seq}, which nobody had proposed there"
                 )

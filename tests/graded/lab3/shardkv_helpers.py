@@ -110,6 +110,8 @@ class Service(Asking):
 
     disks = False
     """Whether the masters and the servers have disks."""
+    names_rules = True
+    """Whether a failure may point to the rules of lab 3. A subclass for another assignment sets this to False."""
 
     def __init__(self, cluster: Cluster, groups: int) -> None:
         super().__init__(cluster)
@@ -246,22 +248,34 @@ class Service(Asking):
         with about_config(self.mck):
             self._check_possible(config)
             if len(self._sent) == sent:
-                _check_shows(config, expected)
+                with self._breach(rules="A5 A9"):
+                    _check_shows(config, expected)
             if not any(isinstance(change, Move) for change in self._sent):
-                _check_all_have_shards(config)
+                with self._breach(rules="A3"):
+                    _check_all_have_shards(config)
         return config
+
+    def _breach(self, rules: str) -> AbstractContextManager[None]:
+        """Say which rules of lab 3 a failure in this `with` block breaks."""
+        return about(rules=rules) if self.names_rules else about()
 
     def _check_possible(self, config: Config) -> None:
         """Check that no shard is missing and no group is invented. Later checks would skip such shards and groups."""
         if len(config.shards) != self.shards:
-            raise AssertionError(
-                f"the number of shards in configuration {config.num} is {len(config.shards)}, expected {self.shards}"
-            )
+            with self._breach(rules="A15"):
+                raise AssertionError(
+                    f"the number of shards in configuration {config.num} is {len(config.shards)}, "
+                    f"expected {self.shards}"
+                )
         joined = {change.gid for change in self._sent if isinstance(change, Join)}
         if invented := config.groups.keys() - joined:
-            raise AssertionError(f"group {min(invented)} has never joined, but it is in configuration {config.num}")
+            with self._breach(rules="A1"):
+                raise AssertionError(f"group {min(invented)} has never joined, but it is in configuration {config.num}")
         if missing := set(config.shards) - set(config.groups or [NOBODY]):
-            with about(shard=config.shards.index(min(missing))):
+            with (
+                about(shard=config.shards.index(min(missing))),
+                self._breach(rules="A3" if config.groups else "A3 A16"),
+            ):
                 raise AssertionError(
                     f"group {min(missing)} has shards in configuration {config.num}, whose groups are "
                     f"{sorted(config.groups)}"

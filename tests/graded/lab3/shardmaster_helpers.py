@@ -120,7 +120,7 @@ def check_shared_out(config: Config, gids: Collection[int]) -> None:
     expect_groups(config, gids)
     for shard, gid in enumerate(config.shards):
         if gid not in (gids or [NOBODY]):
-            with about(shard=shard):
+            with about(shard=shard, rules="A3" if gids else "A3 A16"):
                 raise AssertionError(
                     f"in configuration {config.num}, shard {shard} belongs to group {gid}, expected "
                     f"{f'one of {sorted(gids)}' if gids else 'none (0)'} (rule A3)"
@@ -128,10 +128,11 @@ def check_shared_out(config: Config, gids: Collection[int]) -> None:
     sizes = {gid: config.shards.count(gid) for gid in gids}
     if sizes and max(sizes.values()) - min(sizes.values()) > 1:
         most, fewest = max(sizes, key=config.shards.count), min(sizes, key=config.shards.count)
-        raise AssertionError(
-            f"in configuration {config.num}, group {most} has {sizes[most]} shards and group {fewest} has "
-            f"{sizes[fewest]}, but they may differ by one at most (rule A3)"
-        )
+        with about(rules="A3"):
+            raise AssertionError(
+                f"in configuration {config.num}, group {most} has {sizes[most]} shards and group {fewest} has "
+                f"{sizes[fewest]}, but they may differ by one at most (rule A3)"
+            )
 
 
 def fewest_moves(shards: Sequence[int], gids: Collection[int]) -> int:
@@ -159,10 +160,11 @@ def check_fewest_moves(before: Config, after: Config) -> None:
     moved = [shard for shard, gid in enumerate(after.shards) if gid != before.shards[shard]]
     fewest = fewest_moves(before.shards, after.groups)
     if len(moved) != fewest:
-        raise AssertionError(
-            f"configuration {after.num} moves {len(moved)} of the shards, expected {fewest} (rule A3): their groups "
-            f"were {before.shards}, and are {after.shards}"
-        )
+        with about(rules="A3"):
+            raise AssertionError(
+                f"configuration {after.num} moves {len(moved)} of the shards, expected {fewest} (rule A3): their "
+                f"groups were {before.shards}, and are {after.shards}"
+            )
 
 
 def explain(before: Config, after: Config) -> Change | None:
@@ -172,23 +174,27 @@ def explain(before: Config, after: Config) -> Change | None:
     """
     step = f"from configuration {before.num} to {after.num}"
     if after.num != before.num + 1:
-        raise AssertionError(f"configuration {before.num} is followed by {after.num}, expected {before.num + 1}")
+        with about(rules="A2"):
+            raise AssertionError(f"configuration {before.num} is followed by {after.num}, expected {before.num + 1}")
     if len(after.shards) != len(before.shards):
         raise AssertionError(f"the number of shards changed from {len(before.shards)} to {len(after.shards)}, {step}")
     came, gone = after.groups.keys() - before.groups.keys(), before.groups.keys() - after.groups.keys()
     if len(came) + len(gone) > 1:
-        raise AssertionError(f"groups {sorted(came)} joined and {sorted(gone)} left in one step, {step}")
+        with about(rules="A2"):
+            raise AssertionError(f"groups {sorted(came)} joined and {sorted(gone)} left in one step, {step}")
     for gid in after.groups.keys() & before.groups.keys():
         if after.groups[gid] != before.groups[gid]:
-            raise AssertionError(
-                f"{step}, the servers of group {gid} changed: they were {before.groups[gid]}, and are "
-                f"{after.groups[gid]}"
-            )
+            with about(rules="A2 A7"):
+                raise AssertionError(
+                    f"{step}, the servers of group {gid} changed: they were {before.groups[gid]}, and are "
+                    f"{after.groups[gid]}"
+                )
     if came or gone:
         return Join(gid := came.pop(), after.groups[gid]) if came else Leave(gone.pop())
     moved = [shard for shard, gid in enumerate(after.shards) if gid != before.shards[shard]]
     if len(moved) > 1:
-        raise AssertionError(f"{step}, shards {moved} moved, although no group joined or left (rule A4)")
+        with about(rules="A4 A7"):  # a Move has moved too much, or a repeated Join has divided the shards again
+            raise AssertionError(f"{step}, shards {moved} moved, although no group joined or left (rule A4)")
     return Move(moved[0], after.shards[moved[0]]) if moved else None
 
 
@@ -207,14 +213,44 @@ def _check_step(before: Config, change: Change, after: Config) -> None:
         check_fewest_moves(before, after)
 
 
-def check_history(configs: Sequence[Config]) -> None:
-    """Check that configuration 0 is empty, and that each later one follows from the one before by a single change."""
+def _about_division(came: Config, configs: Sequence[Config], num: int) -> AbstractContextManager[None]:
+    """Point to rule A6 if `came` has the same Join or Leave as `configs[num]`, so that only its shards can differ.
+
+    Masters that disagree about the change itself may have any mistake in their log. Then no rule is named.
+    """
+    expected = configs[num]
+    is_join_or_leave = expected.num > 0 and expected.groups != configs[num - 1].groups
+    is_same_change = (came.num, came.groups) == (expected.num, expected.groups)
+    return about(rules="A6" if is_join_or_leave and is_same_change else "")
+
+
+def _clerks_of_step(before: Config, after: Config, asked: Sequence["Asked"]) -> list[str]:
+    """Return the clerks that have asked for a change which shows in `after`, but not in `before`."""
+    clerks = set()
+    for one in asked:
+        if isinstance(one.request, Query):
+            continue
+        if changes_nothing(after, one.request) and not changes_nothing(before, one.request):
+            clerks.add(one.by)
+    return sorted(clerks)
+
+
+def check_history(configs: Sequence[Config], asked: Sequence["Asked"] = ()) -> None:
+    """Check that configuration 0 is empty, and that each later one follows from the one before by a single change.
+
+    A wrong step is about the clerks whose requests in `asked` show in it.
+    """
     assert configs, "there is no configuration 0"
     first = configs[0]
     if (first.num, first.groups, set(first.shards)) != (0, {}, {NOBODY}):
-        raise AssertionError(f"Query(0) gave {shown(first)}, expected configuration 0 without groups")
+        with about(rules="A2"):
+            raise AssertionError(f"Query(0) gave {shown(first)}, expected configuration 0 without groups")
     for before, after in pairwise(configs):
-        explain(before, after)
+        try:
+            explain(before, after)
+        except AssertionError:
+            with about(servers=_clerks_of_step(before, after, asked)):
+                raise
 
 
 # --- masters and clerks ----------------------------------------------------------------------------------------------
@@ -314,6 +350,13 @@ class Clerk:
         config = await self.query(num)
         with self.about_config():
             expect_config(f"Query({num}) by {self.name}", config, expected, hint)
+
+    async def expect_history(self, configs: Sequence[Config], hint: str) -> None:
+        """Check that this clerk gets these configurations, which begin with configuration 0."""
+        for num, expected in enumerate(configs):
+            config = await self.query(num)
+            with self.about_config(), _about_division(config, configs, num):
+                expect_config(f"Query({num}) by {self.name}", config, expected, hint)
 
     def expect_number(self, config: Config, expected: int, hint: str = "", num: int = -1) -> None:
         """Check the number of the configuration that this clerk has just returned for Query(num)."""
@@ -568,7 +611,9 @@ class Masters(Waiting):
             if seen:  # this Query is not recorded, because `check_order` expects only the newest configurations
                 what = f"Query({seen[-1].num}) by {at[number].name}"
                 again = await self.answer(self.cluster.call(at[number].name, Query(seen[-1].num), timeout=None), what)
-                with at[number].about_config():
+                # If a group is missing, two Joins got the same number. Any mistake in the log can cause that.
+                has_same_joins = again.num == seen[-1].num and again.groups.keys() >= seen[-1].groups.keys()
+                with at[number].about_config(), about(rules="A2 A6" if has_same_joins else ""):
                     expect_config(what, again, seen[-1], "a configuration never changes")
             seen.append(newest)
 
@@ -597,15 +642,15 @@ class Masters(Waiting):
         for num in range(newest.num + 1):
             configs.append(await at[0].query(num))
             at[0].expect_number(configs[-1], num, num=num)
+        with about(servers=[at[0].name]):  # its last Query need not be the one with the wrong answer
+            check_history(configs, self.asked)
         with at[0].about_config():
-            check_history(configs)
             expect_config(f"Query({newest.num}) by {at[0].name}", configs[-1], newest, "its Query(-1) gave that")
         unordered = "a dict or set" if self.cluster.language == "python" else "a map"
         hint = f"{at[0].name} got that"
         for ck in at[1:]:
             with about(servers=[at[0].name]):
-                for config in configs:
-                    await ck.expect(config.num, config, f"{hint}. Does your result depend on the order of {unordered}?")
+                await ck.expect_history(configs, f"{hint}. Does your result depend on the order of {unordered}?")
                 if not may_grow:
                     await ck.expect(-1, newest, hint)
         return configs
@@ -624,8 +669,7 @@ class Masters(Waiting):
         away, ck = self.names[number], await self.clerk_at((number + 1) % len(self.names))
         await self.cluster.cut_off(away, self.names)
         hint = f"that was the answer before {away} was cut off. Do all replicas break ties in the same way?"
-        for config in configs:
-            await ck.expect(config.num, config, hint)
+        await ck.expect_history(configs, hint)
         self.cluster.partition(self.names)
 
     async def _check_restarted(self, name: str, configs: Sequence[Config]) -> None:
@@ -636,7 +680,7 @@ class Masters(Waiting):
             if not await self.cluster.finishes(query, 2 * A_WHILE):
                 self.cluster.cancel(query)
                 return
-            with ck.about_config(), about(servers=[name]):
+            with ck.about_config(), about(servers=[name]), _about_division(query.result(), configs, num):
                 what = f"Query({num}) by {ck.name}, which reaches only the restarted {name},"
                 expect_config(what, query.result(), config, "the clerks of the other masters got that")
 
@@ -682,13 +726,14 @@ def check_order(configs: Sequence[Config], asked: Sequence[Asked]) -> None:
         if change is None:
             continue
         what = said(change)
+        shard = change.shard if isinstance(change, Move) else None
         if what not in by_change:
-            with about(shard=change.shard if isinstance(change, Move) else None):
+            with about(shard=shard, servers=_clerks_of_step(before, after, asked)):
                 raise AssertionError(
                     f"configuration {after.num} differs from {before.num} by {what}, which no clerk asked for"
                 )
         if what in made:
-            with about(shard=change.shard if isinstance(change, Move) else None, servers=[by_change[what].by]):
+            with about(shard=shard, servers=[by_change[what].by], rules="A9"):
                 raise AssertionError(
                     f"configurations {made[what]} and {after.num} both show {by_change[what]}, which the test asked "
                     f"for once. Was a retry or a copy executed again?"
@@ -718,7 +763,8 @@ def _place(configs: Sequence[Config], made: dict[str, int], placed: Sequence[Pla
             return None
         if one.config.num >= len(configs):
             raise AssertionError(f"{one} gave configuration {one.config.num}, but now the newest is {len(configs) - 1}")
-        expect_config(str(one), one.config, configs[one.config.num], "later Queries for this number gave that")
+        with _about_division(one.config, configs, one.config.num):
+            expect_config(str(one), one.config, configs[one.config.num], "later Queries for this number gave that")
         return Placed(one, one.config.num, one.config.num)
     num = made.get(said(request))
     if num is not None:

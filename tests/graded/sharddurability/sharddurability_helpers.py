@@ -31,6 +31,7 @@ class DurableShards(Service):
     """Masters and groups with disks. They can be killed and restarted, and lose their disks."""
 
     disks = True
+    names_rules = False
 
     def __init__(self, cluster: Cluster, groups: int) -> None:
         super().__init__(cluster, groups)
