@@ -18,4 +18,4 @@ def test_a_server_that_seems_dead_is_blamed_only_on_a_calm_machine(
     monkeypatch.setattr(server, "PING_INTERVAL", 4 * PING_INTERVAL)
     outcome = run(test_pbservice_faults.test_lost_pings, "lab1_pbservice", 1)
     assert outcome.status == status
-    assert "dead" in outcome.message
+    assert ("the Pings of pb-1 were lost" if status == "failed" else "dead") in outcome.message
