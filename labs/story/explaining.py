@@ -9,6 +9,7 @@ from labs.scoring.results import Failure
 from labs.story import table_text
 from labs.story.telling import story_of
 from labs.traces import events
+from labs.traces.naming import named_run
 
 
 def explain(failure: Failure, course: Course | None, width: int) -> Failure:
@@ -17,6 +18,7 @@ def explain(failure: Failure, course: Course | None, width: int) -> Failure:
         header, trace = events.read(Path(failure.folder) / events.FILE)
     except (OSError, events.Unreadable):
         return failure
+    trace = named_run(trace, course)
     story = story_of(header, trace, course)
     table = table_text.at_the_failure(header, trace, story.end, course, width, story.subject, story.servers)
     return replace(failure, story=[f"{story.heading}:", *story.rows] if story.lines else [], table=table)

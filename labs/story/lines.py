@@ -2,6 +2,7 @@
 
 import textwrap
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Final, Literal, NamedTuple
 
 from labs.support.text import visible
@@ -36,9 +37,14 @@ class Line(NamedTuple):
 
     def wrapped(self) -> list[str]:
         """Return the rows of the text."""
-        wrapper = textwrap.TextWrapper(WIDTH, subsequent_indent="    ", break_on_hyphens=False, placeholder=" …")
-        wrapper.max_lines = MOST_ROWS if self.calls else 2
-        return wrapper.wrap(visible(self.text))
+        return _wrapped(self.text, MOST_ROWS if self.calls else 2)
+
+
+@lru_cache(maxsize=1024)  # a story is worded again for each line that it tries to add
+def _wrapped(text: str, most: int) -> list[str]:
+    wrapper = textwrap.TextWrapper(WIDTH, subsequent_indent="    ", break_on_hyphens=False, placeholder=" …")
+    wrapper.max_lines = most
+    return wrapper.wrap(visible(text))
 
 
 def rows_of(lines: Sequence[Line]) -> list[str]:

@@ -1,12 +1,12 @@
 """Put an exchange into words: who sent what, what came back, and what was late or lost."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
 from common.wire import LOST
 from labs.story.exchanges import TOGETHER, Call, Exchange
 from labs.story.groups import listed
-from labs.story.lines import Fate, Line
+from labs.story.lines import WIDTH, Fate, Line
 from labs.story.setbacks import Setback
 from labs.story.shortening import LONGEST_TEXT, OMITTED, is_count, shortened
 from labs.story.topics import carried
@@ -54,7 +54,7 @@ class Narrator:
 
     def lines(self, exchange: Exchange, setback: Setback | None, sizes: Sequence[Size]) -> Iterator[Line]:
         """Yield the line of an exchange. A late message gets a second one, if other lines come before it arrives."""
-        yield min((self._sending(exchange, setback, size) for size in sizes), key=lambda line: len(line.wrapped()))
+        yield _shortest(self._sending(exchange, setback, size) for size in sizes)
         groups: list[list[_Delivery]] = []
         for delivery in sorted(self._apart(exchange), key=lambda each: each.event):
             if groups and self._are_alike(exchange, delivery, groups[-1][0]):
@@ -62,8 +62,7 @@ class Narrator:
             else:
                 groups.append([delivery])
         for group in groups:
-            versions = (self._arriving(exchange, group, size) for size in sizes)
-            yield min(versions, key=lambda line: len(line.wrapped()))
+            yield _shortest(self._arriving(exchange, group, size) for size in sizes)
 
     def _apart(self, exchange: Exchange) -> list[_Delivery]:
         """Return the late deliveries that need a line of their own, because other lines come before them."""
@@ -200,6 +199,16 @@ class Narrator:
         return any(
             name == getattr(_value(one), "name", "") for each in earlier for one in (each.request, *each.replies)
         )
+
+
+def _shortest(versions: Iterable[Line]) -> Line:
+    """Return the first version of a line that has the fewest rows."""
+    found = []
+    for line in versions:
+        if len(line.text) <= WIDTH:
+            return line
+        found.append(line)
+    return min(found, key=lambda line: len(line.wrapped()))
 
 
 def _riders(messages: Sequence[Event]) -> dict[str, list[Any]]:

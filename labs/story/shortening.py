@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from functools import lru_cache
 from itertools import takewhile
 from operator import eq
 from typing import Any, Final
@@ -110,7 +111,12 @@ def is_id(value: Any) -> bool:
 
 def _compact(value: Any) -> str:
     """Write a value without encoded data, with only the end of a long id, and with a count for a repeated number."""
-    text = re.sub(r'\{"hex":"[^"]*"\}', "…", said(value))
+    return _compact_text(said(value))
+
+
+@lru_cache(maxsize=1024)  # a story is worded again for each line that it tries to add
+def _compact_text(text: str) -> str:
+    text = re.sub(r'\{"hex":"[^"]*"\}', "…", text)
     text = re.sub(r'("(?:[^"\\]|\\.)*")|,(?! )', lambda found: found[1] or ", ", text)  # so that rows can break there
     text = re.sub(r'(?<![\w".])(?=\d{12})\d+?(\d{3}(?:000)*)(?![\d.])', r"…\1", text)
     return re.sub(

@@ -87,23 +87,27 @@ class _Draft:
 
     def filled(self) -> list[Line]:
         """Add the parts that fit. Use the rows that are left to show more of the messages between servers."""
-        misfits = 0
+        lines, misfits = self._lines(), 0
         for part in _in_order(self._run):
-            if misfits == MOST_MISFITS:
-                break
             self._parts.append(part)
-            if not self._fits():
+            if self._room_beside(longer := self._lines()) >= 0:
+                lines = longer
+            else:
                 self._parts.pop()
                 misfits += 1
+            if misfits == MOST_MISFITS or not self._room_beside(lines):
+                break
         for part in self._parts:
-            if isinstance(part, Exchange):
+            if isinstance(part, Exchange) and self._room_beside(lines):
                 self._roomy.add(part)
-                if not self._fits():
+                if self._room_beside(longer := self._lines()) >= 0:
+                    lines = longer
+                else:
                     self._roomy.remove(part)
-        return self._lines()
+        return lines
 
-    def _fits(self) -> bool:
-        return sum(len(line.wrapped()) for line in self._lines()) <= self._room
+    def _room_beside(self, lines: Sequence[Line]) -> int:
+        return self._room - sum(len(line.wrapped()) for line in lines)
 
     def _lines(self) -> list[Line]:
         run = self._run
