@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 TRAPS: Final = {
     "held": "{message} is held back while {meanwhile}",
-    "lost": "{message} is lost, again and again, while {meanwhile}",
+    "lost": "{message} is lost, and so is each retry, while {meanwhile}",
     "late": "{caller} gives up on {message}, which arrives after {meanwhile}",
     "copied": "a copy of {message} arrives after {meanwhile}",
     "caller_stalls": "at {message}, {caller} stalls while {meanwhile}",

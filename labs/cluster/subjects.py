@@ -16,6 +16,7 @@ def about(
     *,
     asked: str = "",
     request: str = "",
+    sent: float | None = None,
     key: str = "",
     shard: int | None = None,
     instance: int | None = None,
@@ -27,8 +28,9 @@ def about(
     """Say what a failure inside this `with` block is about. The story and the table keep to this subject.
 
     `asked` is the clerk or server whose latest answer is checked, and `request` the name of the test's request to it,
-    such as "Status". For a clerk's Get, Put or Append, `asked` and `key` are enough. `servers` are other servers that
-    the message names, and `values` the texts in dispute. If blocks are nested, the inner one wins for each field.
+    such as "Status". For an earlier request, `sent` is the time just before the test sent it. For a clerk's Get, Put
+    or Append, `asked` and `key` are enough. `servers` are other servers that the message names, and `values` the texts
+    in dispute. If blocks are nested, the inner one wins for each field.
 
     A check that watches many tests names the `rules` whose breach it shows, as in "A11 A12". If a test is about none
     of them, the failure points to these rules, and not to the test's hint.
@@ -39,7 +41,7 @@ def about(
         yield
     except Exception as error:
         numbers = shard, instance, view
-        attach(error, Subject(asked, request, key, *numbers, tuple(servers), tuple(values), tuple(rules.split())))
+        attach(error, Subject(asked, request, key, *numbers, tuple(servers), tuple(values), sent, tuple(rules.split())))
         raise
 
 

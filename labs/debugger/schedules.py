@@ -208,7 +208,7 @@ def _words(part: object) -> str:
 def _fate(choice: Choice) -> str:
     copies, reply_lost, reply_delay = choice.value
     if choice.value == choice.simplest:
-        return "arrives, and so does its reply"
+        return "arrives once and on time, as does its reply"
     if not copies:
         return "is lost"
     said = []

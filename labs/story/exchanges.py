@@ -13,6 +13,8 @@ from labs.traces.wording import NamedMessage, content
 
 LATE: Final = 0.05
 """A request or a reply that takes more seconds than this is late."""
+SLOW: Final = 0.01
+"""One that is on its way for more seconds than this may have been overtaken by other lines of a story."""
 PAUSE: Final = 0.3
 """An answered request that comes again after more seconds than this gets its own line, unless it comes often."""
 TOGETHER: Final = 0.003
@@ -47,6 +49,8 @@ class Call:
     """When the caller sent the same request once more. Real processes do not show that a caller gives up."""
     is_stopped: bool = False
     """Whether an episode of a sweep begins at this call."""
+    copies: int = 1
+    """How often the caller has sent this very request to this server in the whole run, with whatever result."""
     repeats: list[float] = field(default_factory=list)
     """When the same request was sent to the same server again, with the same result."""
 
@@ -170,9 +174,16 @@ def calls_of(events: Iterable[Event], shows_timeouts: bool) -> list[Call]:
             way = event.kind, event.src, event.dst
             newest[way] = max(event.id, newest.get(way, 0))
             _follow(calls[event.id], event, index, event.id < newest[way] and event.src != HARNESS)
+    sent = Counter(_way(call.request) for call in calls.values())
+    for call in calls.values():
+        call.copies = sent[_way(call.request)] if _is_whole(call.request) and call.request.src != HARNESS else 1
     if not shows_timeouts:
         _note_retries(calls.values())
     return list(calls.values())
+
+
+def _way(request: Event) -> tuple[str, str, str, str]:
+    return request.src, request.dst, request.method, repr(request.body)
 
 
 def _follow(call: Call, event: Event, index: int, is_overtaken: bool) -> None:
@@ -224,6 +235,8 @@ def _without_repeats(calls: Sequence[Call]) -> list[Call]:
         way = request.src, request.dst, request.method, call.lives, "" if is_ordered else repr(request.body)
         pause = PAUSE if reply and sent[request.src, request.dst, repr(request.body)] <= 3 else math.inf
         first = firsts.get(way)
+        if is_ordered:  # this ends a series of tries without a reply
+            firsts.pop((*way[:-1], repr(request.body)), None)
         if call.is_late or call.is_stopped or call.is_overdue:
             found.append(call)
             firsts.pop(way, None)

@@ -15,7 +15,8 @@ SHORT: Final = 0.1
 """A pause of fewer seconds than this is left out."""
 FEW_LATE_LOCKS: Final = 3
 """A run of servers in Go has hundreds of late Locks. They are only told if shrinking has left at most this many."""
-NO_FAULTS: Final = ("", "no faults")
+NO_FAULTS: Final = "no faults"
+"""The text of a tap that only watches."""
 
 Link = tuple[str, str]
 
@@ -117,12 +118,11 @@ class LinkFaults:
     """
 
     def __init__(self, events: Sequence[Event], servers: frozenset[str], client: str, asked: int | None) -> None:
-        """The links between `servers` count, and those of the `client` from the event `asked` on."""
-        links = {(src, dst) for src in (*servers, client) for dst in servers}
-        used = {(event.src, event.dst) for event in events if event.kind == "request"}
+        """Cuts between `servers` count, and those of the `client` from the event `asked` on."""
+        used = {(event.src, event.dst) for event in events if event.kind == "request" and event.dst in servers}
         self._events = events
-        self._cuts = _states(events, links, ("cut", "join"))
-        self._taps = _states(events, links & used, ("tap",))
+        self._cuts = _states(events, {(src, dst) for src in (*servers, client) for dst in servers}, ("cut", "join"))
+        self._taps = _states(events, used, ("tap",))
         for state, following in pairwise(self._cuts):
             if asked is not None and following.event < asked:
                 for link in [link for link in state.faults if link[0] not in servers]:
@@ -130,12 +130,14 @@ class LinkFaults:
 
     def lines(self, moments: Sequence[int], cast: frozenset[str]) -> Iterator[Line]:
         """Yield the faults that are in force at these events. Only the links from or to the `cast` count."""
-        for before, state in pairwise(_in_force(self._cuts, moments, cast)):
-            if state.faults != before.faults:
-                yield self._line(state, _cuts(state) or "the links work again")
-        for before, state in pairwise(_in_force(self._taps, moments, cast)):
-            if {*state.faults.values()} != {*before.faults.values()}:  # and not only for a new clerk
-                yield self._line(state, _random_faults(state.faults) or "the links are reliable again")
+        cuts, taps = _seen_by(cast, self._cuts), _seen_by(cast, self._taps)
+        for before, at in pairwise(_in_force(cuts, moments)):
+            if cuts[at].faults or cuts[before].faults:
+                skipped = ", after other changes" if before and at > before + 1 else ""
+                yield self._line(cuts[at], (_cuts(cuts[at]) or "the links work again") + skipped)
+        for before, at in pairwise(_in_force(taps, moments)):
+            if {*taps[at].faults.values()} != {*taps[before].faults.values()}:  # and not only for a new clerk
+                yield self._line(taps[at], _random_faults(taps[at].faults) or "the links are reliable again")
 
     def _line(self, state: _State, text: str) -> Line:
         return Line(self._events[state.event].t, text, kind="fault", event=state.event)
@@ -155,33 +157,44 @@ def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[
             is_open = is_open and states[-1].faults.get(link) == states[-2].faults.get(link)
         if event.kind not in kinds or link not in links:
             continue
+        fault = "cut" if event.kind == "cut" else event.text.removeprefix(NO_FAULTS)
+        if fault == states[-1].faults.get(link, ""):
+            continue
         if not is_open or event.t > latest + TOGETHER:
             states.append(_State(index, dict(states[-1].faults), set()))
         is_open, latest = True, event.t
-        fault = {"cut": "cut", "join": ""}.get(event.kind, event.text)
-        if fault in NO_FAULTS:
-            states[-1].faults.pop(link, None)
-        else:
+        if fault:
             states[-1].faults[link] = fault
+        else:
+            del states[-1].faults[link]
         states[-1] = states[-1]._replace(event=index)
     return states
 
 
-def _in_force(states: Sequence[_State], moments: Iterable[int], cast: frozenset[str]) -> list[_State]:
-    """Return the first state, and those at these events. Keep only the links from or to the `cast`, if any."""
-    beginnings = [state.event for state in states]
-    found = []
-    for at in sorted({0, *(bisect_right(beginnings, moment) - 1 for moment in moments)}):
-        faults = {link: fault for link, fault in states[at].faults.items() if cast & {*link} or not cast}
-        found.append(states[at]._replace(faults=faults))
+def _seen_by(cast: frozenset[str], states: Sequence[_State]) -> list[_State]:
+    """Keep only the links from or to the `cast`, if there is one. A state then lasts until one of these changes."""
+    found: list[_State] = []
+    for state in states:
+        faults = {link: fault for link, fault in state.faults.items() if not cast or not cast.isdisjoint(link)}
+        if found and found[-1].faults == faults:
+            found[-1].tried.update(state.tried)
+        else:
+            found.append(_State(state.event, faults, set(state.tried)))
     return found
+
+
+def _in_force(states: Sequence[_State], moments: Iterable[int]) -> list[int]:
+    """Return the positions of the first state, and of those at these events."""
+    beginnings = [state.event for state in states]
+    return sorted({0, *(bisect_right(beginnings, moment) - 1 for moment in moments)})
 
 
 def _cuts(state: _State) -> str:
     """List the cut links. If that takes many words, list only those that somebody has tried."""
     text = _pairs([*state.faults])
-    if text.count(";") > 1:
-        text = _pairs([link for link in state.faults if link in state.tried]) or text
+    tried = [link for link in state.faults if link in state.tried]
+    if text.count(";") > 1 and 0 < len(tried) < len(state.faults):
+        text = f"{_pairs(tried)}; and unused links"
     return text and f"cut now: {text}"
 
 

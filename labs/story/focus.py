@@ -1,7 +1,7 @@
 """Find the subject of a failure in its trace: the failing operation, the values in dispute, and the moment."""
 
 from collections.abc import Iterator, Sequence
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -14,6 +14,9 @@ from labs.story.topics import carried, configurations, has_text, numbers_named
 from labs.support.text import first_difference
 from labs.traces.events import HARNESS, Event, RunVerdict, Subject, Symptom
 from labs.traces.wording import content, is_below
+
+ROUNDING: Final = 1e-6
+"""A trace has times in whole microseconds."""
 
 
 class Focus(NamedTuple):
@@ -80,6 +83,8 @@ def _operation(events: Sequence[Event], verdict: RunVerdict, subject: Subject) -
 def _asked(events: Sequence[Event], subject: Subject, symptom: Symptom) -> int | None:
     """Return the operation that a subject names: the one that was answered last, or in a hang the one that waits."""
     found = [at for at, event in enumerate(events) if _is_asked(event, subject)]
+    if subject.sent is not None:
+        return next((at for at in found if events[at].t >= subject.sent - ROUNDING), None)
     found = [at for at in found if subject.request and carried(events[at], subject)] or found
     waiting = [at for at in _open(events) if at in found and events[at].t < events[-1].t - LATE]
     if waiting and symptom != "wrong":

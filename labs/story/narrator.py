@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
 from common.wire import LOST
-from labs.story.exchanges import TOGETHER, Call, Exchange
+from labs.story.exchanges import SLOW, TOGETHER, Call, Exchange
 from labs.story.groups import listed
 from labs.story.lines import WIDTH, Fate, Line
 from labs.story.setbacks import Setback
@@ -79,13 +79,15 @@ class Narrator:
         is_even = all(len(call.repeats) + 1 == exchange.times for call in exchange.calls)
         ends: dict[str, list[Call]] = {}
         for call in sorted(exchange.calls, key=lambda call: (call.reply is None, call.request.dst)):
-            count = f" ({len(call.repeats) + 1} times)" if call.repeats and not is_even else ""
+            count = "" if is_even else f" ({_how_often(call)})"
             ends.setdefault(self._end(exchange, call, size) + count, []).append(call)
         what = self._brief(exchange, request, size, setback)
         if setback:
             what += f", after one with {setback.field}={setback.before}"
         if exchange.times > 1:
             what += f", {f'{exchange.times} times' if is_even else 'repeated'} until {exchange.until:.4f} s"
+        if (copies := self._copies(exchange)) is not None:
+            what += f", {copies} in all" if exchange.times > 1 else f", sent {copies} times in all"
         if len(ends) == 1:
             label = f"{what} → {next(iter(ends))}"
             text = f"{name_of(request.src)} → {_callees(exchange.calls)}: {label}"
@@ -94,6 +96,15 @@ class Narrator:
             text = f"{name_of(request.src)}: {label}"
         index, fate = exchange.calls[0].indexes["request"], self._fate(exchange)
         return Line(request.t, text, _ids(exchange.calls), "message", index, request.src, exchange.callees, label, fate)
+
+    def _copies(self, exchange: Exchange) -> int | None:
+        """Return how often a request was sent to its one server, if the story shows clearly fewer."""
+        call, request = exchange.calls[0], exchange.request
+        same = (
+            each for each in self._exchanges if (each.request.src, each.request.body) == (request.src, request.body)
+        )
+        shown = sum(each.times for each in same if request.dst in each.callees)
+        return call.copies if len(exchange.calls) == 1 and call.copies > max(shown + 1, 1.5 * shown) else None
 
     def _fate(self, exchange: Exchange) -> Fate:
         """Return what has become of all calls of an exchange, if that is the same for all."""
@@ -130,7 +141,7 @@ class Narrator:
             end = f" again{self._second_reply(exchange, call, size)}"
         else:
             end = f" → {result}" if call.reply else ""
-            end += f", back at {call.returned:.4f} s" if call.returns_late else ""
+            end += f", back at {call.returned:.4f} s" if _returns_slowly(call) else ""
         text, label = f"{caller}'s {which} arrives at {_callees(calls)}{end}", f"the {which} arrives{end}"
         callees = tuple(each.request.dst for each in calls)
         return Line(time, text, _ids(calls), "message", index, request.src, callees, label, "late")
@@ -151,7 +162,7 @@ class Narrator:
         if call.is_stopped:
             return f"{answer}, but the episode stops the reply"
         if call.failure:
-            return f"{answer}, but the reply does not arrive in time"
+            return f"{answer}, but the reply does not arrive"
         return f"{answer}, reply not delivered"
 
     def _brief(self, exchange: Exchange, message: Event, size: Size, setback: Setback | None = None) -> str:
@@ -273,10 +284,21 @@ def _overdue(call: Call) -> str:
     return f"after {call.reply.t - sent:.3g} s, but {caller} asked again after {call.asked_again - sent:.3g} s"
 
 
+def _how_often(call: Call) -> str:
+    times = len(call.repeats) + 1
+    if call.copies > times + 1:
+        return f"{times} of {call.copies} times"
+    return "once" if times == 1 else f"{times} times"
+
+
+def _returns_slowly(call: Call) -> bool:
+    return call.returns_late or (call.reply is not None and call.returned > call.reply.t + SLOW)
+
+
 def _late_deliveries(call: Call) -> Iterator[_Delivery]:
-    if call.arrives_late:
+    if call.arrives_late or (call.arrived and call.arrived[0] > call.request.t + SLOW):
         yield _Delivery(call, "request", call.arrived[0], call.indexes["arrive"])
-    elif call.returns_late and not call.is_overdue:
+    elif _returns_slowly(call) and not call.is_overdue:
         yield _Delivery(call, "reply", call.returned, call.indexes["return"])
     if len(call.arrived) > 1:
         yield _Delivery(call, "copy", call.arrived[-1], call.last_arrival)

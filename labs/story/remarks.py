@@ -182,6 +182,8 @@ def silence(events: Sequence[Event], servers: Collection[str]) -> Iterator[Line]
             last[event.method] = index
     stopped = {method: index for method, index in last.items() if events[index].t <= end - SILENCE}
     own = [method for method, index in stopped.items() if not is_below(events[index])]
+    newest = max((events[stopped[method]].t for method in own), default=0.0)
+    own = [method for method in own if events[stopped[method]].t >= newest - 1]  # others have ended for other reasons
     if own or (stopped and stopped == last):
         index = max(stopped.values()) if stopped == last else max(stopped[method] for method in own)
         what = "nothing" if stopped == last else f"no {' and no '.join(own)}"

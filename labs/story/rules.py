@@ -68,8 +68,7 @@ def roles(run: Slice) -> Sequence[Part]:
     own = [role for role in labels if role.server == run.answerer][-1:]
     of_arbiters = [role for role in labels if len(run.groups.group(role.server)) == 1]  # such as a view service
     of_leaders = [role for role in labels if role.kind == "leads"]
-    first = {(role.server, role.text): role for role in reversed([*(of_arbiters or of_leaders), *own])}
-    return [[line] for line in reversed(remarks.roles(run.events, sorted(first.values())))]
+    return [[line] for line in reversed(remarks.roles(run.events, sorted({*(of_arbiters or of_leaders), *own})))]
 
 
 def the_failing_operation(run: Slice) -> Sequence[Part]:
@@ -191,16 +190,29 @@ def _numbers(message: Event) -> set[tuple[str, int]]:
     return {(str(name).lower(), value) for name, value in fields.items() if is_count(value) and value > 0}
 
 
+def copies_of_the_data(run: Slice) -> Sequence[Part]:
+    """The messages between servers that move the key's data, but show no value in dispute."""
+    found = [each for each in run.worth_a_line(run.about("data")) if each.request.src in run.groups.servers]
+    return varied(run, (each for each in found if each.replies))
+
+
 def the_subject(run: Slice) -> Sequence[Part]:
     """The messages that name the shard, instance or view, and one or two that have the key with another value.
 
-    Those without a reply come last. So does a Move, which adds little to the line about the new owner.
+    Those without a reply come last. For a shard, so do a Move and the messages inside a group.
     """
     numbered = varied(run, run.worth_a_line(run.about("number")))
-    numbered.sort(key=lambda each: not each.replies or (each.is_a_change and run.subject.shard is not None))
+    numbered.sort(
+        key=lambda each: not each.replies or (run.subject.shard is not None and not _is_a_handover(run, each))
+    )
     keyed = [] if run.focus.is_hang else varied(run, run.worth_a_line(run.about("key")))
     unusual = [each for each in keyed if run.is_unusual(each)]
     return [*unusual[:1], *numbered, *keyed[:1]]
+
+
+def _is_a_handover(run: Slice, exchange: Exchange) -> bool:
+    sender = exchange.request.src
+    return sender in run.groups.servers and run.groups.group(sender).isdisjoint(exchange.callees)
 
 
 def what_did_not_happen(run: Slice) -> Sequence[Part]:
@@ -272,6 +284,7 @@ RULES: Final = (
     Rule(roles, 3),
     Rule(earlier_faults, 2),
     Rule(the_failing_operation, 3),
+    Rule(copies_of_the_data, 1),
     Rule(disputed_values, 4),
     Rule(the_subject, 3),
     Rule(what_did_not_happen, 1),

@@ -67,12 +67,12 @@ class Slice:
     @cached_property
     def related(self) -> list[Exchange]:
         """The exchanges that are not about something else."""
-        return self.about("value", "key", "number", "neither")
+        return self.about("value", "key", "data", "number", "neither")
 
     @cached_property
     def cast(self) -> frozenset[str]:
         """The servers that the failure names or that have handled its subject, with their groups. Or else all."""
-        about = [each for each in self.about("value", "key", "number") if not each.is_a_look]
+        about = [each for each in self.about("value", "key", "data", "number") if not each.is_a_look]
         names = {name for each in (*about, *self.attempts) for name in (each.request.src, *each.callees)}
         return self.groups.with_their_groups(names | self.named) & self.groups.servers if about else self.servers
 

@@ -9,7 +9,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
-from common.protocol import DoneUpTo
+from common.protocol import DoneUpTo, Join, Leave, Query
 from labs.story.shortening import is_count, parts_of
 from labs.traces.events import Event, Subject
 from labs.traces.naming import kept_bytes
@@ -23,10 +23,22 @@ FIELDS: Final = {
     "view": re.compile(r"view_?(num|number|no|id)?"),
 }
 """The names of the fields that hold such numbers, in lowercase."""
+WITHOUT_SHARD: Final = frozenset(name.lower() for name in (Join.__name__, Leave.__name__, Query.__name__))
+"""A solution may have one record for all requests to the shard master. For these, its field for the shard is unused."""
+_LARGE: Final = re.compile(r"… \(\d{5,} bytes\)")
+"""Stands for a part of a message that is too large for the trace."""
 
 Numbered = Literal["shard", "instance", "view"]
-Topic = Literal["value", "key", "number", "neither", "other"]
-"""A message has a value in dispute, the key, or the shard, instance or view. Or it names none, or only other ones."""
+Topic = Literal["value", "key", "data", "number", "neither", "other"]
+"""What a message has of the subject.
+
+- value: a value in dispute.
+- key: an operation on the key, with another value.
+- data: a copy of the key's data without a value in dispute, or a large message that may be the shard.
+- number: the shard, instance or view.
+- neither: nothing of these kinds.
+- other: only another key, shard or instance.
+"""
 
 
 def topic_of(messages: list[Event], subject: Subject) -> Topic:
@@ -38,7 +50,14 @@ def topic_of(messages: list[Event], subject: Subject) -> Topic:
         return "value"
     if subject.key and any(_keys(content(message)) for message in messages):
         return "key" if any(subject.key in _keys(content(message)) for message in messages) else "other"
-    return number
+    if subject.shard is not None and not WITHOUT_SHARD.isdisjoint(
+        str(text).lower() for text in _texts(messages[0].body)
+    ):
+        return "neither"
+    if number != "other" and subject.key and any(_count([*_texts(each.body)], subject.key, False) for each in messages):
+        return "data"
+    is_large = any(_LARGE.search(repr(each.body)) for each in messages)
+    return "data" if is_large and subject.shard is not None and number != "other" else number
 
 
 def _by_number(messages: list[Event], subject: Subject) -> Topic:

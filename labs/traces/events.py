@@ -88,6 +88,8 @@ class Subject(msgspec.Struct, frozen=True, omit_defaults=True):
     """Other servers that the failure names."""
     values: tuple[str, ...] = ()
     """The texts in dispute."""
+    sent: float | None = None
+    """When the test has sent the failing request, if that is not its latest one to `asked`."""
     rules: tuple[str, ...] = ()
     """If a check that watches many tests has failed: the rules of the assignment whose breach it shows."""
 

@@ -146,8 +146,11 @@ class _Namer:
             values = values[1:]
         if len(values) > len(shape.fields):
             raise _Misfit
-        pairs = zip(shape.fields.items(), values, strict=False)
-        return NamedMessage(shape.name, {name: self._as(value, type_, depth) for (name, type_), value in pairs})
+        fields: dict[str | int, Any] = {}
+        for place, ((name, type_), value) in enumerate(zip(shape.fields.items(), values, strict=False)):
+            is_the_rest = _is_cut(value) and value.endswith(" more)")  # it stands for this field and all others
+            fields[place if is_the_rest else name] = self._as(value, type_, depth)
+        return NamedMessage(shape.name, fields)
 
     def _any(self, value: Any, depth: int, was_encoded: bool) -> Any:
         """Name a value of unknown type. Records are recognised by their tag, or in decoded bytes by their fields."""

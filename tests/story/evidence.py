@@ -58,7 +58,7 @@ def _message(line, event, events):
 def _fault(line, event, events):
     if event.kind in ("cut", "join"):
         state = {(each.src, each.dst): each.kind for each in events[: line.event + 1] if each.kind in ("cut", "join")}
-        for sources, arrow, targets in re.findall(r"[:;] (.+?) ([↔→]) ([^;]+)", line.text):
+        for sources, arrow, targets in re.findall(r"[:;] (.+?) ([↔→]) ([^;]+)", line.text.partition(", after")[0]):
             links = [(src, dst) for src in names_in(sources) for dst in names_in(targets)]
             links += [link[::-1] for link in links] if arrow == "↔" else []
             assert all(state.get(link) == "cut" for link in links) or "…" in line.text, line

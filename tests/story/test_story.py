@@ -267,7 +267,7 @@ def test_repeats_are_counted_for_each_server_and_never_include_a_late_one():
     for t, dst, arrives in ((1.0, "b", None), (1.0, "c", None), (1.1, "b", None), (1.2, "b", 1.9)):
         run.message(t, "a", dst, "Go", [], arrives)
     told = run.told("it failed", 2.0)
-    assert "repeated until 1.1000 s → b: Done() (2 times); c: Done()\n" in told
+    assert "repeated until 1.1000 s → b: Done() (2 times); c: Done() (once)\n" in told
     assert "1.2000  a → b: Go() → Done(), arrives at 1.9000 s" in told
 
 
@@ -412,3 +412,46 @@ def test_a_reply_after_its_caller_has_given_up_is_called_so(shows_timeouts, word
     header = Header(world="sim" if shows_timeouts else "process", package="lab1_pbservice")
     told = " ".join(run.told("no answer", 30.0, header, subject={"asked": "ck-1", "key": "a"}, symptom="hang").split())
     assert f"Done() after 16 s, but ck-1 {words}" in told
+
+
+def test_a_line_says_if_its_request_was_sent_much_more_often():
+    run = lost_write(1.004)
+    for number in range(9):
+        run.message(1.1 + number / 100, "pb-1", "pb-2", "Forward", ["a", "new"], 1.9)
+    assert "sent 10 times in all" in " ".join(run.told(STALE, 3.1).split())
+
+
+def test_a_slow_reply_is_not_shown_before_what_its_caller_did_without_it():
+    run = Run("a", "b")
+    run.message(1.0, "a", "b", "Vote", ["x"])
+    run.events[-1].t = 1.03
+    run.message(1.01, "a", "b", "Announce", ["x"])
+    rows = run.told('"x" is wrong', 2.0).splitlines()
+    assert rows[0].endswith("the reply is delayed")
+    assert rows[2].startswith("1.0300  a gets Done() from b for its Vote")
+
+
+def test_a_fault_of_links_has_the_time_at_which_it_began():
+    run = lost_write(1.004)
+    run.events += [Event(0.5, "tap", "pb-1", "pb-2", text="reply lost"), Event(0.9, "tap", "ck-1", "pb-1")]
+    assert "0.5000  faults now on pb-1 → pb-2: reply lost" in run.told(STALE, 3.1)
+
+
+def test_a_cut_that_was_lifted_for_a_while_does_not_look_continuous():
+    run = lost_write(None)
+    run.events += [Event(t, kind, "pb-1", "pb-2") for t, kind in ((0.5, "cut"), (1.2, "join"), (1.8, "cut"))]
+    assert "1.8000  cut now: pb-1 → pb-2, after other changes" in run.told(STALE, 3.1)
+
+
+def test_an_earlier_request_of_the_test_can_be_the_failing_one():
+    run = Run("a")
+    for number in range(3):
+        run.message(1.0 + number, HARNESS, "a", "Ask", [number])
+    told = run.told("it failed", 5.0, subject={"asked": "a", "request": "Ask", "sent": 2.0}, symptom="wrong")
+    assert told.endswith("a answers the test's Ask(1) with Done()")
+
+
+def test_the_note_at_the_end_of_a_cut_record_is_no_value_of_a_field():
+    run = sharded()
+    run.message(2.9, "pb-1", "pb-2", "Tell", [[2, "… (1 more)"]])
+    assert 'Config(num=2, "… (1 more)")' in run.told("it failed", 3.0)

@@ -19,6 +19,14 @@ class Views(StateTable):
     legend = "Each server and clerk has the newest view that has reached it."
     facts = ("view", "primary", "backup", "last Ping")
 
+    def __init__(self) -> None:
+        super().__init__()
+        self._newest: dict[str, int] = {}
+
+    def forget(self, server: str) -> None:
+        super().forget(server)
+        self._newest.pop(server, None)
+
     def questions(self, server: str) -> Iterable[Request[Any]]:
         return [GetView()] if self.roles[server] == "viewserver" else []
 
@@ -30,8 +38,15 @@ class Views(StateTable):
         if call.method == "Ping":
             match call.request:
                 case {"viewnum": int(number)}:
-                    self.put(self._caller(call), "last Ping", Cell(str(number), number))
-                    self._label(self._caller(call))
+                    self._pings(self._caller(call), number)
+
+    def _pings(self, name: str, number: int) -> None:
+        before = self.number(name, "last Ping")
+        self.put(name, "last Ping", Cell(str(number), number))
+        if number == self.number(name, "view"):
+            self._label(name)
+        elif 0 < number < before:
+            self.label(name, f"pings with view {number} after {before}")
 
     def answered(self, call: SeenCall) -> None:
         for view in self._views(call):
@@ -64,10 +79,13 @@ class Views(StateTable):
                         yield View(number, primary, backup)
 
     def _show(self, name: str, view: View) -> None:
+        is_new = view.viewnum > self._newest.get(name, 0)
         self.put(name, "view", Cell(str(view.viewnum), view.viewnum))
         self.put(name, "primary", view.primary or "none")
         self.put(name, "backup", view.backup or "none")
-        self._label(name)
+        if is_new:  # a view service may go on telling others an old view until the primary has heard of the new one
+            self._newest[name] = view.viewnum
+            self._label(name)
 
     def _label(self, name: str) -> None:
         """Label a server by its row. A reply only names it. Its own Ping shows that it has entered the view."""

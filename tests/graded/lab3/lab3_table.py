@@ -41,7 +41,9 @@ class Shards(StateTable):
 
     def legend_for(self, shown: Collection[tuple[str | int, Cell]]) -> str:
         texts = {cell.text for column, cell in shown if isinstance(column, int)}
-        states = ", ".join(f"{word}: {state}" for state, word in WORDS.items() if word in texts)
+        states = ", ".join(
+            f"{word}{'*' if state == 'serving' else ''}: {state}" for state, word in WORDS.items() if word in texts
+        )
         parts = [f"{states}."] if states else []
         if texts - set(WORDS.values()):
             parts.append("Numbers: owners in the configuration seen.")

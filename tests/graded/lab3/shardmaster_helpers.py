@@ -266,8 +266,6 @@ class Asked:
         self.end = float("inf")
         self.config: Config | None = None
         """The answer to a Query. None for other requests, and as long as there is no answer."""
-        self.is_latest = True
-        """Whether the clerk has sent no later request of this kind."""
 
     def __str__(self) -> str:
         return f"{said(self.request)} by {self.by}"
@@ -275,9 +273,7 @@ class Asked:
     def about(self, *others: str) -> AbstractContextManager[None]:
         """Say that a failure in this `with` block is about this request. `others` are further clerks that it names."""
         shard = self.request.shard if isinstance(self.request, Move) else None
-        if self.is_latest:
-            return about(asked=self.by, request=type(self.request).__name__, shard=shard, servers=others)
-        return about(shard=shard, servers=[self.by, *others])
+        return about(asked=self.by, request=type(self.request).__name__, sent=self.start, shard=shard, servers=others)
 
 
 class Clerk:
@@ -299,7 +295,7 @@ class Clerk:
         limit.
         """
         asked = Asked(request, self.name, self.cluster.now())
-        self.masters.record(asked)
+        self.masters.asked.append(asked)
         try:
             reply = await self.cluster.call(self.name, request, timeout=within)
         except CallFailed:
@@ -413,7 +409,6 @@ class Masters(Waiting):
         self.shards: int | None = None
         """The number of shards that each configuration must have. None if the test starts the masters itself."""
         self.asked: list[Asked] = []
-        self._latest: dict[tuple[str, type], Asked] = {}
         self._at: dict[int, Clerk] = {}
         self._scenario_groups: list[int] = []
         self._calls: dict[str, Trap] = {}
@@ -429,14 +424,6 @@ class Masters(Waiting):
         for name in masters.names:
             await cluster.start("shardmaster", name, servers=masters.names, **arguments)
         return masters
-
-    def record(self, asked: Asked) -> None:
-        """Add a request to `asked`."""
-        kind = asked.by, type(asked.request)
-        if kind in self._latest:
-            self._latest[kind].is_latest = False
-        self._latest[kind] = asked
-        self.asked.append(asked)
 
     async def clerk(self, name: str, *numbers: int) -> Clerk:
         """Start a clerk that knows the masters with these numbers, in this order. By default it knows all.
