@@ -40,8 +40,11 @@ def about(
     try:
         yield
     except Exception as error:
-        numbers = shard, instance, view
-        attach(error, Subject(asked, request, key, *numbers, tuple(servers), tuple(values), sent, tuple(rules.split())))
+        # Whatever the test has passed, its failure must stay a failure.
+        texts = str(asked), str(request), str(key)
+        numbers = [number if isinstance(number, int) else None for number in (shard, instance, view)]
+        lists = tuple(map(str, servers)), tuple(map(str, values))
+        attach(error, Subject(*texts, numbers[0], numbers[1], numbers[2], *lists, sent, tuple(rules.split())))
         raise
 
 

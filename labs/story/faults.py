@@ -15,6 +15,8 @@ SHORT: Final = 0.1
 """A pause of fewer seconds than this is left out."""
 FEW_LATE_LOCKS: Final = 3
 """A run of servers in Go has hundreds of late Locks. They are only told if shrinking has left at most this many."""
+MOST_CUTS: Final = 3
+"""Only this many of the last states of the links are told. Earlier messages still say that they found no link."""
 NO_FAULTS: Final = "no faults"
 """The text of a tap that only watches."""
 
@@ -131,7 +133,8 @@ class LinkFaults:
     def lines(self, moments: Sequence[int], cast: frozenset[str]) -> Iterator[Line]:
         """Yield the faults that are in force at these events. Only the links from or to the `cast` count."""
         cuts, taps = _seen_by(cast, self._cuts), _seen_by(cast, self._taps)
-        for before, at in pairwise(_in_force(cuts, moments)):
+        first, *later = _in_force(cuts, moments)
+        for before, at in pairwise([first, *later[-MOST_CUTS:]]):
             if cuts[at].faults or cuts[before].faults:
                 skipped = ", after other changes" if before and at > before + 1 else ""
                 yield self._line(cuts[at], (_cuts(cuts[at]) or "the links work again") + skipped)

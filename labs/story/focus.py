@@ -86,7 +86,7 @@ def _asked(events: Sequence[Event], subject: Subject, symptom: Symptom) -> int |
     if subject.sent is not None:
         return next((at for at in found if events[at].t >= subject.sent - ROUNDING), None)
     found = [at for at in found if subject.request and carried(events[at], subject)] or found
-    waiting = [at for at in _open(events) if at in found and events[at].t < events[-1].t - LATE]
+    waiting = [at for at in sorted({*_open(events)} & {*found}) if events[at].t < events[-1].t - LATE]
     if waiting and symptom != "wrong":
         return waiting[-1]
     answers = _answers(events)

@@ -56,12 +56,18 @@ def _quoted(message: str) -> tuple[str, ...]:
 
 
 def _operation(message: str, events: Sequence[Event], end: float) -> Event | None:
-    """Return the last operation that the message names, if it was answered just before the end or not at all."""
+    """Return the last operation that the message names, or whose result it quotes.
+
+    It must have been answered just before the end, or not at all.
+    """
     calls = [event for event in events if event.kind == "call"]
     answered = {event.id: event.t for event in events if event.kind == "answer"}
     words = set(_words(message))
     named = [call for call in calls if f'{call.method.capitalize()}("{call.body["key"]}"' in message]
     named = [call for call in named if call.src in words] or named
     named = named or [call for call in calls if call.id not in answered and call.method.capitalize() in words]
+    quoted = _quoted(message)
+    results = {event.id for event in events if event.kind == "answer" and event.body in quoted}
+    named = named or [call for call in calls if call.id in results]
     late = [call for call in named if answered.get(call.id, end) >= end - LAST_MOMENT]
     return max(late, key=lambda call: (call.id in answered, answered.get(call.id, 0.0)), default=None)

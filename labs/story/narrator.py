@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
 from common.wire import LOST
-from labs.story.exchanges import SLOW, TOGETHER, Call, Exchange
+from labs.story.exchanges import LATE, SLOW, TOGETHER, Call, Exchange
 from labs.story.groups import listed
 from labs.story.lines import WIDTH, Fate, Line
 from labs.story.setbacks import Setback
@@ -151,19 +151,23 @@ class Narrator:
 
     def _result(self, exchange: Exchange, call: Call, size: Size) -> str:
         if call.reply is None:
-            return _without_reply(call)
+            return _without_reply(call, self._is_recent(call.request))
         answer = f"refused: {call.reply.text}" if call.reply.text else self._brief(exchange, call.reply, size)
         if call.lost == "reply":
             return f"{answer}, but the reply is lost"
         if call.is_overdue:
             return f"{answer} {_overdue(call)}"
-        if call.returned:
+        if call.returned or (self._is_recent(call.reply) and not call.failure and not call.is_stopped):
             return answer
         if call.is_stopped:
             return f"{answer}, but the episode stops the reply"
         if call.failure:
             return f"{answer}, but the reply does not arrive"
         return f"{answer}, reply not delivered"
+
+    def _is_recent(self, message: Event) -> bool:
+        """Whether a message was sent so shortly before the failure that it need not have arrived."""
+        return message.t > max(self._times) - LATE
 
     def _brief(self, exchange: Exchange, message: Event, size: Size, setback: Setback | None = None) -> str:
         """Write a request or a reply. Keep what is in dispute, and what tells it from similar messages."""
@@ -250,15 +254,15 @@ def _value(message: Event) -> Any:
     return NamedMessage(message.method, value[0] if is_struct_of_go else dict(enumerate(value)))
 
 
-def _without_reply(call: Call) -> str:
+def _without_reply(call: Call, is_recent: bool) -> str:
     if call.lost == "request":
         return "lost"
     if call.failure and call.failure.text not in NO_REASONS and call.request.src != HARNESS:
         return call.failure.text.removeprefix("there is ")
     if call.is_stopped and (call.arrives_late or not call.arrived):
         return "stopped by the episode"
-    if call.failure and call.arrived:
-        return f"{name_of(call.request.src)} gives up"
+    if is_recent and not call.failure:
+        return "no reply yet"
     if call.arrived:
         return "no reply"
     return "does not arrive" if call.failure else "not delivered"
@@ -270,8 +274,7 @@ def _gave_up_first(call: Call) -> bool:
 
 def _late_reply(call: Call) -> str:
     """Say who has delayed a reply: the server, the network, or the episode."""
-    assert call.reply
-    if call.reply.t > call.arrived[0] + TOGETHER and call.returned <= call.reply.t + TOGETHER:
+    if call.reply is None or call.returned <= call.reply.t + TOGETHER:
         return "the reply comes later"
     return "the episode holds the reply back" if call.is_stopped else "the reply is delayed"
 

@@ -7,7 +7,8 @@ Each rule offers events, the most important first. First each rule gets its shar
 until the story is full.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import groupby, islice
 from typing import Final, NamedTuple
 
 from labs.story import faults, remarks
@@ -15,7 +16,7 @@ from labs.story.exchanges import TOGETHER, Exchange
 from labs.story.lines import Line
 from labs.story.shortening import is_count, is_id, parts_of
 from labs.story.slicing import Slice
-from labs.story.topics import numbers_named
+from labs.story.topics import carried, numbers_named
 from labs.story.variety import kinds, one_each, varied
 from labs.traces.events import HARNESS, Event
 from labs.traces.wording import content, is_below, said, scalars
@@ -140,20 +141,32 @@ def _for_the_answer(run: Slice) -> list[Exchange]:
     return run.worth_a_line(sent)[-1:]
 
 
-def disputed_values(run: Slice) -> Sequence[Part]:
-    """The clients' requests with a value in dispute, and then the way of these values through the servers."""
+def disputed_values(run: Slice) -> Iterable[Part]:
+    """The proposals or the clients' requests with a value in dispute, and then all other messages with these values."""
     found = varied(run, run.about("value"))
     if run.focus.is_hang and run.attempts:  # the tries have shown the request, but not whether it was agreed on
-        return [each for each in found if each.request.method not in {one.request.method for one in run.attempts}][:2]
+        tried = {each.request.method for each in run.attempts}
+        yield from [each for each in found if each.request.method not in tried][:2]
+        return
+    for proposal in _proposals(run):
+        yield from [proposal, *_earlier_round(run, proposal)]
     of_clients = [each for each in found if each.request.src not in run.groups.servers]
     writers = {each.request.src for each in of_clients}
-    unseen = [[line] for line in remarks.writes(run.events, run.subject) if writers.isdisjoint(line.dst)]
-    unusual = [each for each in of_clients if run.is_unusual(each)]
-    parts: list[Part] = [*unseen[-2:], *unusual[:1], *one_each(of_clients, run.values_in)]
-    parts += _between_retries(run, of_clients)
+    yield from [[line] for line in remarks.writes(run.events, run.subject) if writers.isdisjoint(line.dst)][-2:]
+    yield from [each for each in of_clients if run.is_unusual(each)][:1]
+    yield from one_each(of_clients, run.values_in)
+    yield from _between_retries(run, of_clients)
     for exchange in found:
-        parts += [exchange, *_earlier_round(run, exchange)]
-    return parts
+        yield from [exchange, *_earlier_round(run, exchange)]
+
+
+def _proposals(run: Slice) -> Iterator[Exchange]:
+    """For each value of an instance, yield the last request with it before one of another kind has announced it."""
+    requests = [each for each in run.about("value") if each.request.src in run.groups.servers]
+    for value in run.subject.values if run.subject.instance is not None else ():
+        sent = [each for each in requests if value in carried(each.request, run.subject)]
+        for _, proposals in islice(groupby(sent, key=lambda each: each.request.method), 1):
+            yield from [each for each in proposals if each.replies][-1:]
 
 
 def _between_retries(run: Slice, requests: Sequence[Exchange]) -> list[Exchange]:
@@ -253,7 +266,8 @@ def other_messages(run: Slice) -> Sequence[Part]:
 
 def _slow_change(run: Slice) -> list[Exchange]:
     """Return the last change of the test that took long, such as a Join, and what its clerk has tried for it."""
-    for change in reversed([each for each in run.related if each.is_a_change and each.calls[0].returns_late]):
+    slow = [each for each in run.related if each.is_a_change and each.calls[0].returns_late]
+    for change in [each for each in slow if each.request.dst not in run.groups.servers][-1:]:
         call = change.calls[0]
         sent = [each for each in run.exchanges if each.request.src == call.request.dst and run.is_of_a_clerk(each)]
         if tries := [each for each in sent if call.request.t <= each.request.t <= call.returned]:
@@ -262,19 +276,27 @@ def _slow_change(run: Slice) -> list[Exchange]:
 
 
 def logs(run: Slice) -> Sequence[Part]:
-    """What the servers wrote about the subject, and the last lines of those that the failure names."""
+    """What the servers wrote about the subject, and then the last lines of those that the failure names.
+
+    If the trace lacks messages, the logs of all servers stand in for them.
+    """
     roles_at = {(role.server, run.events[role.event].t) for role in run.roles}
-    lines = {line.text.partition(" ")[2]: line for line in remarks.logs(run.events, run.cast | run.named)}
-    topics = [(remarks.topic_of_log(text, run.subject), line) for text, line in reversed(lines.items())]
+    servers = run.cast | run.named if run.has_all_messages else run.servers | run.named
+    lines = {line.text.partition(" ")[2]: line for line in remarks.logs(run.events, servers)}
+    newest_first = sorted(lines.values(), key=lambda line: -line.event)
+    topics = [(remarks.topic_of_log(line.text, run.subject), line) for line in newest_first]
     named = [line for topic, line in topics if topic in ("value", "number")]
-    others = [line for topic, line in topics if topic == "neither" and line.dst[0] in (run.named or run.cast)]
-    return [[line] for line in (*named, *others[:MOST_OTHER_LOGS]) if (line.dst[0], line.time) not in roles_at]
+    others = [line for topic, line in topics if topic == "neither"]
+    if run.has_all_messages:
+        others = [line for line in others if line.dst[0] in (run.named & run.servers or run.cast)][:MOST_OTHER_LOGS]
+    last_words = {line.dst: line for line in reversed(others)}.values()
+    return [[line] for line in (*named, *last_words, *others) if (line.dst[0], line.time) not in roles_at]
 
 
 class Rule(NamedTuple):
     """A rule, and how many of its parts it gets before the next rule's turn."""
 
-    offer: Callable[[Slice], Sequence[Part]]
+    offer: Callable[[Slice], Iterable[Part]]
     share: int
 
 

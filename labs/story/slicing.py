@@ -141,7 +141,8 @@ class Slice:
         found = [each for each in exchanges if not each.is_a_look]
         return [each for each in found if not is_below(each.request) or each in self.setbacks]
 
-    def link_faults(self, lines: Sequence[Line]) -> Iterator[Line]:
+    def link_faults(self, lines: Sequence[Line], exchanges: Iterable[Exchange]) -> Iterator[Line]:
         """Yield the faults of links that are in force at these lines, and that concern their servers or groups."""
         names = {*self.subject.servers, *(name for line in lines for name in (line.src, *line.dst))} - {""}
-        return self._links.lines([line.event for line in lines], self.groups.with_their_groups(names))
+        moments = [line.event for line in lines] + [each.calls[-1].indexes["request"] for each in exchanges]
+        return self._links.lines(moments, self.groups.with_their_groups(names))

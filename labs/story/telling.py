@@ -41,7 +41,9 @@ class Story(NamedTuple):
 
     @property
     def servers(self) -> frozenset[str]:
-        """The servers and clerks that take part. All others are bystanders."""
+        """The servers and clerks that take part. All others are bystanders. Empty if that is not known."""
+        if not self.is_complete:  # then nobody is known to be a bystander
+            return frozenset()
         names = {name for line in self.lines for name in (line.src, *line.dst)}
         return frozenset({*names, *self.subject.servers} - {"", HARNESS})
 
@@ -122,7 +124,7 @@ class _Draft:
                 exchange, run.setbacks.get(exchange), ROOMY if exchange in self._roomy else TIGHT
             )
         lines = [*(line for line in messages if not _is_the_answer(line, run.last_line)), *lines]
-        lines += run.link_faults([*lines, run.last_line])
+        lines += run.link_faults([*lines, run.last_line], exchanges)
         # A role comes before the request that shows it.
         return [*sorted(lines, key=lambda line: (line.event, line.kind != "note" or not line.label)), run.last_line]
 

@@ -17,6 +17,7 @@ MODULES = {
     **{f"labs.services.{name}": f"{name}_helpers" for name in _SERVICES.split()},
     "labs.storm": "labs.cluster.storm",
     "labs.texts": "labs.support.text",
+    "labs.traces.table_text": "labs.story.table_text",
 }
 """For each module that is gone, the modules that have its content now, separated by spaces. "" is an empty package."""
 RENAMED = {

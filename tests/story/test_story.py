@@ -455,3 +455,46 @@ def test_the_note_at_the_end_of_a_cut_record_is_no_value_of_a_field():
     run = sharded()
     run.message(2.9, "pb-1", "pb-2", "Tell", [[2, "… (1 more)"]])
     assert 'Config(num=2, "… (1 more)")' in run.told("it failed", 3.0)
+
+
+def test_a_disagreement_shows_the_proposal_of_each_value_and_its_first_phase():
+    run = Run("a", "b")
+    for ballot in range(1, 30):
+        run.message(ballot / 10, "a", "b", "Prepare", [{"Seq": 0, "N": ballot}])
+        if value := {7: "x", 27: "y"}.get(ballot):
+            run.message(ballot / 10 + 0.02, "a", "b", "Accept", [{"Seq": 0, "N": ballot, "V": value}])
+            for number in range(20):
+                run.message(ballot / 10 + 0.04, "a", "b", f"Tell{number}", [{"Seq": 0, "V": value}])
+    told = run.told("it failed", 4.0, subject={"instance": 0, "values": ["y", "x"]}, symptom="wrong")
+    assert all(text in told for text in ("Prepare(Seq=0, N=7)", 'N=7, V="x"', "Prepare(Seq=0, N=27)", 'N=27, V="y"'))
+
+
+def test_a_reply_that_is_on_its_way_at_the_failure_is_not_called_undelivered():
+    run = lost_write(None)
+    run.message(3.009, "pb-2", "pb-1", "Forward", ["a", "new"], 3.0095)
+    assert 'Forward("a", "new") → Done()\n' in run.told(STALE, 3.1)
+
+
+def test_a_plain_assertion_is_about_the_operation_whose_result_it_quotes():
+    run = lost_write(1.004)
+    assert run.told("assert '' == 'new'", 3.1, symptom="wrong").endswith('ck-2 gets "" from pb-2 for Get("a")')
+
+
+def test_without_messages_the_logs_of_all_servers_are_told():
+    run = Run("pb-1", "pb-2")
+    run.events += [Event(1.0, "call", "ck-1", "", 1, "get", {"key": "a"}), Event(2.0, "log", "pb-2", text="no data")]
+    header = Header(world="process", package="lab1_pbservice", complete=False)
+    assert "pb-2 writes: no data" in run.told("late", 9.0, header, subject={"asked": "ck-1"}, symptom="hang")
+
+
+@settings(derandomize=True, database=None, deadline=None, max_examples=150)
+@given(st.sets(st.integers(0, 29), max_size=6), st.sampled_from(["wrong", "hang", "stop", ""]))
+def test_a_trace_that_lacks_events_can_be_told(missing, symptom):
+    run = lost_write(2.5)
+    run.message(1.5, "pb-1", "pb-2", "Forward", ["a", "new", 2])
+    run.events[-1].t = 2.6
+    events = [event for at, event in enumerate(sorted(run.events, key=lambda each: each.t)) if at not in missing]
+    story = telling.story_of(
+        HEADER, [*events, Event(3.1, "verdict", text=STALE, body={"status": "failed", "symptom": symptom})]
+    )
+    assert len(story.rows) <= telling.ROWS

@@ -16,7 +16,7 @@ class Views(StateTable):
     """The view of the view service, and the newest one that it has told each server and clerk."""
 
     title = "Views"
-    legend = "Each server and clerk has the newest view that has reached it."
+    legend = "Each server and clerk has the newest view that the trace shows for it."
     facts = ("view", "primary", "backup", "last Ping")
 
     def __init__(self) -> None:
