@@ -54,7 +54,7 @@ def test_a_race_is_found_shrunk_replayed_and_debugged(tmp_path):
         return flat(lab(*words, "--submission", RESTLESS, folder=tmp_path, status=status, typed=typed).stdout)
 
     found = run("test", COUNTER, "--world", "sim", "--for", "2m", "--out", "run", status=1)
-    assert re.search(rf"What happened:.* vs {LATE}.* vs {LATE}\. If it comes on time, the test passes", found)
+    assert re.search(rf"What happened.* vs {LATE}.* vs {LATE}\. If it comes on time, the test passes", found)
     (trace, *_) = (tmp_path / "run").rglob("trace.jsonl")
     assert json.loads(trace.read_text().partition("\n")[0])["go"].startswith("go1.")
 

@@ -62,7 +62,7 @@ def broken(tmp_path: Path) -> Path:
 def test_options_can_be_turned_back_into_arguments(words: str) -> None:
     """Replays, `--watch` and grading turn the options back into arguments and start `lab test` with them."""
     read = cli.lab.commands["test"].make_context("test", words.split()).params
-    assert (read.pop("watch"), read.pop("seconds")) == (False, None)
+    assert (read.pop("lists"), read.pop("watch"), read.pop("seconds")) == (False, False, None)
     assert options.TestOptions(course=inherited_course(), **read).words() == words.split()
 
 
@@ -194,7 +194,7 @@ def test_a_failure_is_shown_with_a_command_that_repeats_it(lab: Lab, tmp_path: P
     words = ["-k", "waits_for_ack", "--world", world, *seeds, "-n0", "--junit", junit, "--json", results]
     done = lab("test", "viewservice", "--submission", broken, *words, "--out", tmp_path / "run", status=1)
     assert "expected View(viewnum=2" in done.stdout
-    assert "What happened:" in done.stdout
+    assert "What happened" in done.stdout
     assert "left behind" not in done.stdout
 
     found = json.loads(results.read_text())
@@ -374,7 +374,7 @@ def test_a_failure_in_the_simulation_is_told_by_its_simplest_run(lab: Lab, tmp_p
         *("test", "viewservice", "-k", "waits_for_ack", "--world=sim", "--seeds=3"),
         *("--submission", broken, "--out", "run"),
     )
-    assert "What happened:" in done.stdout
+    assert "What happened" in done.stdout
     (files,) = re.findall(r"^files +(.+)$", done.stdout, re.MULTILINE)
     again = lab("replay", f"{files}/run.json", "--submission", broken, status=1)
     assert "with these choices: nothing" in again.stdout, "this mistake shows even without any faults"
