@@ -47,12 +47,17 @@ class Call:
     """The event at which the caller gave up."""
     asked_again: float = math.inf
     """When the caller sent the same request once more. Real processes do not show that a caller gives up."""
-    is_stopped: bool = False
-    """Whether an episode of a sweep begins at this call."""
+    stopped: Kind | None = None
+    """If an episode of a sweep begins at this call: "request" or "reply"."""
     copies: int = 1
     """How often the caller has sent this very request to this server in the whole run, with whatever result."""
     repeats: list[float] = field(default_factory=list)
     """When the same request was sent to the same server again, with the same result."""
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether an episode of a sweep begins at this call."""
+        return self.stopped is not None
 
     @property
     def until(self) -> float:
@@ -142,17 +147,23 @@ class Exchange:
 def exchanges_of(calls: Sequence[Call]) -> list[Exchange]:
     """Return the exchanges of these calls, in the order in which they began."""
     found: list[Exchange] = []
-    latest: dict[tuple[str, str, str], Exchange] = {}
+    latest: dict[tuple[str, ...], Exchange] = {}
     for call in _without_repeats(calls):
         request = call.request
-        same = request.src, request.method, repr(request.body)
-        last = latest.get(same)
-        if last and request.t <= last.request.t + TOGETHER and request.dst not in last.callees:
-            last.calls.append(call)
+        # A server may interleave several broadcasts. But the steps of the test have an order, which lines must keep.
+        sender = (HARNESS,) if request.src == HARNESS else (request.src, request.method, repr(request.body))
+        if sender in latest and _belongs_to(latest[sender], request):
+            latest[sender].calls.append(call)
         else:
-            latest[same] = Exchange([call])
-            found.append(latest[same])
+            latest[sender] = Exchange([call])
+            found.append(latest[sender])
     return found
+
+
+def _belongs_to(exchange: Exchange, request: Event) -> bool:
+    first = exchange.request
+    is_equal = (first.method, first.body) == (request.method, request.body)
+    return is_equal and request.t <= first.t + TOGETHER and request.dst not in exchange.callees
 
 
 def calls_of(events: Iterable[Event], shows_timeouts: bool) -> list[Call]:
@@ -160,14 +171,14 @@ def calls_of(events: Iterable[Event], shows_timeouts: bool) -> list[Call]:
     calls: dict[int, Call] = {}
     newest: dict[tuple[str, str, str], int] = {}
     lives: Counter[str] = Counter()
-    last_sent = 0
+    last_sent: Event | None = None
     for index, event in enumerate(events):
         if event.kind in ("request", "reply") and event.src != HARNESS:
-            last_sent = event.id
+            last_sent = event
         if event.kind == "start":
             lives[event.src] += 1
-        elif event.kind == "note" and event.text.startswith(BEGINS) and last_sent in calls:
-            calls[last_sent].is_stopped = True
+        elif event.kind == "note" and event.text.startswith(BEGINS) and last_sent and last_sent.id in calls:
+            calls[last_sent.id].stopped = last_sent.kind
         elif event.kind == "request":
             calls[event.id] = Call(event, (lives[event.src], lives[event.dst]), {"request": index})
         elif event.id in calls and event.dst:

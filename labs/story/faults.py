@@ -1,6 +1,7 @@
 """The lines about faults: what the test did to servers, disks and links."""
 
 import math
+import re
 from bisect import bisect_right
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import pairwise
@@ -19,6 +20,8 @@ MOST_CUTS: Final = 3
 """Only this many of the last states of the links are told. Earlier messages still say that they found no link."""
 NO_FAULTS: Final = "no faults"
 """The text of a tap that only watches."""
+_REPLIES: Final = re.compile(r"(the replies of (\S+) to \S+) are (held back|released)")
+"""The note of `Cluster.hold_replies`."""
 
 Link = tuple[str, str]
 
@@ -31,8 +34,12 @@ class Fault(NamedTuple):
 
 
 def server_faults(events: Sequence[Event], servers: Collection[str]) -> list[Fault]:
-    """Return the deaths, pauses and disk faults of these servers, oldest first. Simultaneous ones share their lines."""
+    """Return the deaths, pauses, disk faults and held replies of these servers, oldest first.
+
+    Simultaneous ones share their lines.
+    """
     found = [*_deaths(events, servers), *_pauses(events, servers), *_disks(events, servers), *_late_locks(events)]
+    found += _held_replies(events, servers)
     merged: list[Fault] = []
     for fault in sorted(found, key=lambda fault: fault.lines[0].event):
         together = next((at for at, other in enumerate(merged) if _are_together(other, fault)), None)
@@ -98,6 +105,20 @@ def _disks(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault]
             yield Fault([_line(events, index, f"disk: {event.text}")], is_in_force=False)
 
 
+def _held_replies(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault]:
+    held: dict[str, Line] = {}
+    for index, event in enumerate(events):
+        note = _REPLIES.fullmatch(event.text) if event.kind == "note" else None
+        if note and note[2] in servers:
+            line = Line(event.t, event.text, kind="fault", event=index)
+            if note[3] == "held back":
+                held[note[1]] = line
+            elif note[1] in held:
+                yield Fault([held.pop(note[1]), line], is_in_force=False)
+    for line in held.values():
+        yield Fault([line], is_in_force=True)
+
+
 def _late_locks(events: Sequence[Event]) -> Iterator[Fault]:
     notes = [(index, event) for index, event in enumerate(events) if event.kind == "note" and event.src]
     for index, event in notes if len(notes) <= FEW_LATE_LOCKS else ():
@@ -105,7 +126,7 @@ def _late_locks(events: Sequence[Event]) -> Iterator[Fault]:
 
 
 class _State(NamedTuple):
-    """The faults of links from one event on. A cut is the text "cut"."""
+    """The faults of links from one event on. A fault is "cut", "hold", or the text of a tap."""
 
     event: int
     faults: dict[Link, str]
@@ -124,6 +145,7 @@ class LinkFaults:
         used = {(event.src, event.dst) for event in events if event.kind == "request" and event.dst in servers}
         self._events = events
         self._cuts = _states(events, {(src, dst) for src in (*servers, client) for dst in servers}, ("cut", "join"))
+        self._holds = _states(events, used, ("hold", "release"))
         self._taps = _states(events, used, ("tap",))
         for state, following in pairwise(self._cuts):
             if asked is not None and following.event < asked:
@@ -132,12 +154,17 @@ class LinkFaults:
 
     def lines(self, moments: Sequence[int], cast: frozenset[str]) -> Iterator[Line]:
         """Yield the faults that are in force at these events. Only the links from or to the `cast` count."""
-        cuts, taps = _seen_by(cast, self._cuts), _seen_by(cast, self._taps)
+        cuts, holds, taps = (_seen_by(cast, states) for states in (self._cuts, self._holds, self._taps))
         first, *later = _in_force(cuts, moments)
         for before, at in pairwise([first, *later[-MOST_CUTS:]]):
             if cuts[at].faults or cuts[before].faults:
                 skipped = ", after other changes" if before and at > before + 1 else ""
-                yield self._line(cuts[at], (_cuts(cuts[at]) or "the links work again") + skipped)
+                yield self._line(cuts[at], (_cuts(cuts[at]) or "these links work again") + skipped)
+        for before, at in pairwise([0, *_in_force(holds, moments)[1:][-MOST_CUTS:]]):
+            if holds[at].faults:
+                yield self._line(holds[at], f"requests are held back now: {_pairs([*holds[at].faults])}")
+            elif holds[before].faults:
+                yield self._line(holds[at], "requests are no longer held back")
         for before, at in pairwise(_in_force(taps, moments)):
             if {*taps[at].faults.values()} != {*taps[before].faults.values()}:  # and not only for a new clerk
                 yield self._line(taps[at], _random_faults(taps[at].faults) or "the links are reliable again")
@@ -160,7 +187,7 @@ def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[
             is_open = is_open and states[-1].faults.get(link) == states[-2].faults.get(link)
         if event.kind not in kinds or link not in links:
             continue
-        fault = "cut" if event.kind == "cut" else event.text.removeprefix(NO_FAULTS)
+        fault = event.kind if event.kind in ("cut", "hold") else event.text.removeprefix(NO_FAULTS)
         if fault == states[-1].faults.get(link, ""):
             continue
         if not is_open or event.t > latest + TOGETHER:

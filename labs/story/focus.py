@@ -46,7 +46,7 @@ def focus_of(events: Sequence[Event]) -> Focus:
     asked = _operation(events, verdict, subject)
     answer = None if asked is None else _answers(events).get((events[asked].kind, events[asked].id))
     is_hang = verdict.symptom == "hang" or (not verdict.symptom and answer is None)
-    end = last if is_hang or answer is None else answer
+    end = last if is_hang or answer is None or _is_an_old_change(events, subject, asked) else answer
     if asked is not None:
         subject = _with_operation(subject, events[asked])
     if subject.key:
@@ -54,6 +54,14 @@ def focus_of(events: Sequence[Event]) -> Focus:
     if subject.key and subject.shard is None:
         subject = replace(subject, shard=_shard(events, subject.key))
     return Focus(subject, end, asked, is_hang, verdict.turning)
+
+
+def _is_an_old_change(events: Sequence[Event], subject: Subject, asked: int | None) -> bool:
+    """Whether the failure is about an earlier Join or the like. Its reply is right, but what came of it is not."""
+    if subject.sent is None or asked is None:
+        return False
+    replies = (each for each in events[asked:] if (each.kind, each.id) == ("reply", events[asked].id))
+    return not any(parts_of(content(reply)) for reply in replies)
 
 
 def _verdict(event: Event) -> RunVerdict:

@@ -1,5 +1,6 @@
 """Put an exchange into words: who sent what, what came back, and what was late or lost."""
 
+import math
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
@@ -86,10 +87,10 @@ class Narrator:
             what += f", after one with {setback.field}={setback.before}"
         if exchange.times > 1:
             what += f", {f'{exchange.times} times' if is_even else 'repeated'} until {exchange.until:.4f} s"
-        if (copies := self._copies(exchange)) is not None:
-            what += f", {copies} in all" if exchange.times > 1 else f", sent {copies} times in all"
+        copies = self._copies(exchange)
+        among = f"; {exchange.times} of {copies} such requests" if copies else ""
         if len(ends) == 1:
-            label = f"{what} → {next(iter(ends))}"
+            label = f"{what} → {next(iter(ends))}{among}"
             text = f"{name_of(request.src)} → {_callees(exchange.calls)}: {label}"
         else:
             label = f"{what} → {'; '.join(f'{_callees(calls)}: {end}' for end, calls in ends.items())}"
@@ -118,7 +119,7 @@ class Narrator:
         """Say what has become of a call, as far as its first line does so."""
         apart = {each.what for each in self._apart(exchange) if each.call is call}
         if "request" in apart:
-            held = "held back by the episode" if call.is_stopped else "delayed"
+            held = "held back by the episode" if call.stopped == "request" else "delayed"
             return f"{held}, and {name_of(call.request.src)} gives up" if _gave_up_first(call) else held
         if "reply" in apart:
             return _late_reply(call)
@@ -153,17 +154,19 @@ class Narrator:
         if call.reply is None:
             return _without_reply(call, self._is_recent(call.request))
         answer = f"refused: {call.reply.text}" if call.reply.text else self._brief(exchange, call.reply, size)
+        if not (call.returned or call.is_overdue) and call.reply.t > min(call.arrived, default=math.inf) + LATE:
+            answer += f" at {call.reply.t:.4f} s"
         if call.lost == "reply":
             return f"{answer}, but the reply is lost"
         if call.is_overdue:
             return f"{answer} {_overdue(call)}"
         if call.returned or (self._is_recent(call.reply) and not call.failure and not call.is_stopped):
             return answer
-        if call.is_stopped:
+        if call.stopped == "reply":
             return f"{answer}, but the episode stops the reply"
         if call.failure:
             return f"{answer}, but the reply does not arrive"
-        return f"{answer}, reply not delivered"
+        return f"{answer}, reply not delivered yet"
 
     def _is_recent(self, message: Event) -> bool:
         """Whether a message was sent so shortly before the failure that it need not have arrived."""
@@ -259,13 +262,13 @@ def _without_reply(call: Call, is_recent: bool) -> str:
         return "lost"
     if call.failure and call.failure.text not in NO_REASONS and call.request.src != HARNESS:
         return call.failure.text.removeprefix("there is ")
-    if call.is_stopped and (call.arrives_late or not call.arrived):
+    if call.stopped == "request" and (call.arrives_late or not call.arrived):
         return "stopped by the episode"
     if is_recent and not call.failure:
         return "no reply yet"
     if call.arrived:
         return "no reply"
-    return "does not arrive" if call.failure else "not delivered"
+    return "does not arrive" if call.failure else "not delivered yet"
 
 
 def _gave_up_first(call: Call) -> bool:
@@ -276,7 +279,7 @@ def _late_reply(call: Call) -> str:
     """Say who has delayed a reply: the server, the network, or the episode."""
     if call.reply is None or call.returned <= call.reply.t + TOGETHER:
         return "the reply comes later"
-    return "the episode holds the reply back" if call.is_stopped else "the reply is delayed"
+    return "the episode holds the reply back" if call.stopped == "reply" else "the reply is delayed"
 
 
 def _overdue(call: Call) -> str:
@@ -310,7 +313,7 @@ def _late_deliveries(call: Call) -> Iterator[_Delivery]:
 def _timing(call: Call) -> Iterator[str]:
     """Say when a late request arrived, and when a late reply did."""
     if call.arrives_late:
-        yield f"arrives at {call.arrived[0]:.4f} s"
+        yield f"the request arrives at {call.arrived[0]:.4f} s"
         if call.overtaken:
             yield "after a later request"
     if call.returns_late and not call.is_overdue:

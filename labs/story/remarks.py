@@ -35,7 +35,7 @@ def last_line(events: Sequence[Event], focus: Focus, server: str) -> Line:
         calls = (asked.id,) if asked.kind == "request" else ()
         return line._replace(text=_waiting(events, focus.asked, what), calls=calls, dst=(client,))
     result = _result(events, focus.asked, focus.end, focus.subject.key)
-    if server:
+    if asked.kind == "call" and server:
         text = f"{client} gets {result} from {server} for {what}"
         return line._replace(text=text, src=server, dst=(client,), label=f"{what} gives {result}")
     if asked.kind == "call":
@@ -51,7 +51,7 @@ def _waiting(events: Sequence[Event], index: int, what: str) -> str:
             return f"the test fails; the last operation of {asked.src} was {what}"
         return f"the test fails; {asked.src} has waited for {what} since {asked.t:.4f} s"
     if any((each.kind, each.id) == ("reply", asked.id) for each in events[index:]):
-        return f"the test fails; {asked.dst} has last answered {what} with {_result(events, index, len(events) - 1)}"
+        return f"the test fails; {asked.dst} had answered {what} with {_result(events, index, len(events) - 1)}"
     return f"the test fails; {asked.dst} has not answered its {what} of {asked.t:.4f} s"
 
 

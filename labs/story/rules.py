@@ -66,6 +66,7 @@ def roles(run: Slice) -> Sequence[Part]:
     if run.has_all_messages and not run.groups.talk:  # the replies to the test show the roles
         return []
     labels = [role for role in run.roles if role.text and role.server in run.servers]
+    labels = [role for role in labels if role.event < len(run.before_the_answer)]
     own = [role for role in labels if role.server == run.answerer][-1:]
     of_arbiters = [role for role in labels if len(run.groups.group(role.server)) == 1]  # such as a view service
     of_leaders = [role for role in labels if role.kind == "leads"]
@@ -282,7 +283,7 @@ def logs(run: Slice) -> Sequence[Part]:
     """
     roles_at = {(role.server, run.events[role.event].t) for role in run.roles}
     servers = run.cast | run.named if run.has_all_messages else run.servers | run.named
-    lines = {line.text.partition(" ")[2]: line for line in remarks.logs(run.events, servers)}
+    lines = {line.text.partition(" ")[2]: line for line in remarks.logs(run.before_the_answer, servers)}
     newest_first = sorted(lines.values(), key=lambda line: -line.event)
     topics = [(remarks.topic_of_log(line.text, run.subject), line) for line in newest_first]
     named = [line for topic, line in topics if topic in ("value", "number")]

@@ -36,12 +36,17 @@ class Slice:
         self.last_line = remarks.last_line(trace, focus, self.answerer)
         self.named = frozenset({*self.subject.servers, self.subject.asked, self.answerer} - {""})
         """The servers and clerks that the failure names."""
-        self.servers = self.groups.cluster(self.named) & self.groups.servers
+        self.servers = self._cluster()
         """All servers of their cluster."""
         self.exchanges = self._exchanges(shows_timeouts=header.world == "sim")
         self.topics = {each: topic_of([each.request, *each.replies], self.subject) for each in self.exchanges}
         self.setbacks = setbacks(self.exchanges)
         self._links = faults.LinkFaults(self.events, self.servers, self.subject.asked, focus.asked)
+
+    def _cluster(self) -> frozenset[str]:
+        """Servers with similar names that never call each other, such as two view services, are no cluster."""
+        is_alone = self.subject.asked in self.groups.servers and self.has_all_messages and not self.groups.talk
+        return (self.named if is_alone else self.groups.cluster(self.named)) & self.groups.servers
 
     def _exchanges(self, shows_timeouts: bool) -> list[Exchange]:
         """Leave out other clusters, requests that the end has cut short, and those to a server that is starting."""
@@ -92,12 +97,18 @@ class Slice:
 
     @cached_property
     def _in_last_line(self) -> Exchange | None:
-        """The prompt request for the result of a Get or a Query. The last line says all about it."""
+        """The prompt request for the result of a Get. The last line says all about it."""
         call, end = self.answered_call, self.events[-1]
-        is_a_read = end.kind == "return" or (end.kind == "answer" and end.body is not None)
+        is_a_read = end.kind == "answer" and end.body is not None
         if call is None or not is_a_read or call.is_late or call.is_stopped or call.repeats:
             return None
         return next(each for each in self.attempts if call in each.calls)
+
+    @cached_property
+    def before_the_answer(self) -> Sequence[Event]:
+        """The events until the server has sent the wrong answer. What it does afterwards would look like a cause."""
+        call = self.answered_call
+        return self.events[: call.indexes.get("reply")] if call and self._in_last_line else self.events
 
     @cached_property
     def owners(self) -> list[Line]:

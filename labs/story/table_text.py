@@ -59,12 +59,9 @@ def at_the_end(feed: TableFeed, width: int, when: str = "", servers: Collection[
 
 
 def _heading(grid: Grid, all_asked: Collection[str], when: str) -> str:
-    asked = [name for name in grid.rows if name in all_asked]
-    if not asked:
-        return f"{grid.title} {when}as messages last showed them"
-    if asked == grid.rows:
-        return f"{grid.title} after the test"
-    return f"{grid.title} of {_names(asked)} after the test; the others from messages"
+    if any(name in all_asked for name in grid.rows):
+        return f"{grid.title} at the end, from messages and from answers after the test"
+    return f"{grid.title} {when}as messages last showed them"
 
 
 def _rows(grid: Grid, feed: TableFeed) -> list[list[str]]:

@@ -142,7 +142,10 @@ def carried(message: Event, subject: Subject) -> list[str]:
     if not _count(texts, subject.key, may_be_part=False):
         return []
     found = []
-    for value in filter(None, subject.values):  # many a Get has an empty value, too
+    is_a_get = any(str(text).lower().endswith("get") for text in (message.method, *texts))
+    for value in subject.values:
+        if not value and is_a_get:  # many a Get has an empty value, too
+            continue
         needed = 2 if value == subject.key else 1
         if _count(texts, value, may_be_part=len(value) >= DISTINCT) >= needed:
             found.append(value)

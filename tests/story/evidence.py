@@ -43,6 +43,7 @@ def _message(line, event, events):
         "gives up|gave up": "fail",
     }.items():
         assert not re.search(claim, words) or kind in kinds, line
+    assert "episode stops the reply" not in words or any(f"{BEGINS} the reply" in each.text for each in events), line
     assert "episode" not in words or any(each.text.startswith(BEGINS) for each in events), line
     assert " arrives at " not in words or "arrive" in kinds, line
     if times := re.search(r", (\d+) times until ([\d.]+) s", words):
@@ -56,12 +57,13 @@ def _message(line, event, events):
 
 
 def _fault(line, event, events):
-    if event.kind in ("cut", "join"):
-        state = {(each.src, each.dst): each.kind for each in events[: line.event + 1] if each.kind in ("cut", "join")}
+    if event.kind in ("cut", "join", "hold", "release"):
+        kinds = ("cut", "join") if event.kind in ("cut", "join") else ("hold", "release")
+        state = {(each.src, each.dst): each.kind for each in events[: line.event + 1] if each.kind in kinds}
         for sources, arrow, targets in re.findall(r"[:;] (.+?) ([↔→]) ([^;]+)", line.text.partition(", after")[0]):
             links = [(src, dst) for src in names_in(sources) for dst in names_in(targets)]
             links += [link[::-1] for link in links] if arrow == "↔" else []
-            assert all(state.get(link) == "cut" for link in links) or "…" in line.text, line
+            assert all(state.get(link) == kinds[0] for link in links) or "…" in line.text, line
         return
     words = {"kill": "killed", "crash": "ends by itself", "start": "restarted", "pause": "paused", "tap": "faults|reli"}
     assert re.search(words.get(event.kind, re.escape(event.text)), line.text), line

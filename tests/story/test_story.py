@@ -124,7 +124,7 @@ def test_a_late_message_has_its_time_of_arrival() -> None:
 def test_messages_in_the_wrong_order_are_marked() -> None:
     run = lost_write(1.009)
     run.message(1.004, "pb-1", "pb-2", "Forward", ["b", "other"], 1.005)
-    assert "arrives at 1.0090 s, after a later" in run.told(STALE, 3.1)
+    assert "arrives at 1.0090 s, after a later request" in " ".join(run.told(STALE, 3.1).split())
 
 
 def test_a_long_silence_is_reported() -> None:
@@ -268,7 +268,7 @@ def test_repeats_are_counted_for_each_server_and_never_include_a_late_one():
         run.message(t, "a", dst, "Go", [], arrives)
     told = run.told("it failed", 2.0)
     assert "repeated until 1.1000 s → b: Done() (2 times); c: Done() (once)\n" in told
-    assert "1.2000  a → b: Go() → Done(), arrives at 1.9000 s" in told
+    assert "1.2000  a → b: Go() → Done(), the request arrives at 1.9000 s" in told
 
 
 def test_a_refused_call_stands_out():
@@ -418,7 +418,7 @@ def test_a_line_says_if_its_request_was_sent_much_more_often():
     run = lost_write(1.004)
     for number in range(9):
         run.message(1.1 + number / 100, "pb-1", "pb-2", "Forward", ["a", "new"], 1.9)
-    assert "sent 10 times in all" in " ".join(run.told(STALE, 3.1).split())
+    assert "1 of 10 such requests" in " ".join(run.told(STALE, 3.1).split())
 
 
 def test_a_slow_reply_is_not_shown_before_what_its_caller_did_without_it():
@@ -448,7 +448,7 @@ def test_an_earlier_request_of_the_test_can_be_the_failing_one():
     for number in range(3):
         run.message(1.0 + number, HARNESS, "a", "Ask", [number])
     told = run.told("it failed", 5.0, subject={"asked": "a", "request": "Ask", "sent": 2.0}, symptom="wrong")
-    assert told.endswith("a answers the test's Ask(1) with Done()")
+    assert told.endswith("5.0000  the test fails; a had answered Ask(1) with Done()")
 
 
 def test_the_note_at_the_end_of_a_cut_record_is_no_value_of_a_field():
@@ -498,3 +498,34 @@ def test_a_trace_that_lacks_events_can_be_told(missing, symptom):
         HEADER, [*events, Event(3.1, "verdict", text=STALE, body={"status": "failed", "symptom": symptom})]
     )
     assert len(story.rows) <= telling.ROWS
+
+
+def test_held_requests_and_replies_are_faults():
+    run = lost_write(2.5)
+    note = Event(0.6, "note", text="the replies of pb-2 to pb-1 are held back")
+    run.events += [Event(0.5, "hold", "pb-1", "pb-2"), note, Event(2.4, "release", "pb-1", "pb-2")]
+    told = run.told(STALE, 3.1)
+    assert f"0.5000  requests are held back now: pb-1 → pb-2\n0.6000  {note.text}" in told
+    assert "2.4000  requests are no longer held back" in told
+
+
+def test_the_steps_of_the_test_keep_their_order():
+    run = Run("a", "b")
+    for t, server, method in ((1.0, "a", "One"), (1.0005, "a", "Two"), (1.001, "b", "Two"), (1.0015, "b", "One")):
+        run.message(t, HARNESS, server, method, ["x"], t + 0.0001)
+    rows = run.told("it failed", 2.0).splitlines()
+    assert [row.split(": ")[0].split(" → ")[1] + row.split(": ")[1][:3] for row in rows[:3]] == [
+        "aOne",
+        "a and bTwo",
+        "bOne",
+    ]
+
+
+def test_the_reply_of_a_clerk_to_the_test_is_not_that_of_a_server():
+    run = Run("sm-1")
+    run.events.append(Event(0.0, "start", "mck", text="masterclerk"))
+    run.message(1.0, HARNESS, "mck", "Join", [1], 1.0)
+    run.events[-2].t = run.events[-1].t = 1.01
+    run.message(1.001, "mck", "sm-1", "Execute", [1])
+    told = run.told("it failed", 2.0, subject={"asked": "mck", "request": "Join"}, symptom="wrong")
+    assert told.endswith("mck → sm-1: Execute(1) → Done()\n1.0100  mck answers the test's Join(gid=1) with Done()")

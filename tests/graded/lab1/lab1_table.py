@@ -26,6 +26,9 @@ class Views(StateTable):
     def forget(self, server: str) -> None:
         super().forget(server)
         self._newest.pop(server, None)
+        if self.roles.get(server) == "viewserver":  # the servers that the test plays begin anew, too
+            for name in self._newest.keys() - self.roles.keys():
+                self.forget(name)
 
     def questions(self, server: str) -> Iterable[Request[Any]]:
         return [GetView()] if self.roles[server] == "viewserver" else []

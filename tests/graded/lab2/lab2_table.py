@@ -74,9 +74,9 @@ class Instances(StateTable):
         if "strong" in marks:
             parts.append("Marked: reported as decided.")
         if "" in marks:
-            parts.append("Unmarked: accepted.")
+            parts.append("Unmarked: last seen accepted.")
         if any(column in ("promised", "accepted") for column, _ in shown):
-            parts.append("Ballots are from each peer's last replies.")
+            parts.append("Ballots: in last replies.")
         return " ".join(parts)
 
     def sent(self, call: SeenCall) -> None:
@@ -143,6 +143,8 @@ class Instances(StateTable):
                 self.put(peer, "max", seq)
             case "Min", _, {"seq": int(seq)}:
                 self.put(peer, "min", seq)
+                for old in [at for at, cell in row.items() if isinstance(at, int) and at < seq and not cell.mark]:
+                    self.put(peer, old, None)  # it was decided and forgotten since
             case "GetApplied", _, {"operations": list(operations)}:
                 is_cut = bool(operations) and str(operations[-1]).startswith("… (")
                 self.put(peer, "applied", None if is_cut else len(operations))
