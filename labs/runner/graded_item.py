@@ -93,7 +93,7 @@ class GradedItem:
             return message
         if not arose:
             return f"{message}\n{BEFORE_EPISODE}"
-        return f"{message}\nThe episode: {Episode.named(self.episode).in_words()}."
+        return f"{message}\nThe episode's plan: {Episode.named(self.episode).in_words()}."
 
     def is_own(self) -> bool:
         """Whether the test is in a file that the user has written, and not part of a suite."""

@@ -13,12 +13,10 @@ from labs.traces.wording import NamedMessage, content
 
 LATE: Final = 0.05
 """A request or a reply that takes more seconds than this is late."""
-SLOW: Final = 0.01
-"""One that is on its way for more seconds than this may have been overtaken by other lines of a story."""
 PAUSE: Final = 0.3
 """An answered request that comes again after more seconds than this gets its own line, unless it comes often."""
 TOGETHER: Final = 0.003
-"""Equal requests to several servers share a line if they are sent within this many seconds."""
+"""Events within this many seconds may share a line, such as equal requests to several servers."""
 
 
 @dataclass(slots=True, eq=False)
@@ -30,6 +28,8 @@ class Call:
     """How often the caller and the called server were started before the request."""
     indexes: dict[Kind, int]
     """Where the events of the call are in the trace. Of several of a kind, this has the first."""
+    is_held: bool
+    """Whether its link has held requests back when it was sent."""
     arrived: list[float] = field(default_factory=list)
     last_arrival: int = -1
     """The index of the event at which the last copy of the request has arrived."""
@@ -66,8 +66,8 @@ class Call:
 
     @property
     def arrives_late(self) -> bool:
-        """Whether the request was slow or was overtaken."""
-        return self.overtaken or (bool(self.arrived) and self.arrived[0] > self.request.t + LATE)
+        """Whether the request was slow, held back or overtaken."""
+        return bool(self.arrived) and (self.overtaken or self.is_held or self.arrived[0] > self.request.t + LATE)
 
     @property
     def returns_late(self) -> bool:
@@ -89,7 +89,7 @@ class Call:
     def outcome(self) -> tuple[object, ...]:
         """All that a line says about a call that is not late."""
         reply = self.reply and (self.reply.body, self.reply.text)
-        failure = self.failure and self.failure.text
+        failure = None if self.lost or self.failure is None else self.failure.text
         return self.lost, failure, bool(self.arrived), bool(self.returned), self.is_overdue, reply
 
 
@@ -103,6 +103,11 @@ class Exchange:
     def request(self) -> Event:
         """The first of the equal requests."""
         return self.calls[0].request
+
+    @property
+    def index(self) -> int:
+        """Where that request is in the trace."""
+        return self.calls[0].indexes["request"]
 
     @property
     def replies(self) -> list[Event]:
@@ -171,16 +176,20 @@ def calls_of(events: Iterable[Event], shows_timeouts: bool) -> list[Call]:
     calls: dict[int, Call] = {}
     newest: dict[tuple[str, str, str], int] = {}
     lives: Counter[str] = Counter()
+    holds: dict[tuple[str, str], bool] = {}
     last_sent: Event | None = None
     for index, event in enumerate(events):
         if event.kind in ("request", "reply") and event.src != HARNESS:
             last_sent = event
         if event.kind == "start":
             lives[event.src] += 1
+        elif event.kind in ("hold", "release"):
+            holds[event.src, event.dst] = event.kind == "hold"
         elif event.kind == "note" and event.text.startswith(BEGINS) and last_sent and last_sent.id in calls:
             calls[last_sent.id].stopped = last_sent.kind
         elif event.kind == "request":
-            calls[event.id] = Call(event, (lives[event.src], lives[event.dst]), {"request": index})
+            is_held = holds.get((event.src, event.dst), False)
+            calls[event.id] = Call(event, (lives[event.src], lives[event.dst]), {"request": index}, is_held)
         elif event.id in calls and event.dst:
             way = event.kind, event.src, event.dst
             newest[way] = max(event.id, newest.get(way, 0))

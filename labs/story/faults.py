@@ -19,7 +19,7 @@ FEW_LATE_LOCKS: Final = 3
 MOST_CUTS: Final = 3
 """Only this many of the last states of the links are told. Earlier messages still say that they found no link."""
 NO_FAULTS: Final = "no faults"
-"""The text of a tap that only watches."""
+"""The text of a tap that only watches, and of a disk that is sound again."""
 _REPLIES: Final = re.compile(r"(the replies of (\S+) to \S+) are (held back|released)")
 """The note of `Cluster.hold_replies`."""
 
@@ -75,7 +75,7 @@ def _deaths(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault
         elif event.kind == "start" and event.src in dead:
             death = dead.pop(event.src)
             if events[death].kind == "kill" and event.t <= events[death].t + TOGETHER:
-                yield Fault([_line(events, index, "killed and restarted")], is_in_force=False)
+                yield Fault([_line(events, death, "killed and restarted")], is_in_force=False)
             else:
                 yield Fault([_death(events, death), _line(events, index, "restarted")], is_in_force=False)
     for death in dead.values():
@@ -99,10 +99,20 @@ def _pauses(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault
         yield Fault([_line(events, pause, "paused")], is_in_force=True)
 
 
-def _disks(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault]:
+def _disks(events: Sequence[Event], servers: Collection[str]) -> list[Fault]:
+    """The end of a disk's faults is told only together with the last of them."""
+    found: list[Fault] = []
+    latest: dict[str, Fault] = {}
     for index, event in enumerate(events):
-        if event.kind == "disk fault" and event.src in servers:
-            yield Fault([_line(events, index, f"disk: {event.text}")], is_in_force=False)
+        if event.kind != "disk fault" or event.src not in servers:
+            continue
+        line = _line(events, index, f"disk: {event.text}")
+        if event.text != NO_FAULTS:
+            latest[event.src] = Fault([line], is_in_force=False)
+            found.append(latest[event.src])
+        elif event.src in latest:
+            latest.pop(event.src).lines.append(line)
+    return found
 
 
 def _held_replies(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault]:
@@ -236,9 +246,9 @@ def _random_faults(faults: dict[Link, str]) -> str:
 
 
 def _ends(links: Sequence[Link]) -> str:
-    """List links with random faults. These are often all links to some servers, which would be a long list."""
+    """List links with random faults. If that would be a long list, name only their receivers."""
     text = _pairs(links)
-    return text if text.count(";") < 2 else f"links to {listed(sorted({dst for _, dst in links}))}"
+    return text if text.count(";") < 2 else f"some links to {listed(sorted({dst for _, dst in links}))}"
 
 
 def _pairs(links: Sequence[Link]) -> str:

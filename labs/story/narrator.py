@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
 from common.wire import LOST
-from labs.story.exchanges import LATE, SLOW, TOGETHER, Call, Exchange
+from labs.story.exchanges import LATE, TOGETHER, Call, Exchange
 from labs.story.groups import listed
 from labs.story.lines import WIDTH, Fate, Line
 from labs.story.setbacks import Setback
@@ -44,14 +44,16 @@ class _Delivery(NamedTuple):
 class Narrator:
     """Describes exchanges. The wording of each depends on the other lines of the story."""
 
-    def __init__(self, subject: Subject, exchanges: Sequence[Exchange], times: Sequence[float]) -> None:
-        """`exchanges` are those of the story in their order, and `times` are the times of its other lines."""
+    def __init__(self, subject: Subject, exchanges: Sequence[Exchange], others: Sequence[Line]) -> None:
+        """`exchanges` are those of the story in their order, and `others` are its other lines."""
         self._subject = subject
         self._exchanges = exchanges
         riders = _riders([message for each in exchanges for message in (each.request, *each.replies)])
         self._omitted = {field for field, uses in riders.items() if subject.key or uses.count(uses[0]) == len(uses)}
         self._riders = set(riders)
-        self._times = [*times, *(each.request.t for each in exchanges)]
+        self._end_time = max(line.time for line in others)
+        self._others = others
+        self._late = {each: [one for call in each.calls for one in _late_deliveries(call)] for each in exchanges}
 
     def lines(self, exchange: Exchange, setback: Setback | None, sizes: Sequence[Size]) -> Iterator[Line]:
         """Yield the line of an exchange. A late message gets a second one, if other lines come before it arrives."""
@@ -67,9 +69,12 @@ class Narrator:
 
     def _apart(self, exchange: Exchange) -> list[_Delivery]:
         """Return the late deliveries that need a line of their own, because other lines come before them."""
-        sent = exchange.request.t
-        found = [delivery for call in exchange.calls for delivery in _late_deliveries(call)]
-        return [each for each in found if any(sent + TOGETHER < time < each.time for time in self._times)]
+        if not self._late[exchange]:
+            return []
+        told = [line.event for line in self._others]
+        for other in (each for each in self._exchanges if each is not exchange):
+            told += [other.index, *(delivery.event for delivery in self._late[other])]
+        return [each for each in self._late[exchange] if any(exchange.index < event < each.event for event in told)]
 
     def _are_alike(self, exchange: Exchange, one: _Delivery, first: _Delivery) -> bool:
         labels = {self._arriving(exchange, [each], ROOMY[0]).label for each in (one, first)}
@@ -95,7 +100,7 @@ class Narrator:
         else:
             label = f"{what} → {'; '.join(f'{_callees(calls)}: {end}' for end, calls in ends.items())}"
             text = f"{name_of(request.src)}: {label}"
-        index, fate = exchange.calls[0].indexes["request"], self._fate(exchange)
+        index, fate = exchange.index, self._fate(exchange)
         return Line(request.t, text, _ids(exchange.calls), "message", index, request.src, exchange.callees, label, fate)
 
     def _copies(self, exchange: Exchange) -> int | None:
@@ -170,7 +175,7 @@ class Narrator:
 
     def _is_recent(self, message: Event) -> bool:
         """Whether a message was sent so shortly before the failure that it need not have arrived."""
-        return message.t > max(self._times) - LATE
+        return message.t > self._end_time - LATE
 
     def _brief(self, exchange: Exchange, message: Event, size: Size, setback: Setback | None = None) -> str:
         """Write a request or a reply. Keep what is in dispute, and what tells it from similar messages."""
@@ -298,11 +303,11 @@ def _how_often(call: Call) -> str:
 
 
 def _returns_slowly(call: Call) -> bool:
-    return call.returns_late or (call.reply is not None and call.returned > call.reply.t + SLOW)
+    return call.returns_late or (call.reply is not None and call.returned > call.reply.t + TOGETHER)
 
 
 def _late_deliveries(call: Call) -> Iterator[_Delivery]:
-    if call.arrives_late or (call.arrived and call.arrived[0] > call.request.t + SLOW):
+    if call.arrives_late or (call.arrived and call.arrived[0] > call.request.t + TOGETHER):
         yield _Delivery(call, "request", call.arrived[0], call.indexes["arrive"])
     elif _returns_slowly(call) and not call.is_overdue:
         yield _Delivery(call, "reply", call.returned, call.indexes["return"])

@@ -117,7 +117,7 @@ class _Draft:
             (part for part in self._parts if isinstance(part, Exchange)), key=lambda each: each.request.id
         )
         lines = [line for part in self._parts if not isinstance(part, Exchange) for line in part]
-        narrator = Narrator(run.subject, exchanges, [line.time for line in (*lines, run.last_line)])
+        narrator = Narrator(run.subject, exchanges, [*lines, run.last_line])
         messages: list[Line] = []
         for exchange in exchanges:
             messages += narrator.lines(

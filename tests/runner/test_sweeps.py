@@ -51,7 +51,7 @@ def test_a_failure_names_an_episode_that_fails_alone_in_either_world(counter_swe
     wrong = mistaken(tmp_path / "wrong", COUNTER, "server.py", "number > newest", "number != newest")
     done = lab("test", counter_sweep, "--submission", wrong, "--world", world, status=1)
     said = " ".join(done.stdout.replace("│", " ").split())
-    assert "The episode: ck-1 gives up on the Add from ck-1 to counter, which arrives after the clerk goes on." in said
+    assert "The episode's plan: ck-1 gives up on the Add from ck-1 to counter, which arrives after the clerk goes on." in said
     replay = replay_of(done)
     assert replay[-2:] == ["--episode", "ck-1:counter:Add:request:1:late:the_clerk_goes_on"]
     lab(*replay, status=1)
@@ -103,7 +103,7 @@ def test_a_failure_before_its_episode_does_not_blame_the_episode(counter_sweep, 
     )
     said = lab("test", counter_sweep, "--world", world, status=1).stdout
     assert "The episode of this run had not arisen" in said
-    assert "The episode:" not in said
+    assert "The episode's plan:" not in said
     if world == "sim":
         said = lab(
             "debug", f"{counter_sweep}::test_sweep_of_an_increment", "--seed", 1, typed="quit\n", status=0
@@ -149,7 +149,7 @@ def test_the_debugger_and_the_shrinker_play_the_episode_that_fails(tmp_path):
     for words in [test, *episode], [test], ["--schedule", saved]:
         said = lab("debug", *words, *whose, typed="failure\n", status=0).stdout
         assert "seed 1 has failed" in said
-        assert "The episode: the reply to the Forward from pb-1 to pb-2 is held back while" in said
+        assert "The episode's plan: the reply to the Forward from pb-1 to pb-2 is held back while" in said
 
 
 def test_two_tests_with_the_same_name_cannot_share_their_folder(counter_sweep):

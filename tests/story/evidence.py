@@ -5,7 +5,7 @@ import re
 
 from labs.traces.events import BEGINS, HARNESS
 from labs.traces.naming import named_run
-from labs.traces.wording import content, said
+from labs.traces.wording import LINKS, content, said
 
 
 def names_in(text):
@@ -26,6 +26,20 @@ def check_lines(story, events):
         assert line.time == event.t, line
         check = {"message": _message, "fault": _fault, "death": _fault, "failure": _failure}.get(line.kind, _other)
         check(line, event, events)
+    _check_order(story, events)
+
+
+def _check_order(story, events):
+    """A slow request has a line of its own for its arrival if the story tells something else before that."""
+    told = [line.event for line in story.lines if events[line.event].kind not in LINKS]
+    sent = {event.id: (index, event) for index, event in enumerate(events) if event.kind == "request"}
+    arrived = {event.id: (index, event) for index, event in reversed([*enumerate(events)]) if event.kind == "arrive"}
+    late = {call for line in story.lines if line.fate == "late" for call in line.calls}
+    for line in (line for line in story.lines if line.kind == "message"):
+        for call in {*line.calls} & arrived.keys() - late:
+            (began, request), (ended, arrival) = sent[call], arrived[call]
+            is_passed = any(began < index < ended <= story.lines[-1].event for index in told)
+            assert arrival.t <= request.t + 0.003 or not is_passed, line
 
 
 def _message(line, event, events):

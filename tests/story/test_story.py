@@ -124,7 +124,7 @@ def test_a_late_message_has_its_time_of_arrival() -> None:
 def test_messages_in_the_wrong_order_are_marked() -> None:
     run = lost_write(1.009)
     run.message(1.004, "pb-1", "pb-2", "Forward", ["b", "other"], 1.005)
-    assert "arrives at 1.0090 s, after a later request" in " ".join(run.told(STALE, 3.1).split())
+    assert '"other") → Done()\n1.0090  pb-1\'s Forward of 1.0030 s arrives at pb-2' in run.told(STALE, 3.1)
 
 
 def test_a_long_silence_is_reported() -> None:
@@ -529,3 +529,41 @@ def test_the_reply_of_a_clerk_to_the_test_is_not_that_of_a_server():
     run.message(1.001, "mck", "sm-1", "Execute", [1])
     told = run.told("it failed", 2.0, subject={"asked": "mck", "request": "Join"}, symptom="wrong")
     assert told.endswith("mck → sm-1: Execute(1) → Done()\n1.0100  mck answers the test's Join(gid=1) with Done()")
+
+
+def test_a_request_that_waits_through_a_quick_restart_arrives_after_it():
+    run = lost_write(1.008)
+    fault, sound = (
+        Event(t, "disk fault", "pb-2", text=text) for t, text in ((0.5, "syncs fail"), (1.004, "no faults"))
+    )
+    run.events += [fault, Event(1.004, "kill", "pb-2"), sound, Event(1.004, "start", "pb-2", text="pbserver")]
+    assert run.told(STALE, 3.1).splitlines()[:6] == [
+        "0.5000  pb-2: disk: syncs fail",
+        '1.0010  ck-1 → pb-1: Write("a", "new") → Done()',
+        '1.0030  pb-1 → pb-2: Forward("a", "new") → delayed',
+        "1.0040  pb-2: killed and restarted",
+        "1.0040  pb-2: disk: no faults",
+        "1.0080  pb-1's Forward of 1.0030 s arrives at pb-2 → Done()",
+    ]
+
+
+def test_a_request_that_is_held_for_a_moment_has_its_time_of_arrival():
+    run = lost_write(1.009)
+    run.events += [Event(0.5, "hold", "pb-1", "pb-2"), Event(1.008, "release", "pb-1", "pb-2")]
+    assert "the request arrives at 1.0090 s" in " ".join(run.told(STALE, 3.1).split())
+
+
+def test_a_lost_request_counts_although_its_caller_still_waits():
+    run = Run("a", "b")
+    for number in (1, 2, 3):
+        run.message(number, "a", "b", "Go", [], -1)
+    run.events += [Event(number + 0.5, "fail", "a", "b", id=number, method="Go", text="lost") for number in (1, 2)]
+    assert "Go(), 3 times until 3.0000 s → lost" in run.told("it failed", 3.2)
+
+
+def test_random_faults_inside_groups_are_not_said_to_be_on_all_links():
+    run = Run("a-0", "a-1", "b-0", "b-1", "c-0", "c-1")
+    for src, dst in (("a-0", "a-1"), ("b-0", "b-1"), ("c-0", "c-1")):
+        run.events.append(Event(0.5, "tap", src, dst, text="delay 0.01"))
+        run.message(1.0, src, dst, "Go", [])
+    assert "faults now on some links to a-1, b-1 and c-1: delay 0.01" in run.told("it failed", 2.0)
