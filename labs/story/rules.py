@@ -162,12 +162,17 @@ def disputed_values(run: Slice) -> Iterable[Part]:
 
 
 def _proposals(run: Slice) -> Iterator[Exchange]:
-    """For each value of an instance, yield the last request with it before one of another kind has announced it."""
+    """For each value of an instance, yield the last request with it before one of another kind has announced it.
+
+    Prefer one that has arrived late.
+    """
     requests = [each for each in run.about("value") if each.request.src in run.groups.servers]
     for value in run.subject.values if run.subject.instance is not None else ():
         sent = [each for each in requests if value in carried(each.request, run.subject)]
         for _, proposals in islice(groupby(sent, key=lambda each: each.request.method), 1):
-            yield from [each for each in proposals if each.replies][-1:]
+            answered = [each for each in proposals if each.replies]
+            late = [each for each in answered if any(call.arrives_late for call in each.calls)]
+            yield from (late or answered)[-1:]
 
 
 def _between_retries(run: Slice, requests: Sequence[Exchange]) -> list[Exchange]:
