@@ -169,7 +169,7 @@ class LinkFaults:
         for before, at in pairwise([first, *later[-MOST_CUTS:]]):
             if cuts[at].faults or cuts[before].faults:
                 skipped = ", after other changes" if before and at > before + 1 else ""
-                yield self._line(cuts[at], (_cuts(cuts[at]) or "these links work again") + skipped)
+                yield self._line(cuts[at], (_cuts(cuts[at]) or "these cuts are healed") + skipped)
         for before, at in pairwise([0, *_in_force(holds, moments)[1:][-MOST_CUTS:]]):
             if holds[at].faults:
                 yield self._line(holds[at], f"requests are held back now: {_pairs([*holds[at].faults])}")

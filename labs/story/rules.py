@@ -210,8 +210,10 @@ def _numbers(message: Event) -> set[tuple[str, int]]:
 
 
 def copies_of_the_data(run: Slice) -> Sequence[Part]:
-    """The messages between servers that move the key's data, but show no value in dispute."""
+    """The messages between servers that move the key's data without a value in dispute, or to another group."""
     found = [each for each in run.worth_a_line(run.about("data")) if each.request.src in run.groups.servers]
+    if run.subject.shard is not None:
+        found += [each for each in run.worth_a_line(run.about("value")) if _is_a_handover(run, each)]
     return varied(run, (each for each in found if each.replies))
 
 

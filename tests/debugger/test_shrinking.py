@@ -17,11 +17,11 @@ from labs.debugger import shrinking
 from labs.debugger.cause import Simplest, search
 from labs.debugger.schedules import VERSION, Schedule, count, describe, listing
 from labs.debugger.shrinking import Shrinker
-from labs.traces.findings import Finding
 from labs.runner.selection import select_one
 from labs.simulation.choices import NEVER, Choice
 from labs.simulation.one_run import Outcome
 from labs.support.usage import INTERRUPTED, BadUsage
+from labs.traces.findings import Finding
 from tests.commands import lab, planted, refused
 
 TEST: Final = "paxos::test_peers_in_a_storm"
@@ -149,8 +149,6 @@ def test_it_ends_after_the_maximum_number_of_runs() -> None:
     assert len(left) > 101
     assert shrinker.runs == 5
     assert not shrinker.done
-
-
 
 
 @pytest.mark.parametrize(

@@ -6,8 +6,8 @@ from rich.console import Console
 
 from labs.cluster.grading import NO_START
 from labs.runner import summary
-from labs.traces.findings import Finding
 from labs.scoring.results import Attempt, Failure, summarise
+from labs.traces.findings import Finding
 from tests import commands
 
 

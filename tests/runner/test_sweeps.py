@@ -51,7 +51,10 @@ def test_a_failure_names_an_episode_that_fails_alone_in_either_world(counter_swe
     wrong = mistaken(tmp_path / "wrong", COUNTER, "server.py", "number > newest", "number != newest")
     done = lab("test", counter_sweep, "--submission", wrong, "--world", world, status=1)
     said = " ".join(done.stdout.replace("│", " ").split())
-    assert "The episode's plan: ck-1 gives up on the Add from ck-1 to counter, which arrives after the clerk goes on." in said
+    assert (
+        "The episode's plan: ck-1 gives up on the Add from ck-1 to counter, which arrives after the clerk goes on."
+        in said
+    )
     replay = replay_of(done)
     assert replay[-2:] == ["--episode", "ck-1:counter:Add:request:1:late:the_clerk_goes_on"]
     lab(*replay, status=1)

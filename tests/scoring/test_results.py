@@ -9,12 +9,12 @@ import pytest
 from labs.cluster.grading import GradingInfo
 from labs.course import inherited_course
 from labs.runner.failures import line_of_test
-from labs.traces.findings import Frame
 from labs.runner.graded_item import GradedItem
 from labs.runner.suites_run import _status
 from labs.scoring.confidence import Policy, RunCounts
 from labs.scoring.results import Attempt, Failure, Status, folder_name, summarise, tally_of
 from labs.support.usage import FAILED, INCONCLUSIVE, PASSED
+from labs.traces.findings import Frame
 
 
 def attempt(status: Status, seed: int = 1, message: str = "") -> Attempt:

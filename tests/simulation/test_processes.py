@@ -264,9 +264,7 @@ def test_an_exception_in_a_server_ends_a_wait_of_the_test_at_once() -> None:
 
     outcome = play(scenario)
     assert outcome.status == "failed"
-    assert (
-        "s-1 (broken) ended by itself. A server runs until it is killed.\nTraceback" in outcome.message
-    )
+    assert "s-1 (broken) ended by itself. A server runs until it is killed.\nTraceback" in outcome.message
     assert "ZeroDivisionError: one of its own" in outcome.message
     assert outcome.virtual_seconds < 1
 

@@ -567,3 +567,14 @@ def test_random_faults_inside_groups_are_not_said_to_be_on_all_links():
         run.events.append(Event(0.5, "tap", src, dst, text="delay 0.01"))
         run.message(1.0, src, dst, "Go", [])
     assert "faults now on some links to a-1, b-1 and c-1: delay 0.01" in run.told("it failed", 2.0)
+
+
+def test_the_move_of_the_disputed_value_to_another_group_is_not_crowded_out():
+    run = Run("a-0", *(f"b-{number}" for number in range(20)))
+    run.message(1.0, "a-0", "b-0", "Give", [{"k": "D"}])
+    for number in range(1, 20):
+        run.message(1.0 + number / 10, f"b-{number}", "b-0", "Pass", ["k", "D"])
+    run.operation(1, 0.5, "ck", "append", "k", "D", None)
+    run.operation(2, 4.0, "ck", "get", "k", None, "DD")
+    subject = {"asked": "ck", "key": "k", "shard": 0, "values": ["DD", "D"]}
+    assert "1.0000  a-0 → b-0: Give(" in run.told("it failed", 5.0, subject=subject, symptom="wrong")
