@@ -146,7 +146,7 @@ class ShardKV:
         return self.ops.execute(request)
 
     def get_shards(self, request: GetShards) -> Shards:
-        """Return the state of every shard on this server."""
+        """Return the state of each shard on this server."""
         return Shards(self.group.config.num, self.group.shards())
 
     # --- which replica does the work ---------------------------------------------------------------------------------

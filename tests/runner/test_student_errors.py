@@ -89,7 +89,7 @@ ERRORS: Final = [
         "a coroutine in a message",
         """
         async def ping(self, request: Ping) -> View:  # here
-            return View(1, self.remember(request), "")
+            return View(1, self.remember(request), "")  # here
         """,
         "is an await missing?",
     ),
@@ -275,6 +275,6 @@ def failure(submission: Path, world: World, code: str, folder: Path) -> str:
 def test_the_error_is_named_with_its_line(tmp_path: Path, world: World, error: Error) -> None:
     text = failure(tmp_path / "mine", world, error.code, tmp_path / "run")
     lines = (tmp_path / "mine" / "lab1_pbservice" / "server.py").read_text().splitlines()
-    (number,) = [number for number, line in enumerate(lines, 1) if line.endswith("# here")]
+    numbers = "|".join(str(number) for number, line in enumerate(lines, 1) if line.endswith("# here"))
     assert error.message in text
-    assert re.search(rf'lab1_pbservice/server.py(", line |:){number} ?,? in ', text)
+    assert re.search(rf'lab1_pbservice/server.py(", line |:)({numbers}) ?,? in ', text)

@@ -4,7 +4,7 @@ import asyncio
 from collections import defaultdict
 
 from common.host import Host
-from common.protocol import Done, Value
+from common.protocol import Done, GetShards, Shards, Value
 from lab2_kvpaxos.paxosrsm.rsm import PaxosRSM
 from lab3_shardkv.replicas import Replicas
 from lab3_shardkv.shardkv.core import Store
@@ -26,7 +26,19 @@ class ShardKV:
     async def run(self) -> None:
         """Start to answer requests."""
         await self.rsm.open()
-        await self.host.serve({**self.rsm.handlers, Execute: self.execute, Assign: self.assign, Pull: self.pull})
+        await self.host.serve(
+            {
+                **self.rsm.handlers,
+                Execute: self.execute,
+                Assign: self.assign,
+                Pull: self.pull,
+                GetShards: self.get_shards,
+            }
+        )
+
+    def get_shards(self, request: GetShards) -> Shards:
+        """Return the state of each shard on this server."""
+        return self.store.report()
 
     async def execute(self, request: Execute) -> Value | WrongGroup:
         reply: Value | WrongGroup = await self.rsm.submit(request.op)
