@@ -654,8 +654,7 @@ PUSH_ROWS = [
             ),
             Edit(
                 SERVER,
-                "await self.host.serve("
-                "{**self.rsm.handlers, Execute: self.execute, Assign: self.assign, Pull: self.pull})",
+                "handlers: Handlers = {Execute: self.execute, Assign: self.assign, Pull: self.pull}",
                 """
                 from lab3_shardkv.shardkv.messages import Send, Take
 
@@ -668,7 +667,6 @@ PUSH_ROWS = [
                     return Done()
 
                 handlers = {Execute: self.execute, Assign: self.assign, Send: send, Take: take}
-                await self.host.serve({**self.rsm.handlers, **handlers})
                 """,
             ),
             Edit(

@@ -3,7 +3,7 @@
 import asyncio
 from collections import defaultdict
 
-from common.host import Host
+from common.host import Handlers, Host
 from common.protocol import Done, GetShards, Shards, Value
 from lab2_kvpaxos.paxosrsm.rsm import PaxosRSM
 from lab3_shardkv.replicas import Replicas
@@ -26,15 +26,8 @@ class ShardKV:
     async def run(self) -> None:
         """Start to answer requests."""
         await self.rsm.open()
-        await self.host.serve(
-            {
-                **self.rsm.handlers,
-                Execute: self.execute,
-                Assign: self.assign,
-                Pull: self.pull,
-                GetShards: self.get_shards,
-            }
-        )
+        handlers: Handlers = {Execute: self.execute, Assign: self.assign, Pull: self.pull}
+        await self.host.serve({**self.rsm.handlers, **handlers, GetShards: self.get_shards})
 
     def get_shards(self, request: GetShards) -> Shards:
         """Return the state of each shard on this server."""
