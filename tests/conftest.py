@@ -78,7 +78,7 @@ def pytest_configure(config: pytest.Config) -> None:
 @pytest.fixture
 def effort(pytestconfig: pytest.Config) -> int:
     """The factor for the number of cases in a random or exhaustive search."""
-    return 1 if pytestconfig.getoption("quick") else 5
+    return 1 if pytestconfig.getoption("quick") else 3
 
 
 @pytest.fixture

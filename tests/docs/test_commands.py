@@ -34,6 +34,7 @@ BLANKS = {
     r"runs/\d+-\d+-\w+": "example",
     r"DIR": "original",
     r"(?<=--seeds )\d\d+": "1",
+    r"(?<=lab )test --world sim$": "test --world sim --seeds 1",
     r"(?<=lab )handout$": "handout course",
     r"(?<=lab )new-lab$": "new-lab lock",
     r"(?<=lab )update$": "update ../published",
@@ -72,7 +73,10 @@ def run(project, line):
     environment = {"PYTHONPATH": str(project), "NO_COLOR": "1", "COLUMNS": "200", "LAB_COURSE": "", "BROWSER": "true"}
     environment |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     words = shlex.split(line) if line.split()[0] == "lab" else ["bash", "-ec", line.replace(".venv/bin/", "")]
-    done = forked(project, words, project, environment, until=AT_WORK if LONG.search(line) else "")
+    is_long = bool(LONG.search(line))
+    if is_long and words[:2] == ["lab", "test"] and "-n" not in words:
+        words += ["-n", "1"]  # to start a dozen workers takes much longer than the first test
+    done = forked(project, words, project, environment, until=AT_WORK if is_long else "")
     has_worked = done.returncode == 0 or (re.search(AT_WORK, done.stdout) and done.returncode != -SIGKILL)
     # Our Ctrl-C may hit the cleanup of a command that is ending by itself. That is no fault of the page.
     if re.search(r"(?m)^(Traceback|lab: )", done.stderr) and "\nKeyboardInterrupt" not in done.stderr:
