@@ -88,8 +88,8 @@ ERRORS: Final = [
     Error(
         "a coroutine in a message",
         """
-        async def ping(self, request: Ping) -> View:  # here
-            return View(1, self.remember(request), "")  # here
+        async def ping(self, request: Ping) -> View:  # here in process
+            return View(1, self.remember(request), "")  # here in sim
         """,
         "is an await missing?",
     ),
@@ -275,6 +275,6 @@ def failure(submission: Path, world: World, code: str, folder: Path) -> str:
 def test_the_error_is_named_with_its_line(tmp_path: Path, world: World, error: Error) -> None:
     text = failure(tmp_path / "mine", world, error.code, tmp_path / "run")
     lines = (tmp_path / "mine" / "lab1_pbservice" / "server.py").read_text().splitlines()
-    numbers = "|".join(str(number) for number, line in enumerate(lines, 1) if line.endswith("# here"))
+    (number,) = [number for number, line in enumerate(lines, 1) if line.endswith(("# here", f"# here in {world}"))]
     assert error.message in text
-    assert re.search(rf'lab1_pbservice/server.py(", line |:)({numbers}) ?,? in ', text)
+    assert re.search(rf'lab1_pbservice/server.py(", line |:){number} ?,? in ', text)
