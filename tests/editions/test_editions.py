@@ -9,7 +9,7 @@ from labs.course import editions, read_course
 from labs.handout import handout
 from labs.runner.selection import catalogue, select
 from labs.support.usage import BadUsage
-from tests.commands import ROOT, lab, lab_of
+from tests.commands import ROOT, lab, lab_of, python
 
 LABS = ["lab1", "lab2", "lab3"]
 
@@ -80,3 +80,16 @@ def test_the_masters_that_push_get_full_points(tmp_path):
 
 def test_the_masters_that_push_pass_in_real_processes(tmp_path):
     lab("test", "lab3", "--edition", "eecs491", "--out", tmp_path / "run", status=0)
+
+
+def test_a_group_of_eecs491_reports_its_shards():
+    """This solution has the same package name as ours, so it needs a Python of its own."""
+    code = """
+from lab3_shardkv.shardkv.core import Install, Release, ShardData, Store
+store = Store()
+for op in Install(1, 0, ShardData({"a": "1"}, {})), Install(2, 2, ShardData({"b": "2", "c": "3"}, {})), Release(3, 0):
+    store.apply(op)
+print(store.report().num, *(f"{has.shard}/{has.state}/{has.since}/{has.keys}" for has in store.report().shards))
+"""
+    done = python("-c", code, folder=ROOT / "tests/graded/eecs491/solution")
+    assert done.stdout == "3 0/leaving/3/1 1/gone/0/0 2/serving/2/2\n", done.stderr
