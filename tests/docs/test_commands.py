@@ -74,6 +74,8 @@ def run(project, line):
     environment |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     words = shlex.split(line) if line.split()[0] == "lab" else ["bash", "-ec", line.replace(".venv/bin/", "")]
     is_long = bool(LONG.search(line))
+    if is_long:  # our Ctrl-C may come between `open` and its `with`, and this project makes errors of all warnings
+        environment["PYTEST_ADDOPTS"] = "-W ignore::ResourceWarning"
     if is_long and words[:2] == ["lab", "test"] and "-n" not in words:
         words += ["-n", "1"]  # to start a dozen workers takes much longer than the first test
     done = forked(project, words, project, environment, until=AT_WORK if is_long else "")
