@@ -367,7 +367,7 @@ def by_these_means(command: Callable[..., int]) -> Callable[..., int]:
 )
 @click.option("--roster", type=EXISTING_FILE, metavar="FILE", help="Class list or gradebook, as CSV or .xlsx.")
 @click.option("--column", metavar="NAME", help="Column of the class list for the points.  [default: that of the lab]")
-@click.option("--dry-run", is_flag=True, help="Only show who is matched to what, the column, and a rough time.")
+@click.option("--dry-run", is_flag=True, help="Only show the matches, days late, the column and a rough time.")
 @with_options("keyword", "original", "repeat", "until_confident", "policy", "patience", "reference")
 @by_these_means
 @click.option("--gradescope", type=NEW_FILE, metavar="FILE", help="Save the results of one submission for Gradescope.")
@@ -415,15 +415,15 @@ def grade(**options: Any) -> int:
     "--corrections",
     type=EXISTING_FILE,
     metavar="FILE",
-    help="Like --add, from a CSV file with the columns student (or team), add and reason.",
+    help="Like --add, from a table with the columns student (or team), add and reason.",
 )
 @click.option(
     "--reason", metavar="TEXT", help="The reason for --add. Students see it. Use it again to replace these points."
 )
-@click.option("--hand-ins", is_flag=True, help="Only list the hand-ins of each student.")
+@click.option("--hand-ins", is_flag=True, help="Only list the hand-ins and the extension of each student.")
 @click.option("--choose", type=click.IntRange(min=1), metavar="NUMBER", help="Let this hand-in of the student count.")
 @click.option("--extension", metavar="DAYS|TIME", help="Give the student or team a later due date. 0 removes it.")
-@click.option("--extensions", type=EXISTING_FILE, metavar="FILE", help="Extensions and times of hand-ins, as CSV.")
+@click.option("--extensions", type=EXISTING_FILE, metavar="FILE", help="A table of extensions and times of hand-ins.")
 @click.option("--tests", type=EXISTING_FOLDER, metavar="DIR", help="Add these hidden tests, or name their new place.")
 @by_these_means
 def regrade(**options: Any) -> int:

@@ -78,9 +78,9 @@ def take(course: Course, source: Path, target: Path, only: tuple[str, ...] = (),
 
     Return a text about files that were left out and other copies of a lab, or "". Raises `SubmissionRefused`.
     """
-    with _opened(source, source if only else trusted or source.parent) as opened:
+    with opened(source, source if only else trusted or source.parent) as place:
         tree = _Tree(target.with_name(f"{target.name}.tree"))
-        tree.add(entries(opened, only))
+        tree.add(entries(place, only))
     for _ in range(MOST_NESTED):
         archives = [file for file in tree.folder.rglob("*") if is_archive(file)]
         if not archives or _labs_in(course, tree.folder):
@@ -134,7 +134,7 @@ def discard(folder: Path) -> None:
 
 
 @contextmanager
-def _opened(source: Path, trusted: Path) -> Iterator[Path]:
+def opened(source: Path, trusted: Path) -> Iterator[Path]:
     """Open `source` without following links below `trusted`. Yield a path that keeps leading to the same file.
 
     A student could replace a part of the path by a link to the work of another student, even while we read.
@@ -155,14 +155,14 @@ def items(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
     return (item for item in entries(source, only) if not stat.S_ISDIR(item.mode))
 
 
-def entries(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
+def entries(source: Path, only: tuple[str, ...] = (), skipped: re.Pattern[str] = LEFT_OUT) -> Iterator[Item]:
     """Return the files and folders in a folder or an archive. If `only` is not empty, return only those in these parts.
 
     Some programs on Windows write backslashes for slashes into an archive. The download of a class is not read in
     this way, because a student with a backslash in the name could then put files into the part of another student.
     """
     if source.is_dir():
-        return _in_folder(str(source), only)
+        return _in_folder(str(source), only, skipped)
     if not source.is_file():  # opening a pipe, for example, would block forever
         raise SubmissionRefused("there is no folder and no file: hand in a .zip of the lab's folder")
     is_tar = not _begins_like_zip(source) and tarfile.is_tarfile(source)
@@ -170,7 +170,7 @@ def entries(source: Path, only: tuple[str, ...] = ()) -> Iterator[Item]:
         raise SubmissionRefused("the archive is damaged, or of a kind that cannot be unpacked: hand in a new .zip")
     separator = "/" if only else "\\"
     found = _in_tar(source, separator) if is_tar else _in_zip(source, separator, only)
-    return (item for item in found if _is_wanted(item.name, only))
+    return (item for item in found if _is_wanted(item.name, only, skipped))
 
 
 def _begins_like_zip(file: Path) -> bool:
@@ -179,12 +179,12 @@ def _begins_like_zip(file: Path) -> bool:
     Such a file can also be a valid tar archive. The student whose file comes first in the zip of a whole class could
     use this trick. The tar archive would then decide which files everybody has handed in.
     """
-    with file.open("rb") as opened:
-        return opened.read(4) == b"PK\3\4"
+    with file.open("rb") as content:
+        return content.read(4) == b"PK\3\4"
 
 
-def _is_wanted(name: str, only: tuple[str, ...]) -> bool:
-    return not LEFT_OUT.search(name) and (not only or f"{name}/".startswith(only))
+def _is_wanted(name: str, only: tuple[str, ...], skipped: re.Pattern[str]) -> bool:
+    return not skipped.search(name) and (not only or f"{name}/".startswith(only))
 
 
 def _safe_name(name: str) -> str:
@@ -195,7 +195,9 @@ def _safe_name(name: str) -> str:
     return readable("/".join(part for part in name.split("/") if part not in ("", ".", "..")))
 
 
-def _in_folder(path: str, only: tuple[str, ...], above: str = "", parent: int | None = None) -> Iterator[Item]:
+def _in_folder(
+    path: str, only: tuple[str, ...], skipped: re.Pattern[str], above: str = "", parent: int | None = None
+) -> Iterator[Item]:
     """Yield the files below a folder. `parent` is the open folder that contains it, or None for the first one.
 
     The student may still be able to replace any file or folder by a link, for example to the hidden tests. So each is
@@ -210,11 +212,11 @@ def _in_folder(path: str, only: tuple[str, ...], above: str = "", parent: int | 
     try:
         for entry in _names_in(folder, () if above else only):
             name = above + readable(entry)
-            if not _is_wanted(name, only):
+            if not _is_wanted(name, only, skipped):
                 continue
             status = os.lstat(entry, dir_fd=folder)
             if stat.S_ISDIR(status.st_mode) and not _is_too_long(name):
-                yield from _in_folder(entry, only, f"{name}/", folder)
+                yield from _in_folder(entry, only, skipped, f"{name}/", folder)
             else:
                 yield Item(name, status.st_mode, partial(_read, entry, folder), status.st_mtime)
         if above:
@@ -257,8 +259,8 @@ class _ZipIndex:
     """The table of contents of the download of a class, sorted by name."""
 
     def __init__(self, file: Path) -> None:
-        with file.open("rb") as opened:
-            self.archive = zipfile.ZipFile(opened)
+        with file.open("rb") as content:
+            self.archive = zipfile.ZipFile(content)
         self._infos = sorted(self.archive.infolist(), key=self._key)
 
     @staticmethod
@@ -292,9 +294,9 @@ def _identity(file: Path) -> tuple[int, ...]:
 
 def _in_zip(file: Path, separator: str, only: tuple[str, ...]) -> Iterator[Item]:
     index = _indexes.get(_identity(file)) if only and only != EVERY_PART else None
-    with file.open("rb") as opened:
-        archive = index.archive if index else zipfile.ZipFile(opened)
-        archive.fp = opened  # processes must not share a position in the file
+    with file.open("rb") as content:
+        archive = index.archive if index else zipfile.ZipFile(content)
+        archive.fp = content  # processes must not share a position in the file
         for info in index.below(only) if index else archive.infolist():
             if info.flag_bits & 1:
                 raise SubmissionRefused("the archive needs a password: hand in one without")

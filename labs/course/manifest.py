@@ -4,7 +4,7 @@ import os
 import re
 import tomllib
 import traceback
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
@@ -193,6 +193,7 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
             raise TypeError("Expected a path in quotes")
         return manifest_path(file.parent, value)
 
+    content: dict[str, Any] = {}
     try:
         content = tomllib.loads(file.read_text(encoding="utf-8-sig"))
         keys = [key for key in kind.__struct_encode_fields__ if kind is not Lab or key not in ("folder", "edition")]
@@ -202,7 +203,22 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
     except (OSError, ValueError, msgspec.ValidationError) as error:
         misplaced = re.search(r"unknown field .*\$\.(suites|parameters)", str(error))
         hint = f". The settings of the lab must stand above the first [[{misplaced[1]}]]." if misplaced else ""
-        raise BadUsage(f"cannot read {file}: {error}{hint}") from None
+        message = str(error)
+        if table := re.search(r"`\$\.(\w+)\[\.\.\.]", message):  # msgspec does not name the key in a table
+            entries = {key: defaults | content | {table[1]: {key: value}} for key, value in content[table[1]].items()}
+            key = next(key for key, alone in entries.items() if _problem(alone, kind, path) == message)
+            message = f"{key!r} in [{table[1]}]: {message.replace('[...]', '.' + key, 1)}"
+            hint = ". Write numbers without quotes." if re.search("`(int|float).*got `str`", message) else hint
+        raise BadUsage(f"cannot read {file}: {message}{hint}") from None
+
+
+def _problem(content: dict[str, Any], kind: type[S], hook: Callable[[type, Any], Any]) -> str:
+    """Return why this is no valid `kind`, or ""."""
+    try:
+        msgspec.convert(content, kind, dec_hook=hook)
+    except msgspec.ValidationError as error:
+        return str(error)
+    return ""
 
 
 def course_hint(folder: Path) -> str:

@@ -1,8 +1,9 @@
 """`lab grade`: grade many submissions, each with its own `lab test`.
 
-* `grading_run`: The command `lab grade`. `receiving` turns its submissions into facts, and `dry_run` only shows them.
-* `regrade`: The command `lab regrade`. `corrections` reads its corrections by hand, `lateness` its times, and
-  `choosing` is for its hand-ins.
+* `grading_run`: The command `lab grade`. `receiving` turns its submissions into facts, `clues` adds what else is known
+  about their times, and `other_lab` refuses those of another lab. `dry_run` only shows them.
+* `regrade`: The command `lab regrade`. `names` finds its students, `corrections` reads its corrections by hand,
+  `lateness` its times, and `choosing` is for its hand-ins.
 
 Each folder imports only those above it:
 
@@ -17,6 +18,8 @@ How it works, and why:
   submission runs out of time, the finished tests still count.
 * The journal has facts, and no grades. Each command adds facts, and computes all files from them. A grader that was
   killed continues where the journal ends.
+* Three laws hold for both commands. A command lists each earlier grade that it has changed. The same command again
+  changes nothing. Each command that it prints works as typed, and an undo restores exactly the earlier grades.
 * A hand-in is identified by the hash of its files and by what the platform says of it. All hand-ins are kept.
 * Archives are not trusted: only plain files and folders are written, within limits, and links are left out.
 * Tests mostly wait, so many submissions are graded at the same time. Starting several test processes for a submission

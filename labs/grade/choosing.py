@@ -3,9 +3,7 @@
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from msgspec.structs import replace
-
-from labs.grade.corrections import named
+from labs.grade.ledger import deadlines, decisions
 from labs.grade.ledger.facts import HandedIn
 from labs.grade.ledger.grades import Grade
 from labs.grade.ledger.journal import now
@@ -15,12 +13,18 @@ from labs.support.text import visible
 from labs.support.usage import BadUsage
 
 
-def show(grades: Iterable[Grade]) -> None:
-    """Print each student with the hand-ins."""
+def show(ledger: Ledger, grades: Iterable[Grade]) -> None:
+    """Print each student with the extension, and with the hand-ins."""
     for grade in grades:
-        print(visible(named(grade)) + ": nothing was handed in" * (not grade.hand_ins))
+        student = ledger.students[grade.id]
+        extension = grade.timing.extension and f"extension {grade.timing.extension_text}"
+        details = ["" if grade.hand_ins else "nothing was handed in", extension]
+        print(visible(f"{grade.label}: {'; '.join(filter(None, details))}" if any(details) else grade.label))
         for each in grade.hand_ins:
             print(visible(f"  {each.number}. {each}"))
+        for time in filter(None, student.uploads_without_files):
+            when = deadlines.shown(time, ledger.deadline) if ledger.deadline.due else time
+            print(f"  also uploaded at {when}, but the download lacks these files")
 
 
 def choice(ledger: Ledger, students: Sequence[str], team: Sequence[str], number: int, out: Path) -> HandedIn:
@@ -36,12 +40,11 @@ def choice(ledger: Ledger, students: Sequence[str], team: Sequence[str], number:
         raise BadUsage("the members of this team have different lists of hand-ins. Name one of them with --student")
     if None in meant:
         raise BadUsage(visible(f"{students[0]} has no hand-in {number}. To see them, use --hand-ins"))
-    chosen, members = histories[0][number - 1], [ledger.students[name].work for name in team]
-    works = [
-        replace(chosen, id=each.id, name=each.name, folder=each.folder, team=each.team, doubt="") for each in members
-    ]
-    if chosen.digest not in ("", members[0].digest) and not any(shelved(work, out).is_dir() for work in works):
+    chosen = histories[0][number - 1]
+    fact = decisions.choice(ledger, chosen, team, now())
+    is_in_place = chosen.digest in ("", ledger.students[team[0]].work.digest)
+    if not is_in_place and not any(shelved(work, out).is_dir() for work in fact.works):
         raise BadUsage(
             f"{out} no longer has these files. Name {chosen.source} in lab grade once more, and choose again"
         )
-    return HandedIn(works, now(), is_chosen=True)
+    return fact

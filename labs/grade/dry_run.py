@@ -15,6 +15,7 @@ from labs.grade.ledger.facts import JournalHeader, Work
 from labs.grade.ledger.grades import Grade, joined
 from labs.grade.ledger.rules import Ledger, Stage, to_run
 from labs.grade.output.result_files import HAND_INS
+from labs.grade.output.summary import times_of
 from labs.grade.running import budget
 from labs.grade.running.grader import GradingResources
 from labs.grade.running.submissions import Submission, take_in
@@ -46,7 +47,7 @@ def show(there: list[Submission], works: Iterable[Work], ledger: Ledger) -> int:
         title: [] for title in ("Graded already", "To grade", "Nothing handed in", "Cannot be graded", "Not matched")
     }
     for work in works:
-        groups[_state(work, todo, without_lab)].append(_line(work, found[work.id]))
+        groups[_state(work, todo, without_lab)].append(_line(work, found[work.id], ledger))
     for title, lines in groups.items():
         if lines:
             print(f"{title}: {len(lines)}", *lines, sep="\n  ")
@@ -61,13 +62,14 @@ def _state(work: Work, todo: Collection[str], without_lab: Collection[str]) -> s
     return "Nothing handed in" if work.is_missing else "To grade" if work.id in todo else "Graded already"
 
 
-def _line(work: Work, found: Submission) -> str:
+def _line(work: Work, found: Submission, ledger: Ledger) -> str:
     student = work.id if work.name == work.id else f"{work.id} ({work.name})"
     source = found.entry.source or work.source
     details = joined(
         readable(", ".join(part.rstrip("/") for part in found.entry.only) or (short(Path(source)) if source else "")),
         work.team and f"team {work.team}",
-        "handed in late" * work.late,
+        "marked as late" if work.late else "",
+        times_of(ledger, ledger.students[work.id]),
         "it has no lab that can be used" if found.digest and not found.packages else work.refused,
         work.doubt,
         work.remark,
@@ -89,4 +91,3 @@ def show_effort(
     print(f"{scale.name(course, opened)}: {scale.described(opened)}")
     if runs:
         print(f"{runs} run{'s' * (runs > 1)}: roughly {time} on this machine, and longer if many tests fail")
-    print("This was a dry run: no test has run, and nothing was written")

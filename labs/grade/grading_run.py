@@ -13,12 +13,13 @@ from rich.text import Text
 
 from labs.course import VARIABLE, Course
 from labs.course.version import version
-from labs.grade import dry_run, lateness, receiving
+from labs.grade import dry_run, lateness, other_lab, receiving
 from labs.grade.intake import export, finding, roster
 from labs.grade.intake.columns import is_blank
 from labs.grade.intake.entry import StudentEntry
 from labs.grade.lateness import DeadlineOptions
 from labs.grade.ledger import rules, scale
+from labs.grade.ledger.commands import Commands
 from labs.grade.ledger.facts import (
     Dated,
     Fact,
@@ -30,14 +31,13 @@ from labs.grade.ledger.facts import (
 )
 from labs.grade.ledger.grades import Grade, test_grades
 from labs.grade.ledger.journal import FILE, ColumnChosen, Journal, locked, now, resume_course
-from labs.grade.output import classroom, result_files
+from labs.grade.output import classroom, result_files, summary
 from labs.grade.output.publishing import class_result, publish
 from labs.grade.running import shelf
 from labs.grade.running.grader import Grader, GradingResources, terminal
 from labs.grade.running.submissions import Submission, take_in
 from labs.scoring.confidence import Policy
 from labs.scoring.results import Attempt
-from labs.support.paths import command, short
 from labs.support.text import visible
 from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible
 
@@ -75,6 +75,11 @@ class GradeOptions:
     deadline: DeadlineOptions = field(default_factory=DeadlineOptions)
     handed_in: str | None = None
     """The time of the work in this call that has none yet."""
+
+    @property
+    def commands(self) -> Commands:
+        """The commands that this call suggests."""
+        return Commands(self.out, has_sandbox=self.plan.limits is not None)
 
 
 def grade(request: GradeOptions) -> int:
@@ -146,13 +151,14 @@ def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: boo
     students = (ledger.students.get(entry.id) for entry in entries)
     works = [each.work for each in students if each and not each.dropped]
     runs = dry_run.show(there, works, ledger)
-    _check_removed(ledger, journal, request.out)
+    _check_removed(ledger, journal, request.commands)
     has_column = _announce_column(journal, request, header)
     dry_run.show_effort(request.course, runs, header, journal.grades.values(), request.plan)
     known = journal.ledger.works
     is_unclear = any(work.unmatched or work.doubt or not (has_labels or work.id in known) for work in works)
-    has_questions = any(each.question for each in ledger.students.values())
-    return INCONCLUSIVE if is_unclear or has_questions or not has_column else PASSED
+    has_doubts = summary.show_decisions(terminal(), None, journal.ledger, ledger)
+    print("This was a dry run: no test has run, and nothing was written")
+    return INCONCLUSIVE if is_unclear or has_doubts or not has_column else PASSED
 
 
 # --- running ---------------------------------------------------------------------------------------------------------
@@ -190,7 +196,7 @@ class _Desk:
 
 def run_missing(journal: Journal, request: GradeOptions, without_files: list[str]) -> int:
     """Run the tests whose results are missing, and write all files. Return the exit status."""
-    _check_removed(journal.ledger, journal, request.out)
+    _check_removed(journal.ledger, journal, request.commands)
     console, earlier = terminal(), len(journal.efforts)
     grader = Grader(request.out, journal, request.plan.or_as_before(journal), _Desk(journal, request))
     interrupted = False
@@ -199,7 +205,7 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
             grader.run(console, [grade for name in without_files if (grade := rules.grade(journal.ledger, name))])
         except KeyboardInterrupt:
             interrupted = True
-        status = publish(console, request.out, journal, journal.efforts[earlier:], request.gradescope)
+        status = publish(console, request.commands, journal, journal.efforts[earlier:], request.gradescope)
     if interrupted:
         console.print(Text("interrupted: the same command goes on from here", "red"))
     return INTERRUPTED if interrupted else status
@@ -215,6 +221,8 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
     """
     single = request.gradescope is not None or request.github
     journal, saved = Journal(request.course, request.out), request.out / result_files.ROSTER
+    if journal.opened and not (request.sources or request.roster or single):
+        return [], False  # only go on with the work that the folder has
     lab = scale.name(request.course, journal.opened) if journal.opened else " ".join(request.lab)
     known = list(journal.ledger.works), lab, request.column or journal.column
     if request.roster or not saved.is_file():
@@ -235,13 +243,15 @@ def _facts(ledger: rules.Ledger, request: GradeOptions, there: list[Submission],
     deadline = request.deadline.applied_to(ledger)
     earlier_list = request.out / result_files.ROSTER if request.roster else None
     facts: list[Fact] = [deadline] * (deadline != ledger.deadline)
-    time = lateness.time(request.handed_in) if request.handed_in else ""
-    facts += receiving.facts(
-        request.course, ledger.after(*facts), there, request.sources, has_labels, earlier_list, time
-    )
-    if time:
-        lateness.need_due_date(deadline)
-        facts.append(Dated([], dict.fromkeys(receiving.to_date(ledger, ledger.after(*facts), there), time), now()))
+    graded = receiving.graded_packages(request.course, ledger)
+    other_lab.check(ledger, deadline, [each.work(graded) for each in there], request.out, bool(request.lab))
+    time = lateness.handed_in_at(request.handed_in, deadline) if request.handed_in else ""
+    if there:
+        facts += receiving.facts(
+            request.course, ledger.after(*facts), there, request.sources, has_labels, earlier_list, time
+        )
+    if time and (students := receiving.to_date(ledger, ledger.after(*facts), there, time)):
+        facts.append(Dated([], dict.fromkeys(students, time), now()))
     return facts
 
 
@@ -289,11 +299,11 @@ def _remember_options(journal: Journal, request: GradeOptions, sources: list[Pat
         result_files.write_roster(request.out, request.roster)
 
 
-def _check_removed(ledger: rules.Ledger, journal: Journal, out: Path) -> None:
+def _check_removed(ledger: rules.Ledger, journal: Journal, commands: Commands) -> None:
     if journal.removed and any(rules.to_run(ledger, stage) for stage in (rules.Stage.PUBLIC, rules.Stage.HIDDEN)):
         raise BadUsage(
-            f"{out} was graded with tests that no longer exist, such as {min(journal.removed)}. "
-            f"First bring the class to today's tests: {command()} regrade {short(out)}"
+            f"{commands.out} was graded with tests that no longer exist, such as {min(journal.removed)}. "
+            f"First bring the class to today's tests: {commands.regrade()}"
         )
 
 
@@ -325,7 +335,7 @@ def _header(journal: Journal, request: GradeOptions, there: list[Submission]) ->
     )
     header = JournalHeader(settings, asked, now(), selection, os.environ.get(VARIABLE, ""))
     if opened:
-        scale.check_same(request.course, opened, header, request.out)
+        scale.check_same(request.course, opened, header, request.commands)
     return opened or header
 
 

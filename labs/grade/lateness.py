@@ -1,26 +1,23 @@
 """Read what staff say about time: the due date, extensions, and when work was handed in."""
 
 import re
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
-from datetime import datetime
-from pathlib import Path
+from datetime import timedelta
 from typing import Final
 
 from msgspec.structs import replace
 
 from labs.grade import corrections
-from labs.grade.ledger import deadlines, scale
+from labs.grade.intake import dates
+from labs.grade.ledger import deadlines
 from labs.grade.ledger.facts import Dated, Deadline, Extension
 from labs.grade.ledger.rules import Ledger
 from labs.support.usage import BadUsage
 
-_TIME: Final = re.compile(
-    r"(?P<day>[12]\d{3}-\d\d-\d\d)([ T](?P<clock>\d?\d:\d\d)(:\d\d(\.\d+)?)?( ?(?P<half>[AaPp][Mm])\b)?)?"
-    r" ?(?P<zone>Z|UTC|[-+]\d\d(:?\d\d)?|\w+/[\w/+-]+)?"
-)
-"""Other orders of day and month are ambiguous, and so are names of zones such as CST."""
+EARLIEST: Final = timedelta(days=300)
+"""A hand-in that is this long before the due date has a wrong year."""
 _EXAMPLE: Final = '"2026-03-02 23:59 America/Detroit"'
 
 
@@ -34,20 +31,19 @@ class DeadlineOptions:
 
     def applied_to(self, ledger: Ledger) -> Deadline:
         """Return the folder's deadline with these changes. Raises `BadUsage`."""
-        assert ledger.header
         deadline = ledger.deadline
         if self.due == "none":
             return replace(deadline, due="")
         if self.due is not None:
-            clock, zone = _parsed(self.due)
+            with _reading(self.due):
+                clock, zone = dates.read(self.due)
             if not (zone or deadline.zone):
                 raise BadUsage(f"the due date needs a time zone. Write it like {_EXAMPLE}")
             deadline = replace(deadline, due=clock.isoformat(" ", "minutes"), zone=zone or deadline.zone)
         if self.late_penalty is not None:
-            points, out_of = corrections.amount(
-                self.late_penalty.replace("none", "0"), scale.maximum(ledger.header.catalogue)
-            )
-            deadline = replace(deadline, penalty=abs(points) / (out_of or 1))
+            number, is_percentage = corrections.amount(self.late_penalty.replace("none", "0"), "--late-penalty")
+            share, points = (abs(number) / 100, 0.0) if is_percentage else (0.0, abs(number))
+            deadline = replace(deadline, penalty=share, points=points)
         if self.late_days is not None:
             if not re.fullmatch(r"none|[0-9]{1,4}", self.late_days):
                 raise BadUsage(f"--late-days needs a whole number or none, and not {self.late_days!r}")
@@ -63,21 +59,22 @@ def need_due_date(deadline: Deadline) -> None:
         raise BadUsage(f"these grades have no due date. Add one, such as --due {_EXAMPLE}")
 
 
-def time(text: str) -> str:
-    """Convert a time as staff write it to ISO format. Raises `BadUsage`."""
-    clock, zone = _parsed(text)
-    return clock.replace(tzinfo=deadlines.zone_named(zone) if zone else None).isoformat(" ", "minutes")
+def handed_in_at(text: str, deadline: Deadline) -> str:
+    """Convert the time of a hand-in, as staff write it, to ISO format. Raises `BadUsage`."""
+    need_due_date(deadline)
+    with _reading(text):
+        time = dates.read(text).iso
+    if deadlines.local(time, deadline) < deadlines.own_due(deadline, None) - EARLIEST:
+        raise BadUsage(f"the time {time} is long before the due date, {deadline.due}. Correct the year")
+    return time
 
 
-def _parsed(text: str) -> tuple[datetime, str]:
-    """Return the time on the clock, and the zone or "". A day alone means its last minute."""
-    with suppress(ValueError, KeyError, OSError):
-        if found := _TIME.fullmatch(" ".join(text.split())):
-            zone = "+00:00" if found["zone"] in ("Z", "UTC") else found["zone"] or ""
-            if not zone or deadlines.zone_named(zone):
-                written = f"{found['day']} {found['clock'] or '23:59'}{found['half'] or ''}"
-                return datetime.strptime(written, "%Y-%m-%d %I:%M%p" if found["half"] else "%Y-%m-%d %H:%M"), zone
-    raise BadUsage(f"cannot read the time {text!r}. Write it like {_EXAMPLE}, or with an offset such as -05:00")
+@contextmanager
+def _reading(text: str) -> Iterator[None]:
+    try:
+        yield
+    except dates.UnclearTime as error:
+        raise BadUsage(f"cannot read the time {text[: dates.LONGEST]!r}: {error}") from None
 
 
 def add(
@@ -88,19 +85,17 @@ def add(
         if extension:
             if any(each.student == name for each in dated.extensions):
                 raise BadUsage(f"{name} has two extensions. Keep one")
-            days = re.fullmatch(r"\+?(\d{1,3}([.,]\d+)?)\s*(d|days?)?", extension.strip().lower())
-            more, until = (float(days[1].replace(",", ".")), "") if days else (0.0, time(extension))
-            dated.extensions.append(Extension(name, more, until, team))
+            with _reading(extension):
+                dated.extensions.append(Extension(name, *dates.extension(extension), team))
         if handed_in:
-            if not ledger.students[name].number:
-                raise BadUsage(f"{name} has handed in nothing. Grade the work first")
-            dated.times[name] = time(handed_in)
+            _add_time(dated, ledger, name, "" if handed_in == "none" else handed_in_at(handed_in, ledger.deadline))
 
 
-def add_file(dated: Dated, ledger: Ledger, file: Path, names: corrections.Names) -> None:
-    """Add the rows of a CSV file. Raises `BadUsage`."""
-    for line, row in corrections.rows(
-        file, ("extension", "handed in"), "student (or team), and extension or handed in"
-    ):
-        with corrections.in_line(file, line):
-            add(dated, ledger, *names.of_row(row), row.get("extension"), row.get("handed in"))
+def _add_time(dated: Dated, ledger: Ledger, name: str, time: str) -> None:
+    student = ledger.students[name]
+    if not student.number:
+        raise BadUsage(f"{name} has handed in nothing. Grade the work first")
+    for other in (name, *ledger.members(student.work.team)):
+        if dated.times.get(other, time) != time:
+            raise BadUsage(f"the hand-in of {name} has two times, {dated.times[other]} and {time}. Keep one")
+    dated.times[name] = time

@@ -7,6 +7,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from labs.course import Course
+from labs.grade import clues
 from labs.grade.intake import roster
 from labs.grade.ledger import hand_ins, rules
 from labs.grade.ledger.facts import Dropped, Fact, HandedIn, SetAside, Withdrawn, Work
@@ -28,8 +29,7 @@ def facts(
     handed_in: str,
 ) -> list[Fact]:
     """Return the new facts. If this call has a class list, `earlier_list` is the folder's copy of the last one."""
-    assert ledger.header
-    graded = {suite.package for test in ledger.header.catalogue if (suite := course.suite_named(test.suite))}
+    graded = graded_packages(course, ledger)
     attempts = {each.entry.id: [one.work(graded) for one in (*each.others, each)] for each in there}
     found = {name: _newest(works) for name, works in attempts.items()}
     found |= {
@@ -55,22 +55,42 @@ def facts(
     if changed := [work for name, work in works.items() if work != known.get(name)]:
         new.append(HandedIn(changed, time))
     aside = _set_aside(submissions.set_aside(found, works, ledger, has_labels), ledger.after(*new))
-    return [*new, aside] if aside.works else new
+    if aside.works:
+        new.append(aside)
+    after = ledger.after(*new)
+    collected = clues.collected(ledger, after, there, time)
+    if collected.clues or collected.extensions or _awaited(after) != _awaited(after.after(collected)):
+        new.append(collected)
+    return new
 
 
-def to_date(before: Ledger, after: Ledger, there: list[Submission]) -> list[str]:
-    """Return the students whose known work gets the time of `--handed-in`. Raises `BadUsage` if it has no effect.
+def _awaited(ledger: Ledger) -> list[str]:
+    return [name for name, student in ledger.students.items() if rules.is_awaited(ledger, student)]
 
-    That is work which may be late. If the call has neither such work nor new work, it corrects an earlier time.
+
+def graded_packages(course: Course, ledger: Ledger) -> set[str]:
+    """Return the packages whose tests a folder has."""
+    assert ledger.header
+    return {suite.package for test in ledger.header.catalogue if (suite := course.suite_named(test.suite))}
+
+
+def to_date(before: Ledger, after: Ledger, there: list[Submission], time: str) -> list[str]:
+    """Return the students whose known work gets the `time` of `--handed-in`. Raises `BadUsage` if that is unclear.
+
+    That is work which may be late. If the call has neither such work nor new work, it corrects an earlier time, unless
+    it only repeats a call: the folder `mailed` may have the work of several days.
     """
     works = [work for each in there if _needs_time(work := each.work()) and work.id in after.students]
     students = [student for work in works if hand_ins.are_same(work, (student := after.students[work.id]).work)]
-    unknown = [each.work.id for each in students if rules.days_late(after, each, each.number) is None]
-    if unknown or not all(_number(work, before) for work in works):
+    unknown = [each.work.id for each in students if rules.arrival(after, each, each.number).days_late is None]
+    is_repeated = any(after.students[work.id].times.get(_number(work, after)) == time for work in works)
+    if unknown or is_repeated or not all(_number(work, before) for work in works):
         return unknown
-    if dated := [each.work.id for each in students if each.number in each.times]:
-        return dated
-    raise BadUsage("no work here needs --handed-in. To change a time, use lab regrade with --student and --handed-in")
+    dated = {each.work.id: earlier for each in students if (earlier := each.times.get(each.number))}
+    if len(set(dated.values())) == 1:
+        return list(dated)
+    problem = "the work here has different times already" if dated else "no work here needs --handed-in"
+    raise BadUsage(f"{problem}. To change a time, use lab regrade with --student and --handed-in")
 
 
 def _needs_time(work: Work) -> bool:

@@ -11,21 +11,23 @@ from rich.text import Text
 from labs.archives import unpacking
 from labs.course import Course
 from labs.grade import choosing, corrections, grading_run, lateness
-from labs.grade.corrections import Names, named
+from labs.grade.intake import staff_table
 from labs.grade.lateness import DeadlineOptions
-from labs.grade.ledger import rules, scale
-from labs.grade.ledger.facts import Corrected, Dated, Fact, JournalHeader, Regraded, Results, Tested, Work, by_team
+from labs.grade.ledger import decisions, rules, scale
+from labs.grade.ledger.commands import Commands
+from labs.grade.ledger.decisions import with_partners
+from labs.grade.ledger.facts import Dated, Fact, JournalHeader, Regraded, Results, Tested, Work, by_team
 from labs.grade.ledger.grades import Effort, Grade, TestGrade, is_hidden
 from labs.grade.ledger.journal import FILE, Journal, RunsDiscarded, locked, now, resume_course
-from labs.grade.ledger.questions import grades_with_questions
+from labs.grade.names import Names
 from labs.grade.output.publishing import publish
 from labs.grade.output.result_files import SUBMISSIONS
-from labs.grade.output.summary import show_decisions
+from labs.grade.output.summary import show_decisions, times_of
 from labs.grade.running.grader import Grader, GradingResources, terminal
 from labs.grade.running.shelf import files_of, switching
 from labs.runner.selection import catalogue
 from labs.scoring.results import Attempt
-from labs.support.text import printable
+from labs.support.text import printable, visible
 from labs.support.usage import INCONCLUSIVE, INTERRUPTED, PASSED, BadUsage, interruptible
 
 
@@ -49,7 +51,7 @@ class RegradeOptions:
     """Give the stored results today's points, instead of running tests."""
     teams: tuple[str, ...] = ()
     corrections: Path | None = None
-    """A CSV file with corrections by hand."""
+    """A table with corrections by hand."""
     tests: Path | None = None
     """Hidden tests to add, or the new place of the folder's hidden tests."""
     hand_ins: bool = False
@@ -58,6 +60,11 @@ class RegradeOptions:
     extension: str | None = None
     handed_in: str | None = None
     extensions: Path | None = None
+
+    @property
+    def commands(self) -> Commands:
+        """The commands that this call suggests."""
+        return Commands(self.out, has_sandbox=self.plan.limits is not None)
 
     @property
     def corrects(self) -> bool:
@@ -91,8 +98,8 @@ def regrade(again: RegradeOptions) -> int:
             return _correct(journal, again, old, names)
         again = replace(again, students=names.ids(again.students, again.teams), teams=())
         if again.hand_ins:
-            choosing.show(old[name] for name in again.students or old)
-            return _unchanged(journal, again.out)
+            choosing.show(journal.ledger, (old[name] for name in again.students or old))
+            return _unchanged(journal, again)
         if again.choose:
             return _choose(journal, again, again.choose)
         if again.points:
@@ -100,42 +107,33 @@ def regrade(again: RegradeOptions) -> int:
         return _run_again(journal, journal.opened, again, old)
 
 
-def _apply(
-    journal: Journal,
-    facts: list[Fact],
-    again: RegradeOptions,
-    students: Collection[str],
-    efforts: Sequence[Effort] = (),
-) -> int:
-    """Add facts, unless this is a dry run, and show what they change for these students. Return the exit status."""
-    after = journal.ledger.after(*facts)
-    new = grades_with_questions(after)
-    _show_difference(journal.grades, new, students, "These would change" if again.dry_run else "These have changed")
+def _apply(journal: Journal, facts: list[Fact], again: RegradeOptions, efforts: Sequence[Effort] = ()) -> int:
+    """Add facts, unless this is a dry run, and show what they change. Return the exit status."""
     if again.dry_run:
+        after = journal.ledger.after(*facts)
+        has_doubts = show_decisions(terminal(), None, journal.ledger, after)
         print("This is a dry run, so no grade changes.")
-        show_decisions(terminal(), again.out, journal.ledger, after, new.values())
-        return INCONCLUSIVE if any(grade.needs_attention for grade in new.values()) else PASSED
+        needs_attention = has_doubts or any(grade.needs_attention for grade in rules.grades(after).values())
+        return INCONCLUSIVE if needs_attention else PASSED
     for fact in facts:
         journal.add(fact)
     journal.add_places()
-    return publish(terminal(), again.out, journal, efforts)
+    return publish(terminal(), again.commands, journal, efforts)
 
 
-def _unchanged(journal: Journal, out: Path) -> int:
+def _unchanged(journal: Journal, again: RegradeOptions) -> int:
     """End a command that has changed nothing with the open questions. Return the exit status."""
-    grades = grades_with_questions(journal.ledger).values()
-    show_decisions(terminal(), out, journal.ledger, journal.ledger, grades)
-    return INCONCLUSIVE if any(grade.questions for grade in grades) else PASSED
+    return INCONCLUSIVE if show_decisions(terminal(), again.commands, journal.ledger, journal.ledger) else PASSED
 
 
 def _choose(journal: Journal, again: RegradeOptions, number: int) -> int:
     """Let another hand-in count. Its tests run, unless it still has its results."""
-    team = _with_partners(again.students, journal.grades)
+    team = with_partners(again.students, journal.grades)
     fact = choosing.choice(journal.ledger, again.students, team, number, again.out)
     after = journal.ledger.after(fact)
     print(printable(f"{fact.works[0].label} {'would count' if again.dry_run else 'counts'} for {', '.join(team)}"))
     if again.dry_run:
-        return _apply(journal, [fact], again, [name for name in team if rules.grade(after, name)])
+        return _apply(journal, [fact], again)
     with grading_run.unless_refused(journal, again.out):
         with switching(journal.ledger.works, after.works, again.out):
             journal.add(fact)
@@ -147,22 +145,37 @@ def _choose(journal: Journal, again: RegradeOptions, number: int) -> int:
 
 def _date(journal: Journal, again: RegradeOptions, names: Names) -> int:
     """Change the deadline, grant extensions, or say when work was handed in."""
-    ledger, dated = journal.ledger, Dated([], {}, now())
-    deadline = again.deadline.applied_to(ledger)
+    deadline = again.deadline.applied_to(journal.ledger)
+    ledger, dated = journal.ledger.after(deadline), Dated([], {}, now())
     if bool(again.extension or again.handed_in) != bool(again.students or again.teams):
         raise BadUsage("--extension and --handed-in need --student or --team. The other times are for the whole class")
     if again.dates:
         lateness.need_due_date(deadline)
     for students, team in names.groups(again.students, again.teams):
         lateness.add(dated, ledger, students, team, again.extension, again.handed_in)
-    if again.extensions:
-        lateness.add_file(dated, ledger, again.extensions, names)
+    table = staff_table.read(again.extensions, ("extension", "handed in")) if again.extensions else None
+    for entry in table.entries if table else ():
+        with corrections.in_line(again.extensions, entry.line):
+            lateness.add(dated, ledger, *names.of_entry(entry), *map(entry.values.get, ("extension", "handed in")))
+    ledger.note(dated)
+    named = dict.fromkeys([*(each.student for each in dated.extensions), *dated.times])
+    for name in named or (ledger.students if again.dry_run else ()):
+        print(visible(f"{name}: {times_of(ledger, ledger.students[name]) or 'no extension, and no time'}"))
     _mention_partners("No extension", [each.student for each in dated.extensions], journal.grades)
-    return _apply(journal, [deadline, dated], again, journal.grades)
+    return _with_table(table, _apply(journal, [deadline, dated], again))
+
+
+def _with_table(table: staff_table.Table | None, status: int) -> int:
+    """Say what was read from a table of staff, if there was one, and what was not. Return the exit status."""
+    if table is None:
+        return status
+    for line in (*table.notes, *table.doubts):
+        print(visible(line))
+    return INCONCLUSIVE if table.doubts else status
 
 
 def _mention_partners(what: str, students: list[str], grades: Mapping[str, Grade]) -> None:
-    if partners := [name for name in _with_partners(students, grades) if name not in students]:
+    if partners := [name for name in with_partners(students, grades) if name not in students]:
         print(printable(f"{what}, although in the same team: {', '.join(partners)}. For whole teams, use --team"))
 
 
@@ -177,9 +190,9 @@ def _reweight(journal: Journal, opened: JournalHeader, again: RegradeOptions) ->
         raise BadUsage(f"there are no results for new tests, such as {min(added)}. Leave out --points to run them")
     if not scale.differ(opened, header):
         print(f"The points have not changed: {scale.described(opened)}")
-        return _unchanged(journal, again.out)
+        return _unchanged(journal, again)
     print(f"Today's scale has {scale.described(header)} (before: {scale.described(opened)})")
-    return _apply(journal, [Regraded({}, now(), header)], again, journal.grades)
+    return _apply(journal, [Regraded({}, now(), header)], again)
 
 
 def _correct(journal: Journal, again: RegradeOptions, old: Mapping[str, Grade], names: Names) -> int:
@@ -188,8 +201,10 @@ def _correct(journal: Journal, again: RegradeOptions, old: Mapping[str, Grade], 
         raise BadUsage("a correction runs no tests: correct the grade first, and then use lab regrade again")
     if again.corrections and (again.add is not None or again.students or again.teams):
         raise BadUsage("--corrections has the students and their points. Leave out --add, --student and --team")
+    table = None
     if again.corrections:
-        adjustments = corrections.from_file(again.corrections, again.reason, old, names)
+        table = staff_table.read(again.corrections, ("add",), ("reason",))
+        adjustments = corrections.from_table(again.corrections, table, again.reason, old, names)
     elif again.add is not None and again.reason and (again.students or again.teams):
         adjustments = [
             corrections.adjustment(old[name], str(again.add), again.reason, team)
@@ -201,9 +216,7 @@ def _correct(journal: Journal, again: RegradeOptions, old: Mapping[str, Grade], 
             "a correction by hand needs all of --student ID (or --team NAME), --add POINTS and --reason TEXT"
         )
     _mention_partners("Not corrected", [each.student for each in adjustments], old)
-    adjustments = [*corrections.outdated_by(adjustments, journal.ledger), *adjustments]
-    students = dict.fromkeys(each.student for each in adjustments if each.student in old)
-    return _apply(journal, [Corrected(adjustments, now())], again, students)
+    return _with_table(table, _apply(journal, [decisions.correction(journal.ledger, adjustments, now())], again))
 
 
 # --- running tests again ---------------------------------------------------------------------------------------------
@@ -246,7 +259,7 @@ def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions, o
         wanted = {name: new for name, tests in wanted.items() if (new := tests - set(opened.settings.tests))}
     if not wanted and header is opened:
         print("nothing to grade again")
-        return _unchanged(journal, again.out)
+        return _unchanged(journal, again)
     trial, console = _Trial(journal.ledger, header, wanted, again.best), terminal()
     with interruptible():
         try:
@@ -276,8 +289,10 @@ def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions, o
     elif not is_full:
         with suppress(BadUsage):  # for example, hidden tests that were not chosen are gone
             if scale.differ(opened, scale.today(again.course, opened)):
-                print(scale.kept(opened, again.out))
-    return _apply(journal, [fact], again, wanted, efforts)
+                print(scale.kept(opened, again.commands))
+    title = "These would change" if again.dry_run else "These have changed"
+    _show_results(old, rules.grades(journal.ledger.after(fact)), wanted, title)
+    return _apply(journal, [fact], again, efforts)
 
 
 def _load_error(old: Grade, new: Results) -> str:
@@ -297,11 +312,11 @@ def _wanted(
     if header is journal.opened:
         for test in sorted(journal.removed):
             print(f"{test} no longer exists, so its old results stay")
-        wanted = _chosen(journal, replace(again, students=_with_partners(again.students, old)), old)
+        wanted = _chosen(journal, replace(again, students=with_partners(again.students, old)), old)
     else:
         wanted = {name: set(header.settings.tests) for name, grade in old.items() if grade.digest}
     works = journal.ledger.works
-    gone = _with_partners(
+    gone = with_partners(
         [name for name, tests in wanted.items() if tests and not _is_there(works[name], again.out)], old
     )
     if gone and set(header.settings.tests) - set(journal.opened.settings.tests):
@@ -309,12 +324,6 @@ def _wanted(
     wanted = {name: tests for name, tests in wanted.items() if tests and name not in gone}
     _check_copies([works[name] for name in wanted], again.out)
     return wanted
-
-
-def _with_partners(students: Sequence[str], grades: Mapping[str, Grade]) -> tuple[str, ...]:
-    """Return these students and the other members of their teams."""
-    teams = {(grades[name].team, grades[name].digest) for name in students if grades[name].team}
-    return tuple(name for name, grade in grades.items() if name in students or (grade.team, grade.digest) in teams)
 
 
 def _check_copies(works: list[Work], out: Path) -> None:
@@ -355,7 +364,8 @@ def _is_meant(test: TestGrade, only: tuple[str, ...]) -> bool:
     return not only or any({**kinds, "not-run": not test.ran}[each] for each in only)
 
 
-def _show_difference(old: Mapping[str, Grade], new: Mapping[str, Grade], names: Collection[str], title: str) -> None:
+def _show_results(old: Mapping[str, Grade], new: Mapping[str, Grade], names: Collection[str], title: str) -> None:
+    """Print a table of the tests that have another result now."""
     table = Table("Submission", title=title, title_justify="left", title_style="bold")
     for head in ("Before", "Now", "Difference"):
         table.add_column(head, justify="right")
@@ -368,17 +378,11 @@ def _show_difference(old: Mapping[str, Grade], new: Mapping[str, Grade], names: 
             for test in after.tests
             if test.status != had.get(test.id, "passed")
         ]
-        if after.max_points == before.max_points:  # otherwise, the corrections have only kept their share
-            changes += [str(each) for each in after.corrections if each not in before.corrections]
-        if after.lateness != before.lateness:
-            changes.append(after.lateness or "in time")
         difference = after.points - before.points
         colour = "green" if difference > 0 else "red" if difference < 0 else "dim"
         told = Text(f"{difference:+g}" if difference else "same", colour)
-        if difference and after.points > after.max_points:
-            changes.append(f"more than the maximum of {after.max_points} points")
         if difference or changes:
-            table.add_row(Text(named(after)), f"{before.points:g}", f"{after.points:g}", told, Text("\n".join(changes)))
+            table.add_row(Text(after.label), f"{before.points:g}", f"{after.points:g}", told, Text("\n".join(changes)))
     console = terminal()
     if table.row_count:
         console.print(table)

@@ -1,11 +1,13 @@
 """Run `lab grade` and `lab regrade` in this process, with made-up results in place of tests."""
 
+import csv
 import io
 import json
 import re
 import shlex
 import tempfile
 from contextlib import ExitStack, chdir, redirect_stdout
+from pathlib import Path
 from typing import NamedTuple
 from unittest.mock import Mock, patch
 
@@ -13,12 +15,13 @@ from msgspec.structs import replace
 
 from labs import cli
 from labs.grade import regrade
-from labs.grade.intake import finding
+from labs.grade.intake import downloads, finding
 from labs.grade.ledger import grades, scale
-from labs.grade.output import summary
 from labs.grade.running import grader, local, submissions
 from labs.grade.running.job import GradingResult
 from labs.scoring.results import Attempt
+from labs.support import paths
+from tests.grade import laws
 
 FILE = "tests/graded/lab1/test_viewservice.py"
 NAMES = ("test_first_primary", "test_first_backup", "test_backup_takes_over", "test_dead_backup_is_removed")
@@ -35,6 +38,11 @@ class Code(NamedTuple):
     is_slow: bool
 
 
+GOOD, WEAK = Code([], 4, False), Code([0], 4, False)
+OUT = "--out out --lab viewservice --patience 2"
+DUE = "--due '2026-03-02 23:59 America/Detroit' --late-penalty 10%"
+
+
 def write(folder, code, author="", package="lab1_pbservice"):
     (folder / package).mkdir(parents=True, exist_ok=True)
     (folder / package / "__init__.py").touch()
@@ -43,6 +51,21 @@ def write(folder, code, author="", package="lab1_pbservice"):
 
 def read(folder):
     return Code(*json.loads((folder / "lab1_pbservice/roles.py").read_text())[0])
+
+
+def in_this_process(function, *arguments):
+    return function(*arguments)
+
+
+def column(name="points"):
+    """Return a column of `grades.csv`."""
+    return [row[name] for row in csv.DictReader(Path("out/grades.csv").read_text().splitlines())]
+
+
+def hand_in(office, path, code, options="", status=0):
+    """Write a submission, and grade its folder."""
+    write(Path(path), code, "the same author")
+    return office.lab(f"grade {Path(path).parent} {OUT} {options}", status)
 
 
 class Office:
@@ -56,10 +79,9 @@ class Office:
             (grader, "Running", self.run_job),
             (scale, "catalogue", lambda *_: self.catalogue()),
             (regrade, "catalogue", lambda *given: [test for test in self.catalogue() if given[-1] in test.test]),
-            (summary, "command", lambda: "lab"),
+            (paths, "command", lambda: "lab"),
             (local, "LOOK_EVERY", 0),
-            (submissions, "apart", lambda function, *arguments: function(*arguments)),
-            (finding, "apart", lambda function, *arguments: function(*arguments)),
+            *((module, "apart", in_this_process) for module in (submissions, finding, downloads)),
         ):
             self.stack.enter_context(patch.object(module, name, value))
         self.points_today = [4, 3, 2, 1]
@@ -91,12 +113,18 @@ class Office:
         outcome = "graded" if all(test.ran for test in tests) else "timed out"
         return Mock(poll=Mock(return_value=GradingResult(outcome, "", tests, 1.0)))
 
-    def lab(self, line, status=0):
-        """Run a command as it is typed, and return its output."""
+    def run(self, line):
+        """Run a command as it is typed. Return its exit status and its output."""
+        words = shlex.split(line)
         with redirect_stdout(io.StringIO()) as said:
-            ended = cli.lab.main([*shlex.split(line), "--no-sandbox"], standalone_mode=False)
-        assert status in (None, ended), said.getvalue()
-        return said.getvalue()
+            status = cli.lab.main([*words, "--no-sandbox"], standalone_mode=False)
+        return status, said.getvalue()
+
+    def lab(self, line, status=0):
+        """Run a command, check the three laws, and return its output."""
+        ended, said = laws.checked(self.run, line)
+        assert status in (None, ended), said
+        return said
 
     def follow(self, said, status=0):
         """Type the last command that the output suggests."""

@@ -1,6 +1,5 @@
 """Hand-ins, deadlines and questions, through the commands that staff type. The results of tests are made up."""
 
-import csv
 import json
 import shutil
 from pathlib import Path
@@ -9,32 +8,13 @@ import pytest
 
 from labs import starter
 from labs.course import inherited_course
-from labs.grade import lateness
+from labs.grade.intake import dates
 from labs.grade.intake.downloads import gradescope
 from labs.grade.ledger import deadlines, hand_ins
 from labs.grade.ledger.facts import Deadline
 from labs.grade.running import grader, progress
 from labs.support.usage import BadUsage
-from tests.grade.office import Code, Office, write
-
-GOOD, WEAK = Code([], 4, False), Code([0], 4, False)
-OUT = "--out out --lab viewservice --patience 2"
-DUE = "--due '2026-03-02 23:59 America/Detroit' --late-penalty 10%"
-
-
-@pytest.fixture
-def office():
-    yield (office := Office())
-    office.teardown()
-
-
-def hand_in(office, path, code, options="", status=0):
-    write(Path(path), code, "the same author")
-    return office.lab(f"grade {Path(path).parent} {OUT} {options}", status)
-
-
-def column(name="points"):
-    return [row[name] for row in csv.DictReader(Path("out/grades.csv").read_text().splitlines())]
+from tests.grade.office import DUE, GOOD, OUT, WEAK, Code, column, hand_in, write
 
 
 def test_a_fall_ends_the_output_and_its_command_undoes_it(office):
@@ -155,13 +135,7 @@ def test_the_choices_of_an_earlier_release_stay_but_need_attention(office, monke
     [("2026-03-07 23:59:59", 0), ("2026-03-08T04:59Z", 0), ("2026-03-08 12:00 am", 1), ("2026-03-09 04:30 UTC", 2)],
 )
 def test_days_follow_the_calendar_of_the_due_date_into_summer_time(time, days):
-    assert deadlines.days_late(lateness.time(time), Deadline("2026-03-07 23:59", "America/Detroit"), None) == days
-
-
-@pytest.mark.parametrize("time", ["3/2/2026", "2026-02-30", "2026-03-02 23:59 CST", "2026-03-02 Mars/Base"])
-def test_an_unclear_time_is_refused(time):
-    with pytest.raises(BadUsage, match="cannot read the time"):
-        lateness.time(time)
+    assert deadlines.days_late(dates.read(time).iso, Deadline("2026-03-07 23:59", "America/Detroit"), None) == days
 
 
 @pytest.mark.parametrize("written", ["2026-03-02 21:14:03.123456000 -08:00", "{utc: 2026-03-03 05:14:03.000000000 Z}"])

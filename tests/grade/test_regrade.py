@@ -19,11 +19,11 @@ import pytest
 
 from labs.course import inherited_course
 from labs.course.version import version
-from labs.grade.corrections import Names
 from labs.grade.intake import finding
 from labs.grade.ledger.facts import HandedIn, JournalHeader, Settings, Work
 from labs.grade.ledger.journal import GradingStarted, Journal, now
 from labs.grade.ledger.rules import Ledger, Run, Stage
+from labs.grade.names import Names
 from labs.grade.output import result_files
 from labs.grade.running.grader import Grader, GradingResources
 from labs.grade.running.job import GradingResult
@@ -205,10 +205,9 @@ def test_a_correction_by_hand_stays_and_is_shown(graded: Path) -> None:
 def test_a_correction_replaces_an_earlier_one_with_the_same_reason(graded: Path) -> None:
     words = ("regrade", graded, "--student", "bob", "--reason", "bonus", "--add")
     said = lab(*words, "3").stdout
-    assert re.search(r"bob .* 4 .* 7 .* \+3 .*corrected by \+3 points: bonus", said)
-    assert "more than the maximum of 6 points" in said
+    assert "bob: from 4 to 7 of 6: corrected by +3 points: bonus; this is more than the maximum" in said
     assert "took" not in said, "no tests have run"
-    assert "1 of 1 keep their grade" in lab(*words, "3").stdout
+    assert "No earlier grade has changed" in lab(*words, "3").stdout
     for points in (1, 0):
         lab(*words, points)
         assert results(graded)["bob"]["points"] == 4 + points

@@ -3,6 +3,9 @@
 The model knows only the facts: each student's newest work and its day, the corrections, and the points. It does not
 know the commands. So the same facts give the same grades however they were split over commands, one student's work
 changes no grade outside the team, a timeout adds no points, and nobody gets 0 for another reason than their work.
+
+The commands are typed, and each must keep the three `laws`. Staff also make slips, and take them back as they are told.
+A `TiredTerm` has no model, so anything can happen in it. Only the laws must hold.
 """
 
 import csv
@@ -10,7 +13,8 @@ import io
 import json
 import re
 import shutil
-from contextlib import redirect_stdout
+from contextlib import suppress
+from datetime import datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -18,18 +22,31 @@ from hypothesis import Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 
-from labs.course import inherited_course
-from labs.grade import regrade
-from labs.grade.grading_run import GradeOptions, grade
-from labs.grade.lateness import DeadlineOptions
-from labs.grade.running import grader
-from tests.grade.office import LONG, NAMES, Code, Office, read, write
+from labs.support.usage import BadUsage
+from tests.grade import platforms
+from tests.grade.office import DUE, LONG, NAMES, OUT, Code, Office, read, write
 
 STUDENTS = ("ann", "bob", "cem", "dan")
+TERMS = 5
 GRADEBOOK = "Student,ID,Section,team,viewservice (1),Lab 1 (2)\nPoints Possible,,,,20,100\n"
 
 codes = st.builds(Code, st.lists(st.integers(0, 3), max_size=2), st.sampled_from([4, 4, 3, 1]), st.booleans())
+quick_codes = st.builds(Code, st.lists(st.integers(0, 2), max_size=2), st.just(4), st.just(False))
 students = st.sampled_from(STUDENTS)
+decisions = st.sampled_from(
+    [
+        *(f"--extension {each}" for each in ("0", "2", "2026-03-06", "2025-03-06", "2099-01-15")),
+        *(f"--handed-in {each}" for each in ("2026-03-01", "2026-03-05", "none")),
+        *(f"--add {each}" for each in ("-1 --reason late", "15% --reason report", "0 --reason Report")),
+        *("--choose 1", "--choose 2", "--hand-ins", ""),
+    ]
+)
+leftovers = st.sampled_from(
+    [
+        *(f"--due {each}" for each in ("2026-02-10", "2026-03-28", "none")),
+        *("--late-penalty 1.5", "--late-penalty 25%", "--late-days 1", "--handed-in 2026-02-11"),
+    ]
+)
 
 
 class Term(Office, RuleBasedStateMachine):
@@ -48,8 +65,6 @@ class Term(Office, RuleBasedStateMachine):
         """Today, the day of the work that counts, and each student's due date, all in days after the due date."""
         self.penalty = 0
         self.dropped = set()
-        self.shown = {}
-        """Each student's share of the maximum after the last command."""
 
     # --- the model
 
@@ -81,9 +96,6 @@ class Term(Office, RuleBasedStateMachine):
             assert table[student] == json.loads((out / f"gradescope/{student}.json").read_text())["score"] == points
             assert f"<b>{points:g}</b><span>of {maximum} points" in (out / f"students/{student}.html").read_text()
             assert re.search(rf"{student}\.html.*?<b>{points:g}</b>", (out / "index.html").read_text(), re.DOTALL)
-            if points / maximum < self.shown.get(student, 0) - 0.01:
-                assert f"  {student}: from " in said.partition(" lower grade")[2]
-            self.shown[student] = points / maximum
             if student in self.dropped:
                 continue
             assert float(exported[student]["viewservice (1)"]) == pytest.approx(20 * points / maximum, abs=0.01)
@@ -97,36 +109,39 @@ class Term(Office, RuleBasedStateMachine):
 
     # --- commands
 
-    def command(self, run, interrupt=None):
-        """Run a command. If it is interrupted, run it again."""
+    def command(self, line, interrupt=None):
+        """Type a command, and give each correction of team red to today's members."""
         self.jobs_until_interrupt = interrupt
-        with redirect_stdout(io.StringIO()) as said:
-            status = run()
-            status = run() if status == 130 else status
-        while question := re.search(r"Please decide: .* team red.*\n.*", said.getvalue()):
-            assert status == 3
-            status, said = 0, io.StringIO(said.getvalue().replace("Please", "") + self.follow(question[0], None))
-        assert "Please decide" not in said.getvalue()
-        assert status == 0 or "Nobody has any points" in said.getvalue(), said.getvalue()
-        return said.getvalue()
-
-    def grade(self, source, has_list=True, interrupt=None, seconds=None, **options):
-        Path("list.csv").write_text(
-            GRADEBOOK
-            + "".join(f"{name},{name},1,{team},,95\n" for name, team in self.teams.items() if name not in self.dropped)
-        )
-        given = {"limits": None, "seconds": seconds, "sandbox": False, "at_once": 1, "workers": 1, "cluster": None}
-        plan = grader.GradingResources.taken_from(given)
-        request = GradeOptions(
-            inherited_course(), (Path(source),), Path("out"), plan, Path("list.csv") if has_list else None, **options
-        )
-        self.check(self.command(lambda: grade(request), interrupt))
-
-    def regrade(self, interrupt=None, **options):
-        request = regrade.RegradeOptions(inherited_course(), Path("out"), grader.GradingResources(at_once=1), **options)
-        said = self.command(lambda: regrade.regrade(request), interrupt)
+        said = self.lab(line, None)
+        self.jobs_until_interrupt = None
+        while answer := re.search(r"if exactly today's members have it: .*", said):
+            said = self.follow(answer[0], None)
+        assert "Please" not in said
         if "median" in said:
             self.check(said)
+
+    def write_list(self):
+        rows = [f"{name},{name},1,{team},,95\n" for name, team in self.teams.items() if name not in self.dropped]
+        Path("list.csv").write_text(GRADEBOOK + "".join(rows))
+
+    def grade(self, source, options="", has_list=True, interrupt=None):
+        self.write_list()
+        roster = "--roster list.csv" if has_list else ""
+        self.command(f"grade '{source}' --out out -n 1 --workers 1 {roster} {options}", interrupt)
+
+    def regrade(self, options="", interrupt=None):
+        self.command(f"regrade out -n 1 {options}", interrupt)
+
+    def slip(self, line):
+        """Type a wrong command. If it is not refused, take it back."""
+        try:
+            said = self.lab(line, None)
+        except BadUsage:
+            return
+        assert "No command brings back" not in said
+        for command in re.findall("to undo: lab (.*)", said):
+            _, said = self.run(command)
+        self.check(said)
 
     def upload(self, student, code):
         """Hand in on Blackboard, whose download has all attempts."""
@@ -143,15 +158,8 @@ class Term(Office, RuleBasedStateMachine):
     def deadline(self, first, others, interrupt):
         for student, code in {"ann": first, **others}.items():
             self.upload(student, code)
-        self.grade(
-            "class",
-            deadline=DeadlineOptions("2026-03-01 Europe/Berlin"),
-            interrupt=interrupt,
-            seconds=LONG,
-            lab=("viewservice",),
-            patience=2.0,
-        )
-
+        options = f"--due '2026-03-01 Europe/Berlin' --seconds {LONG} --lab viewservice --patience 2"
+        self.grade("class", options, interrupt=interrupt)
         self.correction("ann", -10, "team", "t")
 
     @rule(student=students, code=codes, has_list=st.booleans(), interrupt=st.none() | st.just(0), reuses=st.booleans())
@@ -165,7 +173,7 @@ class Term(Office, RuleBasedStateMachine):
         write(folder / student, code)
         (folder / student / "attempt.txt").write_text(str(self.late_folders))
         self.work[self.owner(student)] = code
-        self.grade(folder, has_list, interrupt, handed_in=f"2026-03-{1 + self.day:02} 12:00")
+        self.grade(folder, f"--handed-in '2026-03-{1 + self.day:02} 12:00'", has_list, interrupt)
 
     @rule(code=st.none() | codes, mailed=st.none() | codes)
     def new_download(self, code, mailed):
@@ -192,11 +200,11 @@ class Term(Office, RuleBasedStateMachine):
     @rule(percent=st.sampled_from([0, 5, 10]), student=students, days=st.integers(0, 2))
     def penalty_and_extension(self, percent, student, days):
         self.penalty, self.extensions[student] = percent / 100, days
-        self.regrade(deadline=DeadlineOptions(late_penalty=f"{percent}%"), students=(student,), extension=str(days))
+        self.regrade(f"--late-penalty {percent}% --student {student} --extension {days}")
 
     @rule(has_list=st.booleans())
     def first_command_again(self, has_list):
-        self.grade("class", has_list)
+        self.grade("class", has_list=has_list)
 
     @precondition(lambda self: "dan" not in self.work and not self.teams["dan"])
     @rule(code=st.none() | codes)
@@ -223,9 +231,9 @@ class Term(Office, RuleBasedStateMachine):
                 Path("out/submissions", member, "lab1_pbservice/roles.py").write_text(
                     json.dumps([code, self.owner(student)])
                 )
-            self.regrade(students=(student,), dry_run=True)
+            self.regrade(f"--student {student} --dry-run")
             self.work[self.owner(student)] = code
-            self.regrade(interrupt, students=(student,))
+            self.regrade(f"--student {student}", interrupt)
 
     @rule(
         student=students,
@@ -241,28 +249,138 @@ class Term(Office, RuleBasedStateMachine):
         self.of_team |= new if team else dict.fromkeys(new, 0)
         if how == "f":
             Path("corrections.csv").write_text(f"Student;Add;Reason\r\n{student};{percent},0 %;{reason}\r\n")
-            self.regrade(corrections=Path("corrections.csv"))
+            self.regrade("--corrections corrections.csv")
         else:
-            who = {"teams": (team,)} if team else {"students": (student,)}
-            self.regrade(add=percent * sum(self.points) / 100 if how == "p" else f"{percent}%", reason=reason, **who)
+            who = f"--team {team}" if team else f"--student {student}"
+            amount = percent * sum(self.points) / 100 if how == "p" else f"{percent}%"
+            self.regrade(f"{who} --add {amount} --reason {reason}")
 
     @rule(points=st.lists(st.integers(1, 40), min_size=4, max_size=4), how=st.sampled_from(["later", "points", "runs"]))
     def new_points(self, points, how):
         self.points_today = points
         if how != "later":
             self.points = points
-            self.regrade(points=how == "points")
+            self.regrade("--points" if how == "points" else "")
 
-    @rule(keyword=st.sampled_from(NAMES), only=st.sampled_from([(), ("failed",), ("not-run",)]), best=st.booleans())
+    @rule(
+        keyword=st.sampled_from(NAMES),
+        only=st.sampled_from(["", "--only failed", "--only not-run"]),
+        best=st.sampled_from(["", "--best"]),
+    )
     def regrade_some_tests(self, keyword, only, best):
-        self.regrade(keyword=keyword, only=only, best=best)
+        self.regrade(f"-k {keyword} {only} {best}")
+
+    # --- slips
+
+    @rule(has_this_lab=st.booleans(), due=st.sampled_from(["", "--due 2026-03-28"]))
+    def next_lab_into_this_folder(self, has_this_lab, due):
+        """The download may also have this lab, because students hand in all their labs together."""
+        self.day += 1
+        for student in STUDENTS:
+            folder = Path(f"next-{self.day}/Lab_{student}_attempt_2026-03-27-12-00-00_lab")
+            if student != "bob" and self.teams[student] == ("red" if student == "ann" else ""):
+                write(folder, Code([], 4, is_slow=False), package="lab2_kvpaxos")
+                if has_this_lab:
+                    write(folder, Code([], 4, is_slow=False))
+        with pytest.raises(BadUsage, match="use a new --out"):
+            self.lab(f"grade next-{self.day} --out out {due}")
+
+    @rule(option=st.sampled_from(["--due 2026-02-10", "--due 2026-03-28", "--late-penalty 3", "--late-days 0"]))
+    def option_of_the_last_lab(self, option):
+        self.slip(f"grade class --out out {option}")
+
+
+class TiredTerm(Office, RuleBasedStateMachine):
+    def __init__(self):
+        super().__init__()
+        self.teams = {"ann": "red", "bob": "blue", "cem": "", "dan": "blue"}
+        self.uploads = []
+        self.time = datetime(2026, 3, 1, 9, 14)
+        self.typed, self.said = [], ""
+
+    def type(self, line):
+        self.typed.append(line)
+        with suppress(BadUsage):
+            self.said = self.lab(line, None)
+
+    def upload(self, student, code, partners=()):
+        self.time += timedelta(hours=31)
+        self.uploads.append(platforms.Upload(student, len(self.uploads) + 1, self.time, code, partners))
+
+    def grade_download(self, name="class", options="", has_list=True):
+        platforms.download(self.platform, name, self.uploads)
+        if has_list:
+            platforms.class_list(self.platform, self.teams, self.uploads)
+        self.type(f"grade {name} {OUT} {'--roster list.csv' if has_list else ''} {options}")
+
+    @initialize(platform=st.sampled_from(platforms.PLATFORMS), first=st.lists(quick_codes, min_size=3, max_size=3))
+    def first_download(self, platform, first):
+        self.platform = platform
+        if platform is platforms.gradescope:  # its teams are in the download
+            self.teams = dict.fromkeys(self.teams, "")
+        self.upload("bob", first[0], ("dan",))
+        self.upload("cem", first[1])
+        self.upload("ann", first[2])
+        self.grade_download(options=DUE)
+
+    @rule(
+        student=students,
+        partner=st.none() | students,
+        code=quick_codes,
+        is_renamed=st.booleans(),
+        has_list=st.booleans(),
+    )
+    def new_upload(self, student, partner, code, is_renamed, has_list):
+        self.upload(student, code, (partner,) if partner else ())
+        self.grade_download(f"class-{len(self.uploads)}" if is_renamed else "class", has_list=has_list)
+
+    @rule(student=students, team=st.sampled_from(["red", "blue", ""]))
+    def other_team(self, student, team):
+        self.teams[student] = team
+        self.grade_download()
+
+    @rule(student=students, code=quick_codes, has_time=st.booleans())
+    def mailed_work(self, student, code, has_time):
+        """All of it goes into one folder."""
+        self.time += timedelta(hours=31)
+        write(Path("mailed", platforms.id_of(student)), code, str(self.time))
+        self.type(f"grade mailed --out out {f'--handed-in {self.time.date()}' if has_time else ''}")
+
+    @rule(
+        who=st.sampled_from(["--team red", "--team blue", *(f"--student {each}" for each in STUDENTS)]), what=decisions
+    )
+    def decision(self, who, what):
+        self.type(f"regrade out {who} {what}")
+
+    @rule(command=st.sampled_from(["grade class --out out", "regrade out"]), option=leftovers, is_dry=st.booleans())
+    def option_of_the_last_lab(self, command, option, is_dry):
+        self.type(f"{command} {option} {'--dry-run' if is_dry else ''}")
+
+    @rule(options=st.sampled_from(["", "--due 2026-03-28", "--due 2026-03-28 --lab viewservice"]))
+    def next_lab_into_this_folder(self, options):
+        """Students hand in all their labs together."""
+        for student in ("ann", "bob", "cem"):
+            folder = Path(f"next/Lab_{platforms.id_of(student)}_attempt_2026-03-27-12-00-00_lab")
+            write(folder, Code([], 4, is_slow=False))
+            write(folder, Code([], 4, is_slow=False), package="lab2_kvpaxos")
+        self.type(f"grade next --out out {options}")
+
+    @rule(data=st.data())
+    def earlier_command(self, data):
+        self.type(data.draw(st.sampled_from(self.typed)))
+
+    @precondition(lambda self: "lab regrade" in self.said)
+    @rule(data=st.data())
+    def printed_command(self, data):
+        self.type(data.draw(st.sampled_from(re.findall("lab (regrade .*)", self.said))))
 
 
 @pytest.mark.long
-def test_grades_depend_only_on_the_facts(effort):
+@pytest.mark.parametrize("term", [Term, TiredTerm])
+def test_whole_terms(term, effort):
     """A term has ten steps, so a failure is short enough without shrinking, which would take minutes."""
-    options = settings(max_examples=20 * effort, stateful_step_count=10, deadline=None, phases=[Phase.generate])
-    run_state_machine_as_test(Term, settings=options)
+    options = settings(max_examples=TERMS * effort**2, stateful_step_count=10, deadline=None, phases=[Phase.generate])
+    run_state_machine_as_test(term, settings=options)
 
 
 def test_a_term_with_the_steps_that_once_gave_wrong_grades():

@@ -149,10 +149,10 @@ def test_late_work_keeps_its_hand_ins_and_dates(newer_files):
 
 @pytest.mark.parametrize("edition", EDITIONS)
 def test_the_grading_folder_of_an_edition_can_be_regraded(newer_files, edition):
-    """The folder knows its edition by a path in the release's checkout. That is gone, so the command names it."""
+    """The folder knows its edition by a path in the release's checkout, which is gone."""
     grading = newer_files / "editions" / edition / "grading"
     (old,) = results(grading)["solved"]["tests"]
-    output("regrade", grading, "--edition", edition, "--workers", 1)
+    output("regrade", grading, "--workers", 1)
     (new,) = results(grading)["solved"]["tests"]
     assert (new["id"], new["status"], new["before"]) == (old["id"], "passed", old["points"])
 

@@ -2,6 +2,7 @@
 
 * `finding`: Finds the submissions, also in the `downloads` of platforms. Each becomes an `entry`.
 * `roster`: Reads a class list, with `spreadsheet` for its file and `headings` for the names of its columns.
+* `staff_table`: Reads a table of extensions or corrections in the same way. `dates` reads the times in all tables.
 * `matching`: Combines the class list with the submissions. `owners` finds the students of one submission.
 * `export`: Writes the points back into the class list. `columns` chooses their column.
 """

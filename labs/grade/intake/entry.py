@@ -11,11 +11,13 @@ LONGEST: Final = 80
 
 
 class Upload(NamedTuple):
-    """One attempt in a download. `Work` describes the last two fields."""
+    """One attempt in a download. `Part` describes its attempt and its times."""
 
     only: tuple[str, ...] = ()
     attempt: int = 0
     time: str = ""
+    unread_time: str = ""
+    other_times: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +50,9 @@ class StudentEntry:
     """In a team, the id of the member who handed the work in, or ""."""
     has_row: bool = False
     """Whether this is a student of the class list."""
+    listed_time: str = ""
+    listed_extension: str = ""
+    """The time of the hand-in and the extension, as they are written in the class list, or ""."""
     upload: Upload = field(default_factory=Upload)
     others: tuple[Upload, ...] = ()
     """The attempts in the same download that do not count, oldest first."""

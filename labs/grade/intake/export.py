@@ -51,6 +51,7 @@ class Kept(Enum):
 
     EXCUSED = "excused"
     NO_WORK = "there is no work to grade"
+    AWAITED = "their work may still come. Grade a new download after their due date"
     NO_NUMBER = "the cell has a text or formula. Empty it to get the points"
     ONLY_CORRECTED = "there is no work to grade, only a correction. Change the grade in the gradebook itself"
     AMBIGUOUS = "it is unclear which work is theirs"
@@ -82,12 +83,25 @@ def plan(table: Roster, result: ClassResult, wanted: str | None = None) -> Plan:
         lines.append("Blackboard adds a new column as text, which counts in no total. Change it to a score there.")
     lines += [f"Replaced for {each.student}: {each.old} -> {each.new}" for each in changes if not is_blank(each.old)]
     for why, students in kept.items():
-        told = lines if why in (Kept.EXCUSED, Kept.NO_WORK) else problems
+        told = lines if why in (Kept.EXCUSED, Kept.NO_WORK, Kept.AWAITED) else problems
         told.append(f"Left unchanged ({why.value}): {'; '.join(students)}")
     cells = {each.line: each.new for each in changes}
     lines += _surprises([grades[line] for line in cells])
     problems += _doubts(list(grades.values()))
+    if any(not is_blank(each.old) for each in changes) and (own := _empty_own_column(table, result.lab)):
+        problems.append(f"Grades in {target.name!r} are replaced, although {own!r} is empty. Is --column right?")
     return Plan(target, *_files(table, target, cells, result), changes, lines + problems, bool(problems))
+
+
+def _empty_own_column(table: Roster, lab: str) -> str:
+    """Return the name of the lab's column if the list has one without any grades, or else ""."""
+    try:
+        own = column(table, lab)
+    except BadUsage:
+        return ""
+    if own.position is None or not all(is_blank(row.cells[own.position]) for row in table.student_rows):
+        return ""
+    return own.name
 
 
 def _surprises(written: list[Grade]) -> list[str]:
@@ -195,6 +209,7 @@ def _why_kept(grade: Grade, cell: str, new: str, may_have_work: bool, has_strays
         (Kept.EXCUSED, old.lower() in ("ex", "excused", "exempt")),
         (_unreliable(grade), True),
         (Kept.AMBIGUOUS, grade.unmatched or (grade.outcome == "refused" and not grade.source)),
+        (Kept.AWAITED, grade.is_awaited),
         (Kept.NOT_DOWNLOADED, is_missing and (AWAITS_GRADE.fullmatch(cell) or (may_have_work and not is_settled))),
         (Kept.NO_WORK, no_work and old and not grade.points),
         (Kept.ONLY_CORRECTED, no_work and number(old) not in (None, 0, number(new))),

@@ -17,6 +17,14 @@ NAMES: Final = ("name", "full name", "student", "student name")
 FIRST_AND_LAST: Final = ("first name", "last name")
 TEAMS: Final = ("team", "team name", "team id", "group name")
 """A column "Group" is often a tutorial group. It names teams only in Moodle's worksheet."""
+HANDED_IN: Final = (
+    *("handed in", "handed in at", "hand-in time", "submitted at", "submitted on", "submission time"),
+    *("submission date", "submission timestamp", "last modified (submission)"),
+)
+EXTENSIONS: Final = (
+    *("extension", "extensions", "extension days", "extension (days)", "extension until", "extension date"),
+    *("extended until", "extended to", "extended due date", "extension due date", "new due date", "new deadline"),
+)
 
 _SYNONYMS: Final = {
     "identifier": ("identifiant", "identificador", "identificatie", "identificativo"),
@@ -30,6 +38,9 @@ _SYNONYMS: Final = {
         *("sobrenome", "cognome", "achternaam"),
     ),
     "group": ("gruppe", "groupe", "grupo", "gruppo", "groep", "grupp", "grup", "группа", "グループ"),
+    "last modified (submission)": ("zuletzt geändert (abgabe)", "dernière modification (travail remis)"),
+    "due date": ("fälligkeitsdatum",),
+    "extension": ("verlängerung", "fristverlängerung", "prolongation", "prórroga", "proroga", "uitstel"),
     "status": ("statut", "estado", "stato"),
     "grade": ("bewertung", "calificación", "valutazione", "cijfer"),
     "maximum grade": ("max points", "bestwertung", "note maximale", "calificación máxima", "nota máxima"),
@@ -73,12 +84,26 @@ def worksheet_maximum(rows: list[Row]) -> int | None:
     if len({row.cells[0].strip().rstrip("0123456789") for row in rows}) != 1:
         return None
     cells = rows[0].cells
-    times = [column for column, cell in enumerate(cells) if cell == "-" or re.search(r"\d{4}.* \d+:\d\d", cell[:99])]
+    times = [column for column, cell in enumerate(cells) if _is_time(cell)]
     for column in reversed(range(3, max(times, default=0))):
         is_constant = all(row.cells[column : column + 1] == [cells[column]] for row in rows)
         if is_constant and re.fullmatch(r"\d+[.,]\d\d+", cells[column]):
             return column
     return None
+
+
+def worksheet_submission_time(rows: list[Row], maximum: int) -> int | None:
+    """Return the column in which Moodle's worksheet has the time of each submission, or None.
+
+    After the maximum come two columns of times: that of the submission, and then that of the grade.
+    """
+    columns = range(maximum + 1, len(rows[0].cells))
+    times = [column for column in columns if all(_is_time(row.cells[column]) for row in rows if row.cells[maximum])]
+    return times[0] if len(times) > 1 else None
+
+
+def _is_time(cell: str) -> bool:
+    return cell == "-" or bool(re.search(r"\d{4}.* \d+:\d\d", cell[:99]))
 
 
 def from_headings(rows: list[Row]) -> list[Row]:

@@ -27,7 +27,8 @@ def listed(
     """
     table = roster.read(file)
     owners = Owners(table, handed_in)
-    rows = _rows(file, table, owners.students, earlier, _assignment(table, lab, column))
+    assignment = _assignment(table, lab, column)
+    rows = _rows(file, table, owners.students, earlier, assignment)
     found, unknown = _assigned(handed_in, rows, owners)
     if unknown and len(unknown) == len(handed_in):
         names = ", ".join(each.id if each.name == each.id else f"{each.id} ({each.name})" for each in unknown)
@@ -50,7 +51,8 @@ def listed(
     entries |= {line: _unmatched(entries[line], why) for line, why in doubts.items() if _has_nothing(entries.get(line))}
     reason = f"{file.name} has no row for this submission. Staff can name it after the student's id, or add a row"
     several = f"several rows of {file.name} fit this submission. Staff can give it the student's id as its name"
-    students = (replace(each, has_row=True) for each in entries.values())
+    extensions = {row.line: table.extension(row) for row, _ in owners.students}
+    students = (replace(each, has_row=True, listed_extension=extensions[line]) for line, each in entries.items())
     return [*students, *(_unmatched(each, several if owners.of(each)[1:] else reason) for each in unknown)]
 
 
@@ -82,7 +84,8 @@ def _rows(
         if name in lines:
             raise BadUsage(f"{where}: the id {name!r} is there already, in line {lines[name]}")
         lines[name] = row.line
-        entry = StudentEntry(kept.get(row.line, name), table.name(row), None, late=table.late(row, assignment))
+        late, time = table.late(row, assignment), table.handed_in(row, assignment)
+        entry = StudentEntry(kept.get(row.line, name), table.name(row), None, late=late, listed_time=time)
         path = table.cell(row, "path")
         source = file.parent / path
         if path and not isdir(source) and not unpacking.is_archive(source):
@@ -131,7 +134,8 @@ def _matched(row: StudentEntry, theirs: list[StudentEntry]) -> StudentEntry:
         )
         return _unmatched(replace(row, name=row.name or row.id), reason)
     entry = theirs[0] if theirs else row
-    return replace(entry, id=row.id, name=row.name or entry.name or row.id, late=row.late or entry.late)
+    name = row.name or entry.name or row.id
+    return replace(entry, id=row.id, name=name, late=row.late or entry.late, listed_time=row.listed_time)
 
 
 def _as_team(team: str, members: Lines, found: dict[int, list[StudentEntry]], similar: str = "") -> Lines:
@@ -156,7 +160,8 @@ def _as_team(team: str, members: Lines, found: dict[int, list[StudentEntry]], si
     if len(works) == 1 or all(is_copy_for_member(work, team) for work in works):
         givers = [each for each in members.values() if each.source]
         by = givers[0].id if len(givers) == 1 else ""
-        shared = replace(works[0], team=team, late=any(each.late for each in givers), by=by)
+        time = next((each.listed_time for each in (*givers, *members.values()) if each.listed_time), "")
+        shared = replace(works[0], team=team, late=any(each.late for each in givers), by=by, listed_time=time)
         return {line: replace(shared, id=each.id, name=each.name) for line, each in members.items()}
     told = f"team {team} has {len(works)} submissions: {', '.join(map(_place, works[: unpacking.MOST_SHOWN]))}"
     return {

@@ -92,11 +92,11 @@ class Owners:
         return self.teams.get(plain(name).casefold(), [])[:1] or self._team_letters.get(_letters(name), [])
 
     def _named(self, name: str) -> list[int]:
-        return self._names.get(_in_any_order(name), [])
+        return self._names.get(in_any_order(name), [])
 
     def _names_of(self, row: Row) -> set[str]:
         """Return the name of a student, alone and with each id. Some sites add the username to the name."""
-        return {_in_any_order(f"{each} {self._table.name(row)}") for each in ("", *self._table.ids(row))}
+        return {in_any_order(f"{each} {self._table.name(row)}") for each in ("", *self._table.ids(row))}
 
     def _assignment_of(self, works: list[StudentEntry]) -> str:
         """Return "lab-1-" if the submissions are repositories such as lab-1-alee, or else ""."""
@@ -159,7 +159,8 @@ def _letters(name: str) -> str:
     return "".join(_words(name))
 
 
-def _in_any_order(name: str) -> str:
+def in_any_order(name: str) -> str:
+    """Return the same text for "Müller, Di" and "Di Muller"."""
     return " ".join(sorted(_words(name)))
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from labs.grade.intake import headings, spreadsheet
-from labs.grade.intake.headings import FIRST_AND_LAST, IDS, NAMES, TEAMS, key
+from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, IDS, NAMES, TEAMS, key
 from labs.grade.intake.spreadsheet import Row, Sheet
 from labs.support.usage import BadUsage
 
@@ -81,6 +81,8 @@ class Roster:
             by_position = {"identifier": 0, "grade": maximum - 1, "maximum grade": maximum}
             if maximum > 3 and 1 not in map(self.column, ("status", *IDS)):  # anonymous grading leaves out the names
                 by_position["full name"] = 1
+            if not is_english and (time := headings.worksheet_submission_time(self.rows, maximum)):
+                by_position["last modified (submission)"] = time
             self._columns = {key(name): number for name, number in by_position.items()} | self._columns
         is_translated = "bewertung" in map(str.lower, self.head) and has_maximum  # its identifier is called "ID"
         self.is_worksheet = is_translated or None not in (self.column("identifier"), self.column("grade"))
@@ -123,6 +125,22 @@ class Roster:
         """Whether Moodle or Gradescope marked the student's work as late. `assignment` is one of `assignments`."""
         lateness = self.cell(row, f"{assignment} - {_LATENESS}", _LATENESS)
         return bool(_LATE.search(self.cell(row, "status")) or re.search("[1-9]", lateness))
+
+    def handed_in(self, row: Row, assignment: str = "") -> str:
+        """Return the time of a student's hand-in as it is written, or ""."""
+        time = self.cell(row, f"{assignment} - submission time", *HANDED_IN)
+        return "" if is_empty(time) else time
+
+    def extension(self, row: Row) -> str:
+        """Return a student's extension or own due date as it is written, or "".
+
+        Moodle adds remarks to the status. Of these, only "Extension granted until: DATE" contains a year.
+        """
+        for remark in self.cell(row, "status").split(" - ")[1:]:
+            if re.search(r"\d{4}", remark):
+                return re.sub(r"^\D*: ", "", remark).strip(" -")
+        extension = self.cell(row, *EXTENSIONS, *(["due date"] if self.is_worksheet else []))
+        return "" if is_empty(extension) else extension
 
     def may_have_work(self, row: Row, assignment: str = "") -> bool:
         """Whether the list leaves open that the student has handed in work, or may still do so.
@@ -223,8 +241,18 @@ class Roster:
 
     def _is_student(self, row: Row) -> bool:
         labels = self._labels(row)
-        is_summary = len(labels) == 1 and (labels[0] == POINTS_POSSIBLE or _SUMMARY.fullmatch(labels[0]))
-        return bool(labels) and not is_summary and row.cells != self.head
+        is_about_class = len(labels) == 1 and is_summary(labels[0])
+        return bool(labels) and not is_about_class and row.cells != self.head
+
+
+def is_empty(cell: str) -> bool:
+    """Whether a cell has nothing, or only a sign for nothing."""
+    return cell.strip().casefold() in ("", "-", "\N{EN DASH}", "\N{EM DASH}", "n/a")
+
+
+def is_summary(cell: str) -> bool:
+    """Whether this is the label of a row about the whole class, such as "Total"."""
+    return cell == POINTS_POSSIBLE or bool(_SUMMARY.fullmatch(cell))
 
 
 def same(name: str) -> str:

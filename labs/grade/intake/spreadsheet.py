@@ -7,6 +7,7 @@ import math
 import re
 import warnings
 from collections.abc import Callable, Collection, Iterable, Mapping
+from datetime import datetime, time
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
@@ -103,7 +104,12 @@ def _sheet(raw: bytes, trim: Trim) -> Sheet:
 
 
 def _shown(value: object, number_format: str) -> str:
-    """Return a cell as text. The format 00000 shows the id 503 as 00503."""
+    """Return a cell as text. The format 00000 shows the id 503 as 00503, and 0% shows -0.1 as -10%."""
+    codes = re.sub(r'"[^"]*"|\\.|\[[^]]*]', "", number_format).lower()  # without literal texts, colours and locales
+    if isinstance(value, datetime) and value.time() == time() and "h" not in codes:
+        return value.date().isoformat()
+    if isinstance(value, int | float) and "%" in codes:
+        return f"{100 * value:.10g}%"
     if isinstance(value, int) and set(number_format) == {"0"}:
         return str(value).zfill(len(number_format))
     return "" if value is None else str(value)

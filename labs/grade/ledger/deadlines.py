@@ -6,12 +6,15 @@ calendar, so a change to summer time moves no deadline. Seconds are ignored: 23:
 
 import math
 from datetime import datetime, timedelta, tzinfo
+from typing import Final
 from zoneinfo import ZoneInfo
 
 from labs.grade.ledger.facts import Deadline, Extension
 from labs.grade.ledger.grades import Correction
 from labs.scoring.results import Points, rounded
 from labs.support.text import counted
+
+MINUTES_PER_DAY: Final = 24 * 60
 
 
 def zone_named(name: str) -> tzinfo | None:
@@ -26,17 +29,39 @@ def local(time: str, deadline: Deadline) -> datetime:
     return moment.replace(tzinfo=None, second=0, microsecond=0)
 
 
+def shown(time: str, deadline: Deadline) -> str:
+    """Like `local`, as a text."""
+    return local(time, deadline).isoformat(" ", "minutes")
+
+
+def own_due(deadline: Deadline, extension: Extension | None) -> datetime:
+    """Return the due date of a student with this extension."""
+    due = local(deadline.due, deadline)
+    if extension is None:
+        return due
+    if extension.until:
+        return max(due, local(extension.until, deadline))
+    return due + timedelta(minutes=round(extension.days * MINUTES_PER_DAY))
+
+
+def extension_text(extension: Extension | None, deadline: Deadline) -> str:
+    """Return "of 2 days" or "until 2026-03-09 23:59", or "" if there is no extension."""
+    if extension and extension.until:
+        return f"until {shown(extension.until, deadline)}"
+    if extension and extension.days:
+        return f"of {extension.days:.3g} {'day' if extension.days == 1 else 'days'}"
+    return ""
+
+
 def days_late(time: str, deadline: Deadline, extension: Extension | None) -> int:
     """Return the number of days that have begun between a student's due date and this time."""
-    due = local(deadline.due, deadline)
-    if extension:
-        due = max(due, local(extension.until, deadline)) if extension.until else due + timedelta(days=extension.days)
-    return max(0, math.ceil((local(time, deadline) - due) / timedelta(days=1)))
+    return max(0, math.ceil((local(time, deadline) - own_due(deadline, extension)) / timedelta(days=1)))
 
 
-def is_too_late(days: int | None, deadline: Deadline) -> bool:
-    """Whether work with this many days late gives no points."""
-    return deadline.most_days is not None and (days or 0) > deadline.most_days
+def gives_nothing(days: int | None, deadline: Deadline, maximum: Points) -> bool:
+    """Whether even perfect work with this many days late gets no points."""
+    lost = penalty(days, deadline, maximum, maximum)
+    return lost is not None and -lost.points >= maximum
 
 
 def penalty(days: int | None, deadline: Deadline, earned: Points, maximum: Points) -> Correction | None:
@@ -44,7 +69,20 @@ def penalty(days: int | None, deadline: Deadline, earned: Points, maximum: Point
     if not days:
         return None
     late = f"{counted(days, 'day')} late"
-    if is_too_late(days, deadline):
+    if deadline.most_days is not None and days > deadline.most_days:
         return Correction(-earned, f"{late}, and the limit is {deadline.most_days}")
-    lost = min(earned, rounded(days * deadline.penalty * maximum))
+    lost = min(earned, rounded(days * deadline.points if deadline.points else days * deadline.penalty * maximum))
     return Correction(-lost, late) if lost else None
+
+
+def described(deadline: Deadline) -> str:
+    """Return the due date and its penalty in words."""
+    if not deadline.due:
+        return "There is no due date."
+    cost = f"{100 * deadline.penalty:.3g}%" if deadline.penalty else "no points"
+    if deadline.points:
+        cost = f"{deadline.points:g} {'point' if deadline.points == 1 else 'points'}"
+    limit = ""
+    if deadline.most_days is not None:
+        limit = f", and work more than {counted(deadline.most_days, 'day')} late gives 0"
+    return f"Due {deadline.due} {deadline.zone}. Each day late costs {cost}{limit}."

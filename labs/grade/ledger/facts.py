@@ -76,6 +76,8 @@ class Work(msgspec.Struct, frozen=True):
     has_other_lab: bool = False
     dated: str = ""
     """The time that staff named when they first graded it, or ""."""
+    other_labs: tuple[str, ...] | None = None
+    """The packages that `has_other_lab` means. None if an earlier release has recorded it."""
 
     @property
     def label(self) -> str:
@@ -105,6 +107,31 @@ def by_team(students: Iterable[T], work_of: Callable[[T], Work | Grade]) -> list
         work = work_of(each)
         found.setdefault((work.team, work.digest) if work.team and work.digest else work.id, []).append(each)
     return list(found.values())
+
+
+class Clues(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What else is known about the time of a hand-in. Times are in ISO format, and "" means that there is none."""
+
+    listed: str = ""
+    """The time in the class list."""
+    listed_counts: bool = False
+    """Whether `listed` is surely the time of this hand-in."""
+    commit: str = ""
+    """The time of the last commit."""
+    same_files: str = ""
+    """A time that the platform gives for the same files. An earlier release could not read it."""
+    unreadable: str = ""
+    """What should have shown the time but cannot be read, in words."""
+    other_uploads: tuple[str, ...] = ()
+    """The times of uploads that the platform lists without their files. One that cannot be read is ""."""
+
+
+class ListedExtension(msgspec.Struct, frozen=True, omit_defaults=True):
+    """An extension in the class list. It counts only when staff grant it. If it cannot be read, it has only `text`."""
+
+    text: str = ""
+    days: float = 0.0
+    until: str = ""
 
 
 class Results(msgspec.Struct, frozen=True):
@@ -140,7 +167,7 @@ class Adjustment(msgspec.Struct, frozen=True):
     @property
     def amount(self) -> str:
         """The value of `--add` that makes this correction, whatever the maximum is."""
-        return f"{100 * self.points / self.out_of:g}%" if self.out_of else f"{self.points:g}"
+        return f"{100 * self.points / self.out_of:.10g}%" if self.out_of else f"{self.points:g}"
 
 
 def reason_key(reason: str) -> str:
@@ -205,6 +232,8 @@ class Deadline(msgspec.Struct, frozen=True, tag="deadline", tag_field="event"):
     penalty: float = 0.0
     """The share of the maximum that each day costs."""
     most_days: int | None = None
+    points: float = 0.0
+    """The points that each day costs, if staff have named no share. Earlier releases stored only `penalty`."""
 
 
 class Dated(msgspec.Struct, tag="dated", tag_field="event"):
@@ -212,7 +241,17 @@ class Dated(msgspec.Struct, tag="dated", tag_field="event"):
 
     extensions: list[Extension]
     times: dict[str, str]
+    """The time "" removes the one that staff had named."""
     time: float
+
+
+class Collected(msgspec.Struct, tag="collected", tag_field="event"):
+    """A `lab grade` has learnt this about times, or has seen no work after a student's due date."""
+
+    time: float
+    clues: dict[str, dict[int, Clues]] = {}
+    """By student, and by the number of the hand-in."""
+    extensions: dict[str, ListedExtension] = {}
 
 
 class Withdrawn(msgspec.Struct, tag="withdrawn", tag_field="event"):
@@ -268,6 +307,7 @@ Fact = (
     | Dropped
     | Deadline
     | Dated
+    | Collected
     | Withdrawn
     | Tested
     | Regraded

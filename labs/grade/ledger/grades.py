@@ -90,11 +90,50 @@ class HandIn(msgspec.Struct):
     """The points of its tests, or None if they have not run."""
     counts: bool
     note: str
+    source: str = ""
+    """As in `Timing`."""
 
     def __str__(self) -> str:
         late = f"{counted(self.days_late, 'day')} late" if self.days_late else ""
         earned = "" if self.points is None else f"{self.points:g} points in the tests"
-        return ", ".join(filter(None, (self.label, self.time, late, earned, self.note))) + " (counts)" * self.counts
+        time = f"{self.time} ({self.source})" if self.time else self.source
+        return ", ".join(filter(None, (self.label, time, late, earned, self.note))) + " (counts)" * self.counts
+
+
+class Timing(msgspec.Struct, frozen=True):
+    """Why a student's work is as late as it is. All times are in the zone of the due date."""
+
+    due: str = ""
+    """The due date of the class with its zone, or "" if there is none."""
+    extension: str = ""
+    """The student's extension, such as "of 2 days" or "until 2026-03-09 23:59", or ""."""
+    own_due: str = ""
+    """The due date with this extension."""
+    handed_in: str = ""
+    """The time of the hand-in that counts, or "" if it has none."""
+    source: str = ""
+    """Where this time comes from, or why work without a time is in time."""
+    is_assumed: bool = False
+    """Whether the work is taken as in time only because nothing points to lateness."""
+
+    @property
+    def extension_text(self) -> str:
+        """The extension with its end, or ""."""
+        return f"{self.extension}, until {self.own_due}" if self.extension.startswith("of") else self.extension
+
+    @property
+    def handed_in_text(self) -> str:
+        """The time with its source."""
+        text = self.handed_in or "at an unknown time"
+        return f"{text} ({self.source})" if self.source else text
+
+
+class Answer(msgspec.Struct):
+    """One way to decide a question."""
+
+    label: str
+    options: str
+    """The options of `lab regrade`."""
 
 
 class Question(msgspec.Struct):
@@ -102,7 +141,8 @@ class Question(msgspec.Struct):
 
     text: str
     answer: str
-    """The options of `lab regrade` that decide it."""
+    """The options of the first answer."""
+    answers: list[Answer] = []
 
 
 class Grade(msgspec.Struct, kw_only=True):
@@ -150,11 +190,29 @@ class Grade(msgspec.Struct, kw_only=True):
     """None if there is no due date or no work, or if the time is unknown."""
     penalty: Correction | None = None
     """What the days late cost."""
+    timing: Timing = Timing()
+    is_awaited: bool = False
+    """Whether there is no work, and no `lab grade` has run since the student's due date. No points are exported."""
     dropped: bool = False
     """Whether the student has left the class list."""
     hand_ins: list[HandIn] = []
     questions: list[Question] = []
     tests: list[TestGrade]
+
+    @property
+    def label(self) -> str:
+        """The id of the student, and the name if it is known."""
+        return self.id if self.name == self.id else f"{self.id} ({self.name})"
+
+    @property
+    def is_pending(self) -> bool:
+        """Whether the points are no grade yet."""
+        return self.is_awaited or self.outcome == "not built"
+
+    @property
+    def number(self) -> int:
+        """The number of the hand-in that counts, or 0."""
+        return next((each.number for each in self.hand_ins if each.counts), 0)
 
     @property
     def lateness(self) -> str:
@@ -172,6 +230,7 @@ class Grade(msgspec.Struct, kw_only=True):
             "no longer in the class list" * self.dropped,
             self.note,
             self.lateness,
+            f"no grade yet, as it is due {self.timing.own_due}" if self.is_awaited else "",
             *limits(self.tests),
             *map(str, self.corrections),
         )
@@ -250,6 +309,8 @@ class ClassResult(msgspec.Struct):
     """Whether only the tests of 2015 were graded."""
     due: str = ""
     """The due date with its zone, or ""."""
+    late_rule: str = ""
+    """The due date and its penalty in words, or ""."""
 
     @property
     def seconds(self) -> float:
@@ -259,7 +320,7 @@ class ClassResult(msgspec.Struct):
     @property
     def handed_in_points(self) -> list[Points]:
         """The points from which statistics are made. Missing, unbuilt and unmatched work is left out."""
-        judged = (grade for grade in self.submissions if grade.outcome not in ("missing", "not built"))
+        judged = (grade for grade in self.submissions if grade.outcome != "missing" and not grade.is_pending)
         return [grade.points for grade in judged if not grade.unmatched and not grade.dropped]
 
 

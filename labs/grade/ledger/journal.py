@@ -21,7 +21,7 @@ from labs.grade.ledger.grades import Effort, Grade, TestGrade, is_hidden
 from labs.grade.ledger.places import Places
 from labs.runner.discovery import current_id
 from labs.scoring.results import Attempt
-from labs.support import jsonlines, space
+from labs.support import jsonlines, paths, space
 from labs.support.usage import BadUsage
 
 FILE: Final = "journal.jsonl"
@@ -74,7 +74,14 @@ class GradingTime(msgspec.Struct, tag="worked", tag_field="event"):
     time: float
 
 
-Event = Fact | ColumnChosen | LimitsChosen | SourcesFound | GradingStarted | RunsDiscarded | GradingTime | Places
+class ChangesListed(msgspec.Struct, tag="listed", tag_field="event"):
+    """A command has listed the grades that changed up to here. If it is killed before, the next one lists them."""
+
+
+Note = (
+    ColumnChosen | LimitsChosen | SourcesFound | GradingStarted | RunsDiscarded | GradingTime | ChangesListed | Places
+)
+Event = Fact | Note
 
 
 class Journal:
@@ -97,13 +104,25 @@ class Journal:
         self.efforts: list[Effort] = []
         self._ids: dict[str, str | None] = {}
         """The current id of each test in the file, or None if the test no longer exists."""
+        self._is_listed = False
         events = _events(self._file)
         self._places = _places(events)
         self._hidden = str(hidden.resolve()) if hidden else self._places.seen_from(folder).hidden
-        for event in events:
-            self._note(self._with_current_ids(event))
+        marks = (number for number, event in enumerate(events) if isinstance(event, ChangesListed))
+        listed = max(marks, default=len(events))
+        self._replay(events[:listed])
+        self.last_listed = self.ledger.after()
+        """The facts whose grades staff have seen."""
+        self._replay(events[listed:])
         self.at_start = self.ledger.after()
         """The facts before this call."""
+
+    def _replay(self, events: list[Event]) -> None:
+        try:
+            for event in events:
+                self._note(self._with_current_ids(event))
+        except KeyError as error:
+            raise _damaged(self._file, f"it names {error}, whose work it lacks") from None
 
     @property
     def opened(self) -> JournalHeader | None:
@@ -158,15 +177,22 @@ class Journal:
         jsonlines.append(self._file, event, lasting=True)
         self._note(event)
 
-    def add_sources(self, paths: Iterable[Path]) -> None:
+    def mark_as_listed(self) -> None:
+        """Record that staff have seen today's grades."""
+        if not self._is_listed:
+            self.add(ChangesListed())
+
+    def add_sources(self, sources: Iterable[Path]) -> None:
         """Record those of these folders and archives that are new."""
-        if new := set(paths) - self.sources:
+        if new := set(sources) - self.sources:
             self.add(SourcesFound(sorted(map(os.fsencode, new)), now()))
 
     def _note(self, event: Event) -> None:
         match event:
             case Places():
                 pass  # `_places` reads these before all other events
+            case ChangesListed():
+                self._is_listed = True
             case ColumnChosen():
                 self.column = event.name
             case LimitsChosen():
@@ -181,6 +207,7 @@ class Journal:
             case RunsDiscarded():
                 self._end_runs(event.ids)
             case _:
+                self._is_listed = False
                 self.ledger.note(event)
                 self._end_runs(_results_in(event))
 
@@ -209,17 +236,32 @@ def resume_course(folder: Path) -> Course | None:
         return None
     file = _places(_events(folder / FILE)).seen_from(folder).course
     if file and not os.path.isfile(file):
+        file = _todays_edition(Path(file)) or file
+    if file and not os.path.isfile(file):
         raise BadUsage(f"{folder} was graded with {file}, which is gone. Name its new place with --course")
     return choose(Path(file)) if file else None
+
+
+def _todays_edition(file: Path) -> str:
+    """If this was the file of an edition in another installation, return its place in this one, or else ""."""
+    return next((str(ours) for ours in paths.editions() if ours.parts[-3:] == file.parts[-3:]), "")
+
+
+def _damaged(file: Path, why: str) -> BadUsage:
+    return BadUsage(f"{file} has lost lines: {why}. Restore it from a backup, or grade the class into another --out")
 
 
 def _events(file: Path) -> list[Event]:
     """Return the complete lines of a journal, or [] if there is none. Raises `BadUsage`."""
     try:
         lines = jsonlines.read(file, msgspec.Raw) if file.is_file() else []
-        return [msgspec.json.decode(line, type=Event) for line in lines]
+        events: list[Event] = [msgspec.json.decode(line, type=Event) for line in lines]
     except msgspec.MsgspecError as error:
         raise BadUsage(f"{file} is no journal that this version can read: {error}") from None
+    first = next((event for event in events if isinstance(event, Fact)), None)
+    if first and not isinstance(first, JournalHeader):
+        raise _damaged(file, "it does not begin with its tests")
+    return events
 
 
 def _places(events: Iterable[Event]) -> Places:

@@ -13,7 +13,8 @@ A `Ledger` is the sum of the facts so far. Commands only add facts, and run what
 * A correction keeps its share of the maximum.
 """
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from copy import copy
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -22,9 +23,11 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from labs.grade.ledger import deadlines, hand_ins
+from labs.grade.ledger import arrivals, deadlines, hand_ins
 from labs.grade.ledger.facts import (
     Adjustment,
+    Clues,
+    Collected,
     Corrected,
     Dated,
     Deadline,
@@ -34,6 +37,7 @@ from labs.grade.ledger.facts import (
     Graded,
     HandedIn,
     JournalHeader,
+    ListedExtension,
     Regraded,
     Rescaled,
     Results,
@@ -49,6 +53,7 @@ from labs.grade.ledger.grades import (
     Grade,
     HandIn,
     TestGrade,
+    Timing,
     is_hidden,
     joined,
     on_scale,
@@ -79,6 +84,8 @@ class Student:
     """When each hand-in was first found."""
     times: Mapping[int, str] = field(default_factory=dict)
     """The times that staff have named for hand-ins."""
+    clues: Mapping[int, Clues] = field(default_factory=dict)
+    """What else is known about the time of each hand-in."""
     shelved: Mapping[str, Results] = field(default_factory=dict)
     """The results of hand-ins that no longer count, by digest. A regrade outdates them."""
     last_grade: Grade | None = None
@@ -87,6 +94,9 @@ class Student:
     question: str = ""
     """Why another hand-in should perhaps count, or ""."""
     extension: Extension | None = None
+    listed_extension: ListedExtension = field(default_factory=ListedExtension)
+    has_decided_extension: bool = False
+    """Whether staff have named an extension, perhaps of 0 days, since the class list showed its own."""
     deliberate: frozenset[str] = frozenset()
     """The reasons of the corrections that staff made while the work had a penalty for days late."""
     dropped: bool = False
@@ -99,6 +109,16 @@ class Student:
     def number(self) -> int:
         """The number of the hand-in that counts, or 0 if there is none."""
         return hand_ins.number_of(self.work, self.history)
+
+    @property
+    def uploads_without_files(self) -> list[str]:
+        """The times of the uploads that a platform has only listed."""
+        known = {work.time for work in self.history if work.time}
+        return sorted(time for time in self.clues_of(self.work).other_uploads if time not in known)
+
+    def clues_of(self, work: Work) -> Clues:
+        """Return the clues about one of the hand-ins."""
+        return self.clues.get(hand_ins.number_of(work, self.history), Clues())
 
     def remember(self, work: Work, time: float) -> None:
         """Add a hand-in to the history, or bring its entry up to date."""
@@ -156,6 +176,13 @@ class Ledger:
         self.deadline = Deadline()
         self.collected = 0.0
         """When the first work was found."""
+        self.last_collected = 0.0
+        """When a command last found work, or found that a student's due date had passed without any."""
+
+    @property
+    def maximum(self) -> Points:
+        """The points of all tests."""
+        return rounded(sum(test.points for test in self.header.catalogue)) if self.header else 0
 
     @property
     def works(self) -> dict[str, Work]:
@@ -198,11 +225,14 @@ class Ledger:
                 for name, student in self.students.items():
                     student.dropped = name in fact.students
             case Deadline():
-                self.deadline = fact
+                with self._remembering(self.students if fact != self.deadline else ()):
+                    self.deadline = fact
                 for student in self.students.values():
                     student.released = None
             case Dated():
                 self._date(fact)
+            case Collected():
+                self._collect(fact)
             case Withdrawn():
                 self.students.pop(fact.id, None)
             case Tested():
@@ -243,22 +273,52 @@ class Ledger:
         for name, question in fact.questions.items():
             self.students[name].question = question
 
+    @contextmanager
+    def _remembering(self, names: Iterable[str]) -> Iterator[None]:
+        """If the body changes the points of one of these students, keep the old ones for the student's page."""
+        old = {name: grade(self, name) for name in names}
+        yield
+        for name, had in old.items():
+            if had and (has := grade(self, name)) and has.points != had.points:
+                self.students[name].before = had.points
+
     def _date(self, fact: Dated) -> None:
         teams = {each.team for each in fact.extensions} - {""}
-        for student in self.students.values():  # a team's new extension also replaces that of former members
-            student.extension = None if student.extension and student.extension.team in teams else student.extension
-        for each in fact.extensions:
-            student = self.students[each.student]
-            student.extension = replace(each, members=self.members(each.team))
-            if student.is_chosen and any(work.is_usable for work in student.history[student.number :]):
-                student.question = "an earlier hand-in was chosen before this extension"
+        # A team's new extension also replaces that of former members.
+        extensions: dict[str, Extension | None] = {
+            name: None for name, each in self.students.items() if each.extension and each.extension.team in teams
+        }
+        extensions |= {each.student: replace(each, members=self.members(each.team)) for each in fact.extensions}
+        times: dict[str, str] = {}
         for team in _teams(self.students.values()):
             for time in (fact.times[each.work.id] for each in team if each.work.id in fact.times):
-                for student in team:
-                    student.times = {**student.times, student.number: time}
+                times |= {each.work.id: time for each in team}
+        with self._remembering({*extensions, *times}):
+            for name, extension in extensions.items():
+                self._extend(self.students[name], extension)
+            for name, time in times.items():
+                student = self.students[name]
+                student.times = {**student.times, student.number: time}
+
+    def _extend(self, student: Student, extension: Extension | None) -> None:
+        earlier, student.extension = student.extension, extension
+        student.has_decided_extension = extension is not None
+        is_longer = deadlines.own_due(self.deadline, extension) > deadlines.own_due(self.deadline, earlier)
+        if is_longer and student.is_chosen and any(work.is_usable for work in student.history[student.number :]):
+            student.question = "an earlier hand-in was chosen before this extension"
+
+    def _collect(self, fact: Collected) -> None:
+        self.last_collected = fact.time
+        with self._remembering(fact.clues):
+            for name, clues in fact.clues.items():
+                self.students[name].clues = {**self.students[name].clues, **clues}
+        for name, extension in fact.extensions.items():
+            self.students[name].listed_extension, self.students[name].has_decided_extension = extension, False
 
     def _hand_in(self, fact: HandedIn) -> None:
         self.collected = self.collected or fact.time
+        if not fact.is_chosen:
+            self.last_collected = fact.time
         for work in fact.works:
             self._take(work, fact.time, fact.is_chosen)
         for team in _teams(self.students.values()):  # a new member gets the results of the team
@@ -269,7 +329,9 @@ class Ledger:
                 each.results = shared
             time = next((each.times[each.number] for each in team if each.number in each.times), "")
             found = min(each.found.get(each.number, fact.time) for each in team)
+            clues = next((each.clues[each.number] for each in team if each.number in each.clues), None)
             for each in team if team[1:] else ():
+                each.clues = {each.number: clues, **each.clues} if clues else each.clues
                 each.found = {**each.found, each.number: found}
                 each.times = {**each.times, each.number: time} if time else each.times
 
@@ -420,7 +482,7 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
         for each in student.adjustments.values()
         if each.points
     ]
-    days = days_late(ledger, student, student.number) if work.digest else None
+    days = arrival(ledger, student, student.number).days_late if work.digest else None
     penalty = deadlines.penalty(days, ledger.deadline, points(tests), maximum)
     total, old = points(tests, [*corrections, *filter(None, [penalty])]), student.released
     return Grade(
@@ -446,28 +508,45 @@ def grade(ledger: Ledger, name: str) -> Grade | None:
         missing_layers=results.missing_layers,
         days_late=days,
         penalty=penalty,
+        timing=timing(ledger, student),
+        is_awaited=is_awaited(ledger, student),
         dropped=student.dropped,
         hand_ins=[_described(ledger, student, number + 1, tests) for number in range(len(student.history))],
         tests=tests,
     )
 
 
-def days_late(ledger: Ledger, student: Student, number: int) -> int | None:
-    """Return how late a hand-in is, or None if there is no due date or we cannot know.
-
-    Without a time, it is in time if we had it by then. If nothing marks it as late, it is also in time if it came with
-    the first call, or from Canvas, which would have marked it.
-    """
-    if not ledger.deadline.due or not number:
-        return None
+def arrival(ledger: Ledger, student: Student, number: int) -> arrivals.Arrival:
+    """Return when a hand-in arrived, and how late that is. The number 0 stands for no hand-in."""
+    if not number:
+        return arrivals.Arrival()
     work, found = student.history[number - 1], student.found[number]
-    if time := student.times.get(number) or work.time:
-        return deadlines.days_late(time, ledger.deadline, student.extension)
-    if work.platform is not None and not work.late and (found <= ledger.collected or work.platform == "Canvas"):
-        return 0
-    latest = datetime.fromtimestamp(found, UTC).isoformat()
-    was_here = found and not deadlines.days_late(latest, ledger.deadline, student.extension)
-    return 0 if was_here and (student.extension or not work.late) else None
+    named, clues = student.times.get(number, ""), student.clues.get(number, Clues())
+    evidence = arrivals.Evidence(work, named, clues, found, came_first=found <= ledger.collected)
+    return arrivals.arrival(evidence, ledger.deadline, student.extension)
+
+
+def timing(ledger: Ledger, student: Student) -> Timing:
+    """Return the times from which a student's days late follow."""
+    deadline, came = ledger.deadline, arrival(ledger, student, student.number)
+    if not deadline.due:
+        return Timing(handed_in=came.time, source=came.source)
+    return Timing(
+        due=f"{deadline.due} {deadline.zone}",
+        extension=deadlines.extension_text(student.extension, deadline),
+        own_due=deadlines.own_due(deadline, student.extension).isoformat(" ", "minutes"),
+        handed_in=came.time,
+        source=came.source,
+        is_assumed=came.is_assumed and bool(student.work.digest),
+    )
+
+
+def is_awaited(ledger: Ledger, student: Student) -> bool:
+    """Whether a student without work could still hand in when we last looked. The clock alone does not show a 0."""
+    if student.work.digest or student.work.unmatched or not (ledger.deadline.due and ledger.last_collected):
+        return False
+    last_look = datetime.fromtimestamp(ledger.last_collected, UTC).isoformat()
+    return not deadlines.days_late(last_look, ledger.deadline, student.extension)
 
 
 def _described(ledger: Ledger, student: Student, number: int, tests: list[TestGrade]) -> HandIn:
@@ -477,12 +556,9 @@ def _described(ledger: Ledger, student: Student, number: int, tests: list[TestGr
     if work.content != student.work.content:
         results = student.shelved.get(work.digest)
         tests = on_scale(results.tests, ledger.header.catalogue, ledger.header.settings.policy) if results else []
-    time = student.times.get(number) or work.time
-    if time and ledger.deadline.due:
-        time = deadlines.local(time, ledger.deadline).isoformat(" ", "minutes")
     note = work.refused or ("nothing of this lab" if work.labs == () else "marked as late" * work.late)
-    days = days_late(ledger, student, number)
-    return HandIn(number, work.label, time, days, points(tests) if tests else None, number == student.number, note)
+    came, earned = arrival(ledger, student, number), points(tests) if tests else None
+    return HandIn(number, work.label, came.time, came.days_late, earned, number == student.number, note, came.source)
 
 
 def finished(ledger: Ledger, student: Student) -> Results:

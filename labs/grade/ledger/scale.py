@@ -11,13 +11,14 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from labs.course import VARIABLE, Course
+from labs.grade.ledger.commands import Commands
 from labs.grade.ledger.facts import JournalHeader, Selection, Settings
 from labs.grade.ledger.grades import is_hidden
 from labs.grade.ledger.journal import now
 from labs.grade.ledger.old_suites import RELEASED_SIZES
 from labs.runner.selection import catalogue
 from labs.scoring.results import Attempt, Points, rounded
-from labs.support.paths import command, root, short
+from labs.support.paths import root, short
 from labs.support.usage import BadUsage
 
 
@@ -55,9 +56,9 @@ def _name(test: Attempt) -> str:
     return f"{test.suite}::{test.test.rpartition('::')[2]}"
 
 
-def check_same(course: Course, opened: JournalHeader, asked: JournalHeader, out: Path) -> None:
+def check_same(course: Course, opened: JournalHeader, asked: JournalHeader, commands: Commands) -> None:
     """Raise `BadUsage` unless a call asks for the tests and options of this folder. Mention changed tests."""
-    settings = asked.settings
+    settings, out = asked.settings, commands.out
     if _selects_the_same(course, opened, asked):
         settings = replace(settings, tests=opened.settings.tests)
     if (
@@ -66,9 +67,7 @@ def check_same(course: Course, opened: JournalHeader, asked: JournalHeader, out:
         and asked.selection.hidden
         and not any(map(is_hidden, opened.settings.tests))
     ):
-        again = (
-            f"{command()} regrade {shlex.quote(short(out))} --tests {shlex.quote(short(Path(asked.selection.hidden)))}"
-        )
+        again = commands.regrade(f"--tests {shlex.quote(short(Path(asked.selection.hidden)))}")
         raise BadUsage(f"{out} was graded without these hidden tests. To add them for the whole class: {again}")
     if opened.settings != settings:
         raise BadUsage(
@@ -76,7 +75,7 @@ def check_same(course: Course, opened: JournalHeader, asked: JournalHeader, out:
             f"({_differences(opened.settings, settings)}): use the same again, or another --out"
         )
     if differ(opened, asked):
-        print(kept(opened, out))
+        print(kept(opened, commands))
 
 
 def _selects_the_same(course: Course, opened: JournalHeader, asked: JournalHeader) -> bool:
@@ -105,11 +104,11 @@ def described(header: JournalHeader) -> str:
     return f"{len(tests)} test{'s' * (len(tests) != 1)} with {maximum(tests)} points"
 
 
-def kept(opened: JournalHeader, out: Path) -> str:
+def kept(opened: JournalHeader, commands: Commands) -> str:
     """Explain that a folder keeps its scale."""
     return (
         f"The tests or their points have changed, but this folder keeps its {described(opened)}. "
-        f"To bring the whole class to today's: {command()} regrade {short(out)} (with --points, no test runs again)"
+        f"To bring the whole class to today's (with --points, no test runs again): {commands.regrade()}"
     )
 
 

@@ -6,12 +6,12 @@ from pathlib import Path
 from rich.console import Console
 from rich.text import Text
 
-from labs.grade.ledger import scale
+from labs.grade.ledger import deadlines, scale
+from labs.grade.ledger.commands import Commands
 from labs.grade.ledger.grades import VERSION, ClassResult, Effort
 from labs.grade.ledger.journal import Journal
 from labs.grade.ledger.questions import grades_with_questions
 from labs.grade.output import result_files, summary
-from labs.support.paths import command, short
 from labs.support.text import shortened, visible
 from labs.support.usage import INCONCLUSIVE, PASSED
 
@@ -30,14 +30,19 @@ def class_result(journal: Journal) -> ClassResult:
         submissions=list(grades_with_questions(journal.ledger).values()),
         original=header.selection is not None and header.selection.original,
         due=journal.ledger.deadline.due and f"{journal.ledger.deadline.due} {journal.ledger.deadline.zone}",
+        late_rule=deadlines.described(journal.ledger.deadline) if journal.ledger.deadline.due else "",
     )
 
 
 def publish(
-    console: Console, out: Path, journal: Journal, efforts: Sequence[Effort] = (), gradescope: Path | None = None
+    console: Console,
+    commands: Commands,
+    journal: Journal,
+    efforts: Sequence[Effort] = (),
+    gradescope: Path | None = None,
 ) -> int:
     """Write all files, and print a summary. Return the exit status. `efforts` are those of this call."""
-    result = class_result(journal)
+    out, result = commands.out, class_result(journal)
     for grade in result.submissions:
         result_files.write_student(out, grade, gradescope)
         old = journal.ledger.students[grade.id].released
@@ -48,14 +53,15 @@ def publish(
             )
             console.print(Text(visible(told)), soft_wrap=True)
     export = result_files.write_class(out, result, journal.column)
-    summary.show(journal.course, console, result, out, list(efforts), export)
+    summary.show(journal.course, console, result, commands, list(efforts), export)
     waiting = sorted(journal.ledger.students.keys() - {grade.id for grade in result.submissions})
     if waiting:
         told = (
             f"Not graded yet, and so in none of the files: {shortened(', '.join(waiting))}. "
-            f"To go on: {command()} grade SUBMISSIONS --out {short(out)}"
+            f"To go on: {commands.go_on()}"
         )
         console.print(Text(visible(told), "yellow"), soft_wrap=True)
-    summary.show_decisions(console, out, journal.at_start, journal.ledger, result.submissions)
+    has_doubts = summary.show_decisions(console, commands, journal.last_listed, journal.ledger)
+    journal.mark_as_listed()
     needs_attention = any(grade.needs_attention for grade in result.submissions) or (export and export.needs_attention)
-    return INCONCLUSIVE if waiting or needs_attention else PASSED
+    return INCONCLUSIVE if waiting or has_doubts or needs_attention else PASSED

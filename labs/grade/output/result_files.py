@@ -102,7 +102,7 @@ def grade_book(result: ClassResult) -> str:
     for grade in result.submissions:
         share = f"{percent(grade.points, grade.max_points):.1f}" if grade.max_points else ""
         before = "" if grade.before is None else f"{grade.before:g}"
-        points, share = ("", "") if grade.outcome == "not built" else (f"{grade.points:g}", share)
+        points, share = ("", "") if grade.is_pending else (f"{grade.points:g}", share)
         row = [grade.id, grade.name, points, str(grade.max_points), share, grade.outcome]
         row += [str(len(grade.unclear)), before, grade.version, " ".join(grade.remarks.split())]
         row += ["" if grade.days_late is None else str(grade.days_late)] * bool(result.due)

@@ -16,7 +16,7 @@ def page(grade: Grade, above: str) -> str:
     name = grade.name if grade.name == grade.id else f"{grade.name} ({grade.id})"
     return render(
         "grade/output/studentpage.html",
-        title=f"{name}: {grade.points:g} of {grade.max_points} points",
+        title=f"{name}: no grade yet" if grade.is_pending else f"{name}: {grade.points:g} of {grade.max_points} points",
         name=name,
         above=above,
         grade=grade,
@@ -32,6 +32,8 @@ def _sentence(grade: Grade) -> str:
     """Say how the points come about."""
     if grade.outcome == "not built":
         return "You have no grade yet, because the grading machine could not build your work."
+    if grade.is_awaited:
+        return f"You have no grade yet. Your work is due {grade.timing.own_due}."
     parts = [f"{each.points:+g} ({each.reason})" for each in (*grade.corrections, grade.penalty) if each]
     share = f", which is {percent(grade.points, grade.max_points):g}%" * (grade.max_points not in (0, 100))
     details = f": {points(grade.tests):g} from the tests, {', '.join(parts)}" * bool(parts)

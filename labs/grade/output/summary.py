@@ -1,9 +1,7 @@
 """The lines that `lab grade` and `lab regrade` print at the end."""
 
-import shlex
 import statistics
-from collections.abc import Iterable, Iterator
-from pathlib import Path
+from collections.abc import Callable, Iterator
 
 from rich.console import Console
 from rich.text import Text
@@ -11,20 +9,29 @@ from rich.text import Text
 from labs.course import Course
 from labs.course.version import version
 from labs.grade.intake.export import Plan
-from labs.grade.ledger.falls import falls
+from labs.grade.ledger import changes, deadlines, questions, rules
+from labs.grade.ledger.commands import Commands
+from labs.grade.ledger.facts import by_team
 from labs.grade.ledger.grades import ClassResult, Effort, Grade
-from labs.grade.ledger.rules import Ledger
+from labs.grade.ledger.rules import Ledger, Student
+from labs.grade.ledger.undo import undo
 from labs.grade.output import result_files
 from labs.sandbox import layers
 from labs.scoring.points import percent
-from labs.support.paths import command, short
+from labs.support.paths import short
 from labs.support.text import counted, printable, shortened, visible
 
 
 def show(
-    course: Course, console: Console, result: ClassResult, out: Path, efforts: list[Effort], export: Plan | None
+    course: Course,
+    console: Console,
+    result: ClassResult,
+    commands: Commands,
+    efforts: list[Effort],
+    export: Plan | None,
 ) -> None:
     """Print a summary in a few lines. `efforts` is empty if this call of the command has run no tests."""
+    out = commands.out
     count, all_points = len(result.submissions), sorted(result.handed_in_points)
     if all_points:
         middle = statistics.median(all_points)
@@ -44,21 +51,21 @@ def show(
         console.print(told, style="yellow", soft_wrap=True)
     older = sum(bool(grade.digest) and not grade.version.endswith(version(course)) for grade in result.submissions)
     if older:
-        again = f"{command()} regrade {short(out)} --dry-run"
+        again = commands.regrade("--dry-run")
         told = f"{older} of {count} grades are from an older version. To see whose would change: {again}"
-        console.print(told, soft_wrap=True)
+        console.print(Text(told), soft_wrap=True)
     unclear = sum(bool(grade.unclear) for grade in result.submissions)
     if unclear:
-        again = f"{command()} regrade {short(out)} --only inconclusive"
+        again = commands.regrade("--only inconclusive")
         console.print(
-            f"{counted(unclear, 'submission')} had inconclusive tests. To run these again: {again}",
+            Text(f"{counted(unclear, 'submission')} had inconclusive tests. To run these again: {again}"),
             style="yellow",
             soft_wrap=True,
         )
     if failed := [grade.id for grade in result.submissions if grade.harness_failed]:
         told = (
             f"The harness failed for {shortened(', '.join(failed))}, so their points may be too low. The errors are in "
-            f"their results. To grade again: {command()} regrade {short(out)}"
+            f"their results. To grade again: {commands.regrade()}"
         )
         console.print(Text(printable(told), "red"), soft_wrap=True)
     for line in _not_built(result):
@@ -75,31 +82,96 @@ def show(
             console.print(f"{what:<8}{short(out / name)}", soft_wrap=True)
 
 
-def show_decisions(console: Console, out: Path, before: Ledger, after: Ledger, grades: Iterable[Grade]) -> None:
-    """Print what staff have to decide, and then the grades that fall. Every command ends with these lines."""
+def times_of(ledger: Ledger, student: Student) -> str:
+    """Return a student's extension, the time of the hand-in and the days late, or "" if there is no due date."""
+    if not ledger.deadline.due:
+        return ""
+    timing, parts = rules.timing(ledger, student), []
+    if timing.extension:
+        has_effect = timing.own_due != ledger.deadline.due
+        parts.append(f"extension {timing.extension_text}" + ("" if has_effect else ", which is not after the due date"))
+    if student.work.digest:
+        days = rules.arrival(ledger, student, student.number).days_late
+        parts.append(f"handed in {timing.handed_in_text}")
+        if timing.handed_in:
+            parts.append(f"{counted(days, 'day')} late" if days else "in time")
+    return "; ".join(parts)
+
+
+def show_decisions(console: Console, commands: Commands | None, before: Ledger, after: Ledger) -> bool:
+    """Print what staff have to decide, and then the grades that change. Return whether anything needs attention.
+
+    Every command ends with these lines. A dry run has no `commands`, because these need the facts that it leaves out.
+    """
 
     def say(text: str, style: str = "") -> None:
         console.print(Text(visible(text), style), soft_wrap=True)
 
-    regrade = f"{command()} regrade {shlex.quote(short(out))}"
-    if (deadline := after.deadline).due:
-        limit = (
-            ""
-            if deadline.most_days is None
-            else f", and work more than {counted(deadline.most_days, 'day')} late gives 0"
-        )
-        say(f"Due {deadline.due} {deadline.zone}. Each day late costs {100 * deadline.penalty:.3g}%{limit}.")
-    for grade in grades:
-        for question in grade.questions:
-            say(f"Please decide: {grade.id}: {question.text}", "yellow")
-            say(f"    {regrade} {question.answer}")
-    if fallen := list(falls(before, after)):
-        say(f"{counted(len(fallen), 'lower grade')}:", "bold red")
-    for old, new, reason, undo in fallen:
-        scale = f" of {old.max_points}" * (old.max_points != new.max_points)
-        say(f"  {new.id}: from {old.points:g}{scale} to {new.points:g} of {new.max_points}: {reason}")
-        for options in undo:
-            say(f"    to undo: {regrade} {options}")
+    for line in _about_deadline(before, after):
+        say(line)
+    old, new = changes.earlier_grades(before), questions.grades_with_questions(after)
+    changed = changes.changes(old, new)
+    doubts = list(changes.doubts(before, after, changed))
+    for doubt in doubts:
+        say(f"Please check: {doubt}", "yellow")
+    has_questions = _show_questions(say, commands, after, new)
+    if changed:
+        verb = "would change" if commands is None else "has changed" if len(changed) == 1 else "have changed"
+        say(f"{counted(len(changed), 'grade')} {verb}:", "bold")
+    elif old and commands and before is not after:
+        say("No earlier grade has changed.")
+    for change in changed:
+        is_lower = change.new.points * change.old.max_points < change.old.points * change.new.max_points
+        say(f"  {change.new.id}: {_from_to(change)}: {change.reason}", "red" if is_lower else "")
+    if any(change.is_from_other_team for change in changed):
+        say("If a team is wrong, correct the class list and grade again.")
+    if commands and (changed or (before.deadline.due and before.deadline != after.deadline)):
+        way_back = undo(before, after, old, new)
+        if way_back.commands and way_back.left:
+            say(f"No command brings back the earlier grade of {shortened(', '.join(way_back.left))}. For the rest:")
+        for options in way_back.commands:
+            say(f"    to undo: {commands.regrade(options)}")
+    return bool(doubts) or has_questions
+
+
+def _about_deadline(before: Ledger, after: Ledger) -> Iterator[str]:
+    is_new = before.deadline.due and before.deadline != after.deadline
+    if after.deadline.due or is_new:
+        yield deadlines.described(after.deadline)
+    if is_new:
+        yield f"Before this command: {deadlines.described(before.deadline)}"
+    present = (student for student in after.students.values() if not student.dropped)
+    teams = by_team(present, lambda student: student.work)
+    if count := sum(any(rules.timing(after, each).is_assumed for each in members) for members in teams):
+        has, it = ("has", "it is") if count == 1 else ("have", "they are")
+        yield f"{counted(count, 'hand-in')} {has} no time. Nothing points to lateness, so {it} taken as in time."
+
+
+def _show_questions(
+    say: Callable[[str, str], None], commands: Commands | None, ledger: Ledger, grades: dict[str, Grade]
+) -> bool:
+    """Print the open questions, and return whether there are any. In a dry run, new work has no grade yet."""
+    has_questions = False
+    for name, student in sorted(ledger.students.items()):
+        if name in grades:
+            open_questions = grades[name].questions
+        else:
+            open_questions = [] if commands or student.dropped else list(questions.about_hand_ins(ledger, student))
+        for question in open_questions:
+            has_questions = True
+            say(f"Please decide: {name}: {question.text}", "yellow")
+            if commands:
+                for answer in question.answers:
+                    say(f"    {answer.label}: {commands.regrade(answer.options)}", "")
+    return has_questions
+
+
+def _from_to(change: changes.Change) -> str:
+    old, new = change.old, change.new
+    had = "no grade" if old.is_pending else f"{old.points:g}"
+    if old.max_points != new.max_points and not old.is_pending:
+        had += f" of {old.max_points}"
+    return f"from {had} to " + ("no grade" if new.is_pending else f"{new.points:g} of {new.max_points}")
 
 
 def _not_built(result: ClassResult) -> Iterator[str]:

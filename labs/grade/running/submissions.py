@@ -10,7 +10,7 @@ from pathlib import Path, PurePath
 from msgspec.structs import replace
 
 from labs import starter
-from labs.archives import unpacking
+from labs.archives import commits, unpacking
 from labs.archives.apart import SubmissionRefused, apart
 from labs.course import Course
 from labs.course.submission import packages
@@ -18,7 +18,7 @@ from labs.grade.intake.entry import StudentEntry
 from labs.grade.ledger import deadlines, hand_ins
 from labs.grade.ledger.facts import Work
 from labs.grade.ledger.grades import joined
-from labs.grade.ledger.rules import Ledger, Student, days_late
+from labs.grade.ledger.rules import Ledger, Student, arrival
 from labs.grade.output import result_files
 from labs.grade.running import shelf
 from labs.support.text import readable, shown_part
@@ -45,6 +45,10 @@ class Submission:
     """The packages of its labs."""
     begun: tuple[str, ...] = ()
     """Those of them that are more than a skeleton."""
+    commit: str = ""
+    """The time of its last commit, or "". It is only looked for if the platform says nothing about the time."""
+    commit_error: str = ""
+    """Why the last commit cannot be read, or ""."""
     others: list["Submission"] = field(default_factory=list)
     """The other attempts in the same download."""
 
@@ -69,6 +73,7 @@ class Submission:
             part=PurePath(max(entry.only, key=len, default="")).name,
             labs=tuple(each for each in self.begun if each in graded) if self.digest else None,
             has_other_lab=any(each not in graded for each in self.begun),
+            other_labs=tuple(each for each in self.begun if each not in graded),
         )
 
 
@@ -101,6 +106,11 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
     with suppress(BadUsage):  # its grade will show this error
         submission.packages = tuple(packages(course, folder))
         submission.begun = tuple(each for each in submission.packages if not starter.is_skeleton(course, each, folder))
+    if not entry.upload.time and entry.platform != "Canvas":
+        try:
+            submission.commit = apart(commits.last_commit, entry.source, entry.only, entry.trusted)
+        except SubmissionRefused as error:
+            submission.commit_error = str(error).partition(": hand in")[0]
     return submission
 
 
@@ -157,13 +167,14 @@ def _by_time(new: Work, student: Student, ledger: Ledger) -> hand_ins.Objection 
         or (new.platform and new.platform == now.platform)
     ):
         return None
-    times = new.time or new.dated, student.times.get(student.number) or now.time
+    came = arrival(ledger, student, student.number)
+    times = new.time or new.dated, came.time
     if deadline.due and all(times):
         is_earlier = deadlines.local(times[0], deadline) < deadlines.local(times[1], deadline)
         return hand_ins.Objection("was handed in earlier") if is_earlier else None
     platforms = (work.platform for each in ledger.students.values() for work in each.history)
     is_first_download = new.platform and now.platform is not None and {new.platform, None}.isdisjoint(platforms)
-    if is_first_download or (new.platform == "Canvas" and not new.late and days_late(ledger, student, student.number)):
+    if is_first_download or (new.platform == "Canvas" and not new.late and came.days_late):
         return hand_ins.Objection("may be older than the work that counts", is_certain=False)
     return None
 

@@ -98,7 +98,11 @@ class Download:
     def _upload(self, parts: list[Part]) -> Upload:
         paths = tuple(dict.fromkeys(f"{self.above}{part.path}/" for part in parts))
         return Upload(
-            paths, max((part.attempt or 0 for part in parts), default=0), max((part.time for part in parts), default="")
+            paths,
+            attempt=max((part.attempt or 0 for part in parts), default=0),
+            time=max((part.time for part in parts), default=""),
+            unread_time=next((part.written_time for part in parts if not part.time), ""),
+            other_times=tuple(time for part in parts for time in part.other_times),
         )
 
     def _added_folders(self, parts: list[Part]) -> list[Part]:

@@ -32,6 +32,7 @@ def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
             attempt=int(match["time"].replace("-", "")),
             aliases=users,
             time=_time(match["time"]),
+            written_time=match["time"],
         )
 
 

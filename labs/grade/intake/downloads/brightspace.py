@@ -10,10 +10,10 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Final
 
+from labs.grade.intake import dates
 from labs.grade.intake.downloads.part import Content, Part
 
 _NAME: Final = re.compile(r"(?P<id>\d+-\d+) - (?P<name>.+?) ?- (?P<time>((?!- ).)*\d{4}\S* \d.*?)( - .*)?")
-_TIMES: Final = [f"{day} %Y {clock}" for day in ("%b %d", "%B %d", "%d %b", "%d %B") for clock in ("%I:%M %p", "%H:%M")]
 
 
 def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
@@ -22,15 +22,17 @@ def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
     for match in matches:
         time = _time(match["time"])
         attempt = int(f"{time:%Y%m%d%H%M}") if time else None
-        yield Part(match[0], match["id"], match["name"], attempt=attempt, time=str(time or ""))
+        yield Part(
+            match[0], match["id"], match["name"], attempt=attempt, time=str(time or ""), written_time=match["time"]
+        )
     if matches and "index.html" in names:
         yield Part("index.html", "")
 
 
 def _time(text: str) -> datetime | None:
-    """Return the time, or None if the date is not in English."""
-    text = re.sub(r"[:_]?(\d\d( [AP]M)?)$", r":\1", re.sub(r"[.,]", "", text).upper())  # 120 PM is 1:20, not 12:00
-    for form in _TIMES:
-        with suppress(ValueError):
-            return datetime.strptime(text, form)
+    """Return the time, or None if it cannot be read. A file name has no colon, so 120 PM is 1:20."""
+    with_colon, count = re.subn(r"(?<= )(\d\d?)[:_.]?(\d\d(\s?[AP]\.?\s?M\.?)?)$", r"\1:\2", text, flags=re.IGNORECASE)
+    with suppress(dates.UnclearTime):
+        if count or re.search(r"\d ?h ?\d\d$", text):
+            return dates.read(with_colon).clock
     return None

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from labs.grade.intake.downloads.part import Content, Part
 from labs.support.text import readable
@@ -12,25 +12,42 @@ from labs.support.usage import BadUsage
 METADATA: Final = "submission_metadata.yml"
 
 
+class _Submission(NamedTuple):
+    """What the metadata says about one folder."""
+
+    created: str
+    students: list[list[str]]
+    """The name, number and email address of each."""
+    history: list[str]
+    """When the other uploads were created."""
+
+
 def read(names: Sequence[str], content: Content) -> Iterator[Part]:
     """Yield the parts of a download. Raises `BadUsage`."""
     folders = [name for name in names if re.fullmatch(r"submission_\d+", name)]
     if not folders or METADATA not in names:
         return
     yield Part(METADATA, "")
-    submitters = _submitters(content(METADATA))
+    submissions = _submissions(content(METADATA))
     for folder in folders:
-        time, students = submitters.get(folder, ("", []))
+        created, students, history = submissions.get(folder, _Submission("", [], []))
         for name, number, email in students or [["", "", ""]]:
-            aliases = tuple(filter(None, (email, number)))
-            team = folder if len(students) > 1 else ""
-            yield Part(folder, number or email or name or folder, name, aliases=aliases, team=team, time=time)
+            yield Part(
+                folder,
+                number or email or name or folder,
+                name,
+                aliases=tuple(filter(None, (email, number))),
+                team=folder if len(students) > 1 else "",
+                time=_time(created),
+                written_time=created,
+                other_times=tuple(map(_time, history)),
+            )
 
 
 def _time(text: str) -> str:
     """Convert a time of Ruby's, such as "2026-03-02 21:14:03.123456000 Z". Return "" if it is none."""
     try:
-        time = datetime.fromisoformat(re.sub(r" (?=Z$|[-+][\d:]+$)", "", text))
+        time = datetime.fromisoformat(re.sub(r" (?=Z$|[-+][\d:]+$)", "", text.replace(" UTC", " Z")))
     except ValueError:
         return ""
     return (time.astimezone(UTC) if time.tzinfo else time.replace(tzinfo=UTC)).isoformat(" ", "seconds")
@@ -41,24 +58,25 @@ def _created(submission: dict[str, Any]) -> str:
     return str(created.get("utc", "") if isinstance(created, dict) else created)  # Rails may write a time as an object
 
 
-def _submitters(metadata: bytes) -> dict[str, tuple[str, list[list[str]]]]:
-    """Return the time of each folder, and the name, number and email address of its students."""
+def _submission(fields: dict[str, Any]) -> _Submission:
+    students = [
+        [readable(student.get(key, "")).strip() for key in (":name", ":sid", ":email")]
+        for student in fields.get(":submitters", ())
+    ]
+    return _Submission(_created(fields), students, [_created(each) for each in fields.get(":history", ())])
+
+
+def _submissions(metadata: bytes) -> dict[str, _Submission]:
+    """Return the submission in each folder. Raises `BadUsage`."""
     try:
         import yaml
     except ImportError:
         raise BadUsage("A download from Gradescope needs PyYAML: pip install PyYAML") from None
+    # Gradescope sometimes ends the document after a submission, and goes on without beginning a new one.
+    text = re.sub(rb"(?m)^(\.\.\.|---)[ \t\r]*$", b"", metadata)
     try:
         # The base loader makes only strings, lists and dicts. So it ignores Ruby's tags, and 0012 is no octal number.
-        submissions = yaml.load(metadata, getattr(yaml, "CBaseLoader", yaml.BaseLoader))
-        return {
-            folder: (
-                _time(_created(submission)),
-                [
-                    [readable(student.get(key, "")).strip() for key in (":name", ":sid", ":email")]
-                    for student in submission.get(":submitters", ())
-                ],
-            )
-            for folder, submission in submissions.items()
-        }
+        submissions = yaml.load(text, getattr(yaml, "CBaseLoader", yaml.BaseLoader))
+        return {folder: _submission(fields) for folder, fields in submissions.items()}
     except (yaml.YAMLError, AttributeError, TypeError):
         raise BadUsage(f"{METADATA} is damaged. Export the submissions from Gradescope again.") from None

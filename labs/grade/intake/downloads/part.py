@@ -23,6 +23,10 @@ class Part(NamedTuple):
     """Whether the id could also be at another place in the path. Students choose its beginning and its end."""
     time: str = ""
     """When it was handed in, in ISO format, or ""."""
+    written_time: str = ""
+    """This time as the platform wrote it. If only this is there, we could not read it."""
+    other_times: tuple[str, ...] = ()
+    """The times of other uploads, whose files are not in the download. One that cannot be read is ""."""
 
 
 Content = Callable[[str], bytes]

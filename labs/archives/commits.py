@@ -1,0 +1,101 @@
+"""Read the time of the last commit in a submission that is, or contains, a git clone.
+
+A repository is not trusted: its settings can make git run programs, or read other folders. So git sees only a copy of
+its references and objects.
+"""
+
+import os
+import re
+import shutil
+import stat
+import subprocess
+import tempfile
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from labs.archives import unpacking
+from labs.archives.apart import SubmissionRefused
+
+_NEEDED: Final = re.compile(
+    r"(?P<repository>(.*/)?\.git)/(?P<file>HEAD|packed-refs|refs/heads/.+|objects/(pack|[0-9a-f]{2})/[\w.-]+)"
+)
+_SKIPPED: Final = re.compile(r"(^|/)(\.venv|venv|__pycache__|__MACOSX|\.builds|\.git/(hooks|logs|lfs|modules))(/|$)")
+
+
+def last_commit(source: Path, only: tuple[str, ...] = (), trusted: Path | None = None) -> str:
+    """Return the time in ISO format, or "" if there is no commit. Raises `SubmissionRefused` if it cannot be read.
+
+    The arguments are as for `unpacking.take`. With several repositories, the latest time counts.
+    """
+    if not only and (clone := _clone_around(source, trusted or source.parent)):
+        source = clone
+    with (
+        tempfile.TemporaryDirectory(prefix="lab-commit-") as folder,
+        unpacking.opened(source, source if only else trusted or source.parent) as opened,
+    ):
+        copies = _Copies(Path(folder))
+        copies.add(opened, only, unpacking.MOST_NESTED)
+        times = [_time(each) for each in copies.repositories.values() if (each / "objects").is_dir()]
+    return max(times, default="")
+
+
+def _clone_around(source: Path, trusted: Path) -> Path | None:
+    """Return `repos/ann` for a submission such as `repos/ann/mine`. The staff's own repository does not count."""
+    above = (folder for folder in Path(os.path.abspath(source)).parents if trusted in folder.parents)
+    return next((folder for folder in above if os.path.lexists(folder / ".git")), None)
+
+
+class _Copies:
+    """Collects the files of repositories in a folder."""
+
+    def __init__(self, folder: Path) -> None:
+        self.repositories: dict[tuple[Path, str], Path] = {}
+        self._folder = folder
+        self._archives = self._bytes = 0
+
+    def add(self, source: Path, only: tuple[str, ...], depth: int) -> None:
+        """Copy the repositories in a folder or an archive. Open inner archives only if it has no code itself."""
+        inner, has_code = [], False
+        for item in unpacking.entries(source, only, _SKIPPED):
+            if stat.S_IFMT(item.mode) not in (0, stat.S_IFREG):
+                continue
+            has_code = has_code or item.name.endswith((".py", ".go"))
+            if found := _NEEDED.fullmatch(item.name):
+                place = self._folder / f"repository-{len(self.repositories)}"
+                self._copy(item, self.repositories.setdefault((source, found["repository"]), place) / found["file"])
+            elif depth and item.name.lower().endswith(unpacking.ENDINGS):
+                inner.append(item.name)
+        if inner and not has_code:
+            for item in unpacking.items(source, only):
+                if item.name in inner:
+                    self._archives += 1
+                    self._copy(item, archive := self._folder / f"archive-{self._archives}")
+                    self.add(archive, (), depth - 1)
+
+    def _copy(self, item: unpacking.Item, target: Path) -> None:
+        if content := item.open():
+            with content:
+                data = content.read(unpacking.MOST_BYTES - self._bytes + 1)
+            self._bytes += len(data)
+            if self._bytes > unpacking.MOST_BYTES:
+                raise SubmissionRefused(f"it has more than {unpacking.MOST_BYTES // 2**20} MiB")
+            target.parent.mkdir(parents=True, exist_ok=True)
+            target.write_bytes(data)
+
+
+def _time(repository: Path) -> str:
+    if not (git := shutil.which("git")):
+        raise SubmissionRefused("git is not installed")
+    (repository / "refs").mkdir(exist_ok=True)
+    command = [git, f"--git-dir={repository}", "cat-file", "commit", "HEAD"]
+    done = subprocess.run(command, capture_output=True, env={"GIT_CONFIG_NOSYSTEM": "1"}, check=False)
+    header = done.stdout.partition(b"\n\n")[0]
+    times = re.findall(rb"(?m)^(?:author|committer) .*> (\d{1,11}) [-+]\d+$", header)
+    if times:
+        return datetime.fromtimestamp(max(map(int, times)), UTC).isoformat(" ")
+    names_a_branch = (repository / "HEAD").is_file() and (repository / "HEAD").read_bytes().startswith(b"ref: ")
+    has_branches = (repository / "packed-refs").exists() or (repository / "refs/heads").exists()
+    if names_a_branch and not has_branches and not (repository / "objects/pack").exists():
+        return ""  # files were added, but never committed
+    raise SubmissionRefused("git does not find it")

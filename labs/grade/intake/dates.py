@@ -1,0 +1,164 @@
+"""Read dates as people, spreadsheets and platforms write them. A date that could mean two things is refused."""
+
+import re
+import unicodedata
+from datetime import date, datetime, time
+from typing import Final, NamedTuple
+
+from labs.grade.ledger.deadlines import zone_named
+
+LONGEST: Final = 100
+"""A longer text is no date."""
+_MONTHS: Final = (
+    "january januar janner janvier enero janeiro gennaio januari",
+    "february februar fevrier febrero fevereiro febbraio februari",
+    "march marz mrz mars marzo marco maart mrt",
+    "april avril abril aprile",
+    "may mai mayo maio maggio mei",
+    "june juni juin junio junho giugno",
+    "july juli juillet julio julho luglio",
+    "august aout agosto augustus",
+    "september septembre septiembre setembro settembre",
+    "october oktober octobre octubre outubro ottobre",
+    "november novembre noviembre novembro",
+    "december dezember decembre diciembre dezembro dicembre",
+)
+"""In the languages of `headings`, without accents. The first three or more letters of a name stand for it."""
+_FILLERS: Final = {*"st nd rd th er of at um uhr a as de del las om ore alle feira t".split(), *"年月日"}  # noqa: SIM905
+_NAMED_OFFSETS: Final = {"Z": "+00:00", "UTC": "+00:00", "GMT": "+00:00", "AOE": "-12:00"}
+_SECONDS: Final = re.compile(r"(?<=\d:\d\d):\d\d([.,]\d+)?")
+_ZONE: Final = re.compile(
+    r"(?<![a-z])(?P<name>Z|UTC|GMT|AoE|[a-z]+/[a-z][\w/+-]*)$"
+    # In 13-03-2026, the end is no offset.
+    r"|(UTC|GMT| |(?<=:\d\d)|(?<=[ap]m)|(?<=\d{4}-\d\d-\d\d))(?P<sign>[-+])(?P<hours>\d\d?)(:?(?P<minutes>\d\d))?$",
+    re.IGNORECASE,
+)
+_HALF: Final = r" ?(?P<half>[ap])\.? ?m\b\.?"
+_CLOCKS: Final = (
+    re.compile(rf"(?<!\d)(?P<hour>\d\d?)(:| ?h ?)(?P<minute>\d\d)(?!\d)({_HALF})?", re.IGNORECASE),
+    re.compile(rf"(?<=\d{{4}}),? (?P<hour>\d\d?)\.(?P<minute>\d\d)({_HALF}| Uhr)?$", re.IGNORECASE),
+    re.compile(rf"(?<= )(?P<hour>\d\d?){_HALF}", re.IGNORECASE),
+)
+_DURATION: Final = re.compile(r"\+?(\d{1,3}(?:[.,]\d+)?) ?([a-z]*)")
+_DAYS_IN: Final = {"": 1, "d": 1, "day": 1, "tag": 1, "tage": 1, "jour": 1, "week": 7, "h": 1 / 24, "hour": 1 / 24}
+_EXAMPLE: Final = "Write it like 2026-03-09 23:59"
+
+
+class UnclearTime(ValueError):
+    """A text is no time, or could mean several. The message says why, and what to write instead."""
+
+
+class Moment(NamedTuple):
+    """A time as it was written."""
+
+    clock: datetime
+    zone: str
+    """A name such as "Europe/Berlin", an offset such as "+01:00", or ""."""
+
+    @property
+    def iso(self) -> str:
+        """The time in ISO format. It has an offset only if it has a zone."""
+        return self.clock.replace(tzinfo=zone_named(self.zone) if self.zone else None).isoformat(" ", "minutes")
+
+
+def read(text: str) -> Moment:
+    """Read a date, perhaps with a time and a zone. A day alone means its last minute. Raises `UnclearTime`."""
+    if len(text) > LONGEST:
+        raise UnclearTime(f"it is too long. {_EXAMPLE}")
+    rest = _SECONDS.sub("", " ".join(unicodedata.normalize("NFKC", text).split()))
+    rest, zone = _split_zone(rest)
+    try:
+        rest, clock = _split_clock(rest)
+        return Moment(datetime.combine(_day(rest), clock), zone)
+    except UnclearTime:
+        raise
+    except ValueError:
+        raise UnclearTime(f"there is no such day or time. {_EXAMPLE}") from None
+
+
+def extension(text: str) -> tuple[float, str]:
+    """Read an extension. Return its days, or else 0 and its end in ISO format. Raises `UnclearTime`."""
+    words = " ".join(text.casefold().split())
+    if words == "none":
+        return 0.0, ""
+    if (found := _DURATION.fullmatch(words)) and (days := _DAYS_IN.get(found[2].removesuffix("s"))):
+        return float(found[1].replace(",", ".")) * days, ""
+    return 0.0, read(text).iso
+
+
+def _split_zone(text: str) -> tuple[str, str]:
+    found = _ZONE.search(text)
+    if not found:
+        return text, ""
+    if found["name"]:
+        zone = _NAMED_OFFSETS.get(found["name"].upper(), found["name"])
+    else:
+        zone = f"{found['sign']}{int(found['hours']):02}:{found['minutes'] or '00'}"
+    try:
+        zone_named(zone)
+    except (ValueError, KeyError, OSError):
+        raise UnclearTime(f"there is no zone {zone}. Name one such as America/Detroit or -05:00") from None
+    return text[: found.start()], zone
+
+
+def _split_clock(text: str) -> tuple[str, time]:
+    for pattern in _CLOCKS:
+        if found := pattern.search(text):
+            hour, half = int(found["hour"]), (found["half"] or "").lower()
+            if half == "a" and hour == 12:
+                hour = 0
+            elif half == "p" and hour < 12:
+                hour += 12
+            return f"{text[: found.start()]} {text[found.end() :]}", time(hour, int(found.groupdict().get("minute", 0)))
+    return text, time(23, 59)
+
+
+def _day(text: str) -> date:
+    numbers = re.findall(r"[0-9]+", text)
+    month = _month_in(text)
+    if month and len(numbers) == 2:
+        day, year = reversed(numbers) if len(numbers[0]) == 4 else numbers
+        return date(_year(year), month, int(day))
+    if month or len(numbers) != 3:
+        raise UnclearTime(f"it needs a day, a month and a year. {_EXAMPLE}")
+    first, second, third = map(int, numbers)
+    if len(numbers[0]) == 4:
+        return date(_year(numbers[0]), second, third)
+    if first > 12 or first == second or re.search(r"\d\. ?\d+\. ?\d", text):  # with dots, the day always comes first
+        return date(_year(numbers[2]), second, first)
+    if second > 12:
+        return date(_year(numbers[2]), first, second)
+    day_first, month_first = date(_year(numbers[2]), second, first), date(_year(numbers[2]), first, second)
+    raise UnclearTime(
+        f"the order of day and month is ambiguous. Write {month_first} or {day_first}. "
+        "From a spreadsheet, you can also save the file as .xlsx, which has exact dates"
+    )
+
+
+def _year(digits: str) -> int:
+    if not re.fullmatch(r"([12]\d)?\d\d", digits):
+        raise UnclearTime(f"{digits} is no year. {_EXAMPLE}")
+    return int(digits) if len(digits) == 4 else 2000 + int(digits)
+
+
+def _month_in(text: str) -> int | None:
+    """Return the month that is named in a date, or None. A word that we do not know could change the meaning."""
+    words = [word for word in re.findall(r"[^\W\d_]+", text) if _plain(word) not in _FILLERS]
+    if words and text.lstrip().startswith(words[0]) and (not _month(words[0]) or any(map(_month, words[1:]))):
+        del words[0]  # the day of the week
+    for word in words:
+        if not _month(word) and re.fullmatch(r"[A-Z]{2,5}", word):
+            raise UnclearTime(f"{word} can mean several zones. Name one such as America/Detroit or -05:00")
+        if not _month(word) or word != words[0]:
+            raise UnclearTime(f"the word {word!r} is not understood. {_EXAMPLE}")
+    return _month(words[0]) if words else None
+
+
+def _month(word: str) -> int | None:
+    start = _plain(word)
+    fitting = [number for number, names in enumerate(_MONTHS, 1) if f" {start}" in f" {names}"]
+    return fitting[0] if len(fitting) == 1 and len(start) >= 3 else None
+
+
+def _plain(word: str) -> str:
+    return "".join(each for each in unicodedata.normalize("NFKD", word.casefold()) if not unicodedata.combining(each))

@@ -1,0 +1,162 @@
+"""Read a table of extensions or corrections. Its file, and the columns that name students, are as in a class list.
+
+Invariant: each column that has content is either read or reported.
+"""
+
+import csv
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from difflib import get_close_matches
+from functools import lru_cache
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from labs.grade.intake import roster, spreadsheet
+from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, IDS, NAMES, TEAMS, key
+from labs.grade.intake.spreadsheet import Row, Sheet
+from labs.support.usage import BadUsage
+
+HEADINGS: Final = {
+    "extension": (*EXTENSIONS, "extra days", "days"),
+    "handed in": (*HANDED_IN, "submitted", "hand-in"),
+    "add": ("add", "add points", "points to add", "correction", "adjustment"),
+    "reason": ("reason", "reasons", "grund"),
+}
+"""The meaning of each column that we read, with its usual names."""
+_SIGNS: Final = {
+    "extension": r"exten|verläng|\b(due|deadline|until|days?|hours?|frist)\b",
+    "handed in": r"\bhand|submi|turned|upload|receiv|abgabe|\blate|^(date|time)$",
+    "add": r"\badd\b|point|\bpts|bonus|penalt|deduct|adjust|correct|punkte|percent",
+    "reason": r"reason|\bwhy\b",
+}
+"""What a heading that we do not know may contain if its column is meant for us."""
+_TEAMS: Final = (*TEAMS, "group")
+_PEOPLE: Final = (*IDS, *NAMES, *FIRST_AND_LAST, *_TEAMS)
+
+
+class Entry(NamedTuple):
+    """A row that has a value."""
+
+    line: int
+    student: list[str]
+    """The ids and the name in this row. It is empty if the row is about a team."""
+    team: str
+    values: dict[str, str]
+    """The cells that are not empty, by the meaning of their column."""
+
+
+class Table(NamedTuple):
+    """The content of a file, and what staff must know about the rest."""
+
+    entries: list[Entry]
+    notes: list[str]
+    doubts: list[str]
+    """About columns that look meant for us. These need attention."""
+
+
+def read(file: Path, values: Sequence[str], optional: Sequence[str] = ()) -> Table:
+    """Read the rows that have one of `values`. These and `optional` are keys of `HEADINGS`. Raises `BadUsage`."""
+    sheet = _sheet(file, [_PEOPLE, [name for value in values for name in HEADINGS[value]]])
+    if not sheet.rows:
+        names = [name for row in _sheet(file, [_PEOPLE]).rows[:1] for name in row.cells if name.strip()]
+        found = f", but has {', '.join(map(repr, names))}" if names else ""
+        wanted = " or ".join(map(repr, values))
+        raise BadUsage(f"{file} needs a column 'student' or 'team', and a column {wanted}{found}")
+    head = sheet.rows[0].cells
+    columns, people = _columns(file, head, (*values, *optional)), _positions(head, _PEOPLE)
+    _check_cells(file, sheet, columns)
+    rows = roster.Roster(sheet).rows
+    entries = [entry for row in rows if (entry := _entry(head, row, columns)) and entry.values.keys() & set(values)]
+    where = f"the sheet {sheet.title!r} of {file}" if sheet.workbook else str(file)
+    table = Table(entries, [f"Rows with a value in {where}: {len(entries)}"], [])
+    for position, name in enumerate(head):
+        if position not in (*people, *columns.values()) and any(row.cells[position].strip() for row in rows):
+            _report(table, name.strip() or f"number {position + 1}", (*values, *optional))
+    return table
+
+
+@lru_cache(maxsize=1024)
+def _key(heading: str) -> str:
+    """Like `headings.key`, but without any punctuation, as in "Student:" or "Add (%)"."""
+    return re.sub(r"\W", "", key(re.sub(r"[:*?#%]|\(%\)", "", heading)))
+
+
+def _positions(head: list[str], names: Sequence[str]) -> list[int]:
+    keys = set(map(_key, names))
+    return [position for position, heading in enumerate(head) if _key(heading) in keys]
+
+
+def _sheet(file: Path, kinds: list[Sequence[str]]) -> Sheet:
+    """Read a file from the first row that has a heading of each kind. A title such as "Extensions" has only one."""
+
+    def from_headings(rows: list[Row]) -> list[Row]:
+        for number, row in enumerate(rows[:50]):
+            if all(_positions(row.cells, names) for names in kinds):
+                return rows[number:]
+        return []
+
+    try:
+        return spreadsheet.read(file.read_bytes(), from_headings)
+    except (OSError, ValueError, csv.Error) as error:
+        raise BadUsage(f"{file} cannot be read: {error}") from None
+
+
+def _columns(file: Path, head: list[str], meanings: Sequence[str]) -> dict[str, int]:
+    """Return the position of each of these columns that the table has. Our own name wins over the others."""
+    columns = {}
+    for meaning in meanings:
+        positions = _positions(head, [meaning]) or _positions(head, HEADINGS[meaning])
+        if len(positions) > 1:
+            names = " and ".join(repr(head[position]) for position in positions)
+            raise BadUsage(f"{file} has the columns {names}. Keep one, or rename the others")
+        if positions:
+            columns[meaning] = positions[0]
+    return columns
+
+
+def _check_cells(file: Path, sheet: Sheet, columns: Mapping[str, int]) -> None:
+    """Raise `BadUsage` if a value would get lost."""
+    head, cells_in = sheet.rows[0].cells, dict(sheet.rows)
+    for line, cells in sheet.rows:
+        if any(map(str.strip, cells[len(head) :])):  # for example -1,5 without quotes
+            raise BadUsage(
+                f"{file}, line {line}: there are more cells than columns. Put quotes around text with commas"
+            )
+    for position in columns.values():
+        lines = [line for line, column in sheet.formulas if column == position and line in cells_in]
+        if lines and not any(cells_in[line][position] for line in lines):
+            raise BadUsage(f"{file}: the formulas in {head[position]!r} have no results. Open the file, and save it")
+
+
+def _entry(head: list[str], row: Row, columns: Mapping[str, int]) -> Entry | None:
+    """Return what a row says, or None if it repeats the headings or is about the whole class."""
+
+    def cells(names: Sequence[str]) -> Iterator[str]:
+        found = (row.cells[position].strip() for position in _positions(head, names))
+        return (cell for cell in found if not roster.is_empty(cell))
+
+    student = [*cells((*IDS, *NAMES)), *filter(None, [" ".join(cells(FIRST_AND_LAST))])]
+    if row.cells == head or (len(student) == 1 and roster.is_summary(student[0])):
+        return None
+    values = {}
+    for meaning, position in columns.items():
+        if not roster.is_empty(cell := row.cells[position].strip()):
+            values[meaning] = f"{cell}%" if "%" in head[position] and "%" not in cell else cell
+    return Entry(row.line, student, next(cells(_TEAMS), ""), values)
+
+
+def _report(table: Table, heading: str, meanings: Sequence[str]) -> None:
+    """Add a line about a column that is not read."""
+    words = " ".join(re.findall(r"[^\W_]+", heading.casefold()))
+    like = [
+        each for each in meanings if re.search(_SIGNS[each], words) or get_close_matches(words, [each], cutoff=0.75)
+    ]
+    if like:
+        advice = f"If it is meant as {like[0]!r}, give it that name. Otherwise remove it"
+        table.doubts.append(f"The column {heading!r} is not read. {advice}")
+    elif _positions([heading], HEADINGS["add"]):
+        table.notes.append(f"The column {heading!r} is not read. For corrections, name the file with --corrections")
+    elif _positions([heading], (*EXTENSIONS, *HANDED_IN)):
+        table.notes.append(f"The column {heading!r} is not read. For times, name the file with --extensions")
+    else:
+        table.notes.append(f"The column {heading!r} is not read")

@@ -1,0 +1,105 @@
+"""When a hand-in arrived, and how we know. This module has no clock and no IO.
+
+Invariant: a hand-in counts as punctual only if a time shows that, or if nothing at all points to lateness. In the
+second case, it is marked as assumed. Students set the dates of their commits, so a commit can only raise a doubt.
+"""
+
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from typing import NamedTuple
+
+from labs.grade.ledger import deadlines
+from labs.grade.ledger.facts import Clues, Deadline, Extension, Work
+
+
+class Evidence(NamedTuple):
+    """All that a folder knows about the time of one hand-in."""
+
+    work: Work
+    named: str
+    """The time that staff have named, or ""."""
+    clues: Clues
+    found: float
+    """When a command first saw it, in seconds since 1970. 0 if an earlier release did not record that."""
+    came_first: bool
+    """Whether it came with the folder's first `lab grade`."""
+
+
+class Arrival(NamedTuple):
+    """What follows from the evidence."""
+
+    time: str = ""
+    """When it was handed in, or "". With a due date, this is what a clock in its zone shows."""
+    source: str = ""
+    """Where the time comes from, or why work without a time is in time."""
+    days_late: int | None = None
+    """None if there is no due date, or if we cannot know."""
+    is_assumed: bool = False
+    doubt: str = ""
+    """Why staff have to name the time, or ""."""
+    likely: str = ""
+    """The time that this doubt points to, or ""."""
+
+
+def arrival(evidence: Evidence, deadline: Deadline, extension: Extension | None) -> Arrival:
+    """Return when a hand-in arrived, and how late that is for a student with this extension."""
+    work, clues = evidence.work, evidence.clues
+    time, source = _time(evidence, deadline)
+    if not deadline.due:
+        return Arrival(time, source)
+    if time:
+        time = deadlines.shown(time, deadline)
+        days = deadlines.days_late(time, deadline, extension)
+        # The worksheet shows its times in the zone of the person who has downloaded it, and does not name the zone.
+        if work.late and not (days or extension or evidence.named or work.time):
+            return Arrival(doubt=f"is marked as late, although the class list has the time {time}", likely=time)
+        return Arrival(time, source, days)
+    was_here = evidence.found and not deadlines.days_late(_iso(evidence.found), deadline, extension)
+    if was_here and (extension or not work.late):
+        return Arrival(source="it was here before the due date", days_late=0)
+    if doubt := next(_doubts(work, clues, deadline, extension), None):
+        return doubt
+    if work.platform is None:
+        return Arrival(doubt="is from an earlier release, and has no time. Grading its download again may be enough")
+    if work.platform == "Canvas":
+        return Arrival(source="taken as in time, because Canvas has not marked it", days_late=0, is_assumed=True)
+    if evidence.came_first:
+        return Arrival(source="taken as in time", days_late=0, is_assumed=True)
+    likely = clues.listed and deadlines.shown(clues.listed, deadline)
+    return Arrival(doubt="was first seen after the due date, but has no time", likely=likely)
+
+
+def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
+    """Return the time that counts, and its source."""
+    work, clues = evidence.work, evidence.clues
+    if evidence.named:
+        return evidence.named, "named by staff"
+    if work.time:
+        return work.time, f"from {work.platform}"
+    if not clues.listed_counts:
+        return "", ""
+    if deadline.due and deadlines.local(clues.listed, deadline) > deadlines.local(_iso(evidence.found), deadline):
+        return "", ""  # we had these files before, so the list shows a later upload
+    return clues.listed, "from the class list"
+
+
+def _doubts(work: Work, clues: Clues, deadline: Deadline, extension: Extension | None) -> Iterator[Arrival]:
+    """Yield the signs that work without a time is late, the most telling first."""
+    signs = (
+        (clues.listed, "the class list shows"),
+        (clues.same_files, f"{work.platform} has the same files with the time"),
+        (clues.commit, "its last commit is from"),
+    )
+    for time, words in signs:
+        if time and deadlines.days_late(time, deadline, extension):
+            likely = deadlines.shown(time, deadline)
+            yield Arrival(doubt=f"has no time, but {words} {likely}, after the due date", likely=likely)
+    if clues.unreadable:
+        yield Arrival(doubt=f"has no time, because we cannot read {clues.unreadable}")
+    if work.late:
+        likely = clues.listed and deadlines.shown(clues.listed, deadline)
+        yield Arrival(doubt="is marked as late, but has no time", likely=likely)
+
+
+def _iso(seconds: float) -> str:
+    return datetime.fromtimestamp(seconds, UTC).isoformat()

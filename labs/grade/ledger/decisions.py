@@ -1,0 +1,74 @@
+"""The decisions of staff: the facts that record them, and the options of `lab regrade` that make them.
+
+The commands and the advice about them share these functions, so advice can be tried on a ledger before it is printed.
+This module has no clock and no IO.
+"""
+
+import shlex
+from collections.abc import Iterable, Mapping
+
+from msgspec.structs import replace
+
+from labs.grade.ledger.facts import Adjustment, Corrected, Deadline, Extension, HandedIn, Work, reason_key
+from labs.grade.ledger.grades import Grade
+from labs.grade.ledger.rules import Ledger
+from labs.scoring.results import Points
+
+
+def correction(ledger: Ledger, new: list[Adjustment], time: float) -> Corrected:
+    """Return these corrections. They remove other spellings of their reasons, and those of former team members."""
+    exact = {(each.student, each.reason) for each in new}
+    students = {(each.student, reason_key(each.reason)) for each in new}
+    teams = {(each.team, reason_key(each.reason)) for each in new if each.team}
+    removed = []
+    for name, student in ledger.students.items():
+        for reason, old in student.adjustments.items():
+            is_outdated = (name, reason_key(reason)) in students or (old.team, reason_key(reason)) in teams
+            if old.points and is_outdated and (name, reason) not in exact:
+                removed.append(replace(old, points=0))
+    return Corrected([*removed, *new], time)
+
+
+def choice(ledger: Ledger, chosen: Work, team: Iterable[str], time: float) -> HandedIn:
+    """Return the fact that lets a hand-in count for these students."""
+    members = [ledger.students[name].work for name in team]
+    works = [
+        replace(chosen, id=each.id, name=each.name, folder=each.folder, team=each.team, doubt="") for each in members
+    ]
+    return HandedIn(works, time, is_chosen=True)
+
+
+def with_partners(students: Iterable[str], grades: Mapping[str, Grade]) -> tuple[str, ...]:
+    """Return these students and the other members of their teams."""
+    students = set(students)
+    teams = {(grades[name].team, grades[name].digest) for name in students if grades[name].team}
+    return tuple(name for name, grade in grades.items() if name in students or (grade.team, grade.digest) in teams)
+
+
+# --- options ---------------------------------------------------------------------------------------------------------
+
+
+def option(name: str, value: object) -> str:
+    """Return an option as a shell needs it."""
+    return f"--{name} {shlex.quote(str(value))}"
+
+
+def correction_options(adjustment: Adjustment, maximum: Points) -> str:
+    """Return the options that make this correction in a folder with this maximum."""
+    in_points = adjustment.out_of == maximum or not adjustment.points
+    reason = " ".join(adjustment.reason.split())  # a line break cannot be typed, and `reason_key` ignores it
+    return f"{option('reason', reason)} --add {f'{adjustment.points:.10g}' if in_points else adjustment.amount}"
+
+
+def extension_option(extension: Extension | None) -> str:
+    """Return the option that grants this extension."""
+    return option("extension", (extension.until or f"{extension.days:.10g}") if extension else 0)
+
+
+def deadline_options(deadline: Deadline) -> str:
+    """Return the options that set this deadline."""
+    if not deadline.due:
+        return "--due none"
+    penalty = f"{deadline.points:.10g}" if deadline.points else f"{100 * deadline.penalty:.10g}%"
+    days = "none" if deadline.most_days is None else deadline.most_days
+    return f"{option('due', f'{deadline.due} {deadline.zone}')} --late-penalty {penalty} --late-days {days}"

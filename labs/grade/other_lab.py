@@ -1,0 +1,51 @@
+"""Notice submissions that are meant for another lab than that of the output folder.
+
+Staff recall the last command for the next lab, and forget to change `--out` or `--lab`. One student who hands in the
+wrong lab, or who is late and has begun the next one, is no such sign.
+"""
+
+from collections import Counter
+from pathlib import Path
+
+from labs.grade.ledger import hand_ins
+from labs.grade.ledger.facts import Deadline, Work, by_team
+from labs.grade.ledger.rules import Ledger
+from labs.support.usage import BadUsage
+
+
+def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, names_lab: bool) -> None:
+    """Raise `BadUsage` if the work of a call is for another lab. `deadline` is the one that the call would set."""
+    works = _with_files(found)
+    new = [work for work in works if not _is_known(work, ledger)]
+    moves_due_date = bool(ledger.deadline.due) and deadline.due != ledger.deadline.due
+    counts = Counter(package for work in new for package in work.other_labs or ())
+    others = [package for package, count in counts.items() if 2 * count > len(new)]
+    if others and not any(work.labs for work in works) and (moves_due_date or len(new) > 1):
+        raise BadUsage(
+            f"these submissions have {' and '.join(others)}, and nothing of the lab that is graded in {out}. "
+            "No grade has changed. For another lab, use a new --out, and check --lab"
+        )
+    # Students may hand in all their labs together, and lab 3 contains lab 2.
+    earlier = _with_files(list(ledger.works.values()))
+    further = [package for package in others if 2 * sum(_may_have(work, package) for work in earlier) < len(earlier)]
+    is_whole_class = len(new) > 1 and 2 * len(new) > len(earlier)
+    if further and (moves_due_date or is_whole_class) and not names_lab:
+        raise BadUsage(
+            f"these submissions have {further[0]}, which most work in {out} lacks. No grade has changed. "
+            "For another lab, use a new --out. If they are meant for this folder, name its lab with --lab"
+        )
+
+
+def _with_files(works: list[Work]) -> list[Work]:
+    """Return one work of each team that has files."""
+    return [team[0] for team in by_team(works, lambda work: work) if team[0].digest]
+
+
+def _is_known(work: Work, ledger: Ledger) -> bool:
+    return work.id in ledger.students and hand_ins.number_of(work, ledger.students[work.id].history) > 0
+
+
+def _may_have(work: Work, package: str) -> bool:
+    if work.other_labs is None:  # an earlier release has recorded less
+        return work.has_other_lab or work.platform is None
+    return package in work.other_labs

@@ -1,0 +1,124 @@
+"""The slips of tired staff, and the advice that they follow. `Office.lab` checks the three laws for each command."""
+
+from datetime import datetime
+from pathlib import Path
+
+import pytest
+
+from labs.grade import grading_run
+from labs.support.usage import BadUsage
+from tests.grade import platforms
+from tests.grade.office import DUE, GOOD, OUT, WEAK, column, hand_in, write
+from tests.grade.platforms import Upload
+
+
+def attempt(folder, student, day):
+    return f"{folder}/Lab_{student}_attempt_2026-03-{day:02}-12-00-00_lab"
+
+
+def next_lab(students, has_this_lab):
+    for student in students:
+        write(Path(attempt("next", student, 20)), GOOD, package="lab2_kvpaxos")
+        if has_this_lab:
+            write(Path(attempt("next", student, 20)), GOOD)
+
+
+@pytest.mark.parametrize("has_this_lab", [False, True])
+@pytest.mark.parametrize(("students", "due"), [(["ann"], "--due 2026-03-21"), (["ann", "bo"], "")])
+def test_the_next_lab_is_refused_in_this_folder(office, students, due, has_this_lab):
+    hand_in(office, attempt("class", "ann", 4), GOOD, DUE)
+    next_lab(students, has_this_lab)
+    with pytest.raises(BadUsage, match=r"have lab2_kvpaxos.* use a new --out"):
+        office.lab(f"grade next --out out {due}")
+    assert column() == ["8"]
+
+
+def test_with_the_old_lab_in_the_command_too_it_needs_attention_and_can_be_undone(office):
+    hand_in(office, attempt("class", "ann", 4), WEAK, DUE)
+    next_lab(["ann"], has_this_lab=True)
+    said = office.lab(f"grade next {OUT} --due 2026-03-21", 3)
+    assert "Was it meant for another --out?" in said
+    assert said.count("to undo") == 2
+
+
+def test_a_late_student_may_have_begun_the_next_lab(office):
+    hand_in(office, attempt("class", "ann", 1), WEAK, DUE)
+    next_lab(["ann"], has_this_lab=True)
+    office.lab("grade next --out out --late-penalty 1%")
+    assert column() == ["8.2"]
+
+
+def test_a_new_due_date_lists_the_grades_that_rise(office):
+    hand_in(office, attempt("class", "ann", 4), GOOD, DUE)
+    assert "  ann: from 8 to 10 of 10: no longer late" in office.lab(f"grade class {OUT} --due 2026-03-21")
+
+
+def test_the_due_date_of_the_last_lab_needs_attention_in_a_new_folder(office):
+    for student in ("ann", "bo", "cy"):
+        write(Path(attempt("class", student, 20)), GOOD)
+    assert "Every hand-in with a time is late" in office.lab(f"grade class {OUT} {DUE}", 3)
+
+
+def test_the_column_of_the_last_lab_needs_attention(office):
+    Path("list.csv").write_text("id,Warm-up,viewservice\nann,7,\n")
+    assert "Is --column right?" in hand_in(office, "class/ann", GOOD, "--roster list.csv --column Warm-up", 3)
+
+
+def test_repeating_the_time_of_new_mail_leaves_earlier_mail_alone(office):
+    hand_in(office, "mailed/ann", GOOD, f"{DUE} --handed-in 2026-03-03")
+    hand_in(office, "mailed/bo", GOOD, "--handed-in 2026-03-05")
+    with pytest.raises(BadUsage, match="different times already"):
+        office.lab(f"grade mailed {OUT} --handed-in 2026-03-06")
+    assert column() == ["9", "7"]
+
+
+def test_the_changes_of_a_killed_command_are_listed_by_the_next(office, monkeypatch):
+    hand_in(office, attempt("class", "ann", 4), GOOD, DUE)
+    with monkeypatch.context() as killed:
+        killed.setattr(grading_run, "publish", lambda *_: 0)
+        office.run(f"grade class {OUT} --due 2026-03-21")
+    assert "ann: from 8 to 10" in office.lab(f"grade class {OUT} --due 2026-03-21")
+
+
+@pytest.mark.parametrize("limit", ["", "--late-days 1"])
+def test_no_advice_gives_the_work_of_a_former_team_to_new_partners(office, limit):
+    write(Path(attempt("class", "blue", 1)), GOOD)
+    Path("list.csv").write_text("id,team\nann,red\nbo,blue\ndi,blue\n")
+    hand_in(office, attempt("class", "red", 4), GOOD, f"{DUE} {limit} --roster list.csv")
+    Path("list.csv").write_text("id,team\nann,red\nbo,blue\ndi,red\n")
+    said = office.lab(f"grade class {OUT} --roster list.csv")
+    assert "correct the class list" in said
+    assert "--choose" not in said
+
+
+def test_no_advice_names_a_team_that_is_gone(office):
+    first = Upload("ann", 1, datetime(2026, 3, 1), GOOD, ("bo",))
+    platforms.download(platforms.gradescope, "class", [first])
+    office.lab(f"grade class {OUT}")
+    office.lab("regrade out --team submission_1 --add 1 --reason 'a\N{NO-BREAK SPACE}report'")
+    platforms.download(platforms.gradescope, "class", [first, Upload("bo", 2, datetime(2026, 3, 2), GOOD)])
+    said = office.lab(f"grade class {OUT}", 3)
+    assert ("has left team submission_1" in said, "--team" in said) == (True, False)
+
+
+def test_an_undo_names_the_grades_that_it_cannot_bring_back(office):
+    Path("list.csv").write_text("id\nann\nbo\n")
+    hand_in(office, attempt("class", "ann", 1), GOOD, "--roster list.csv")
+    write(Path(attempt("class", "bo", 2)), GOOD)
+    assert "No command brings back the earlier grade of bo." in hand_in(office, attempt("class", "ann", 2), WEAK)
+
+
+def test_worse_results_of_a_regrade_can_be_undone(office, monkeypatch):
+    hand_in(office, attempt("class", "ann", 4), GOOD, DUE)
+    monkeypatch.setattr("tests.grade.office.read", lambda _: WEAK)  # staff have made a test stricter
+    office.follow(office.lab("regrade out"))
+    assert column() == ["8"]
+
+
+@pytest.mark.parametrize("lost", ["opened", "handed in"])
+def test_a_journal_that_has_lost_lines_is_refused(office, lost):
+    hand_in(office, "class/ann", GOOD)
+    file = Path("out/journal.jsonl")
+    file.write_text("".join(line for line in file.read_text().splitlines(True) if f'"event":"{lost}"' not in line))
+    with pytest.raises(BadUsage, match="has lost lines"):
+        office.lab("regrade out --hand-ins")
