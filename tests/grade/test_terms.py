@@ -272,13 +272,14 @@ class Term(Office, RuleBasedStateMachine):
 
     # --- slips
 
+    @precondition(lambda self: not self.dropped)
     @rule(has_this_lab=st.booleans(), due=st.sampled_from(["", "--due 2026-03-28"]))
     def next_lab_into_this_folder(self, has_this_lab, due):
         """The download may also have this lab, because students hand in all their labs together."""
         self.day += 1
         for student in STUDENTS:
             folder = Path(f"next-{self.day}/Lab_{student}_attempt_2026-03-27-12-00-00_lab")
-            if student != "bob" and self.teams[student] == ("red" if student == "ann" else ""):
+            if student == "ann" or not self.teams[student]:
                 write(folder, Code([], 4, is_slow=False), package="lab2_kvpaxos")
                 if has_this_lab:
                     write(folder, Code([], 4, is_slow=False))

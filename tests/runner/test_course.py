@@ -185,6 +185,7 @@ def test_a_total_is_shared_exactly_among_the_remaining_tests(settings):
         ('leave_out = ["viewservice::test_frist_primary"]', "Did you mean 'viewservice::test_first_primary'?"),
         ('labs = ["lab1"]\npoints.pbservise = 3', "Did you mean 'pbservice'?"),
         ("points.lab1 = -1", ">= 0"),
+        ('points = {lab1 = 50, lab2 = "20"}', "'lab2' in [points]: Expected `float`, got `str`"),
         ("points = {lab1 = 10, viewservice = 20}", "other lines give its tests 20"),
         ('leave_out = ["viewservice"]\ncheckpoints.first = ["lab1::A"]', "is left out"),
         ('checkpoints.lab1 = ["viewservice"]', "use the name 'lab1'"),
