@@ -37,6 +37,8 @@ def last_commit(source: Path, only: tuple[str, ...] = (), trusted: Path | None =
         copies = _Copies(Path(folder))
         copies.add(opened, only, unpacking.MOST_NESTED)
         times = [_time(each) for each in copies.repositories.values() if (each / "objects").is_dir()]
+    if copies.has_pointer and not times:
+        raise SubmissionRefused(".git is only a file that names another folder")
     return max(times, default="")
 
 
@@ -51,6 +53,8 @@ class _Copies:
 
     def __init__(self, folder: Path) -> None:
         self.repositories: dict[tuple[Path, str], Path] = {}
+        self.has_pointer = False
+        """Whether there is a file `.git`, as in a submodule or a worktree."""
         self._folder = folder
         self._archives = self._bytes = 0
 
@@ -61,7 +65,9 @@ class _Copies:
             if stat.S_IFMT(item.mode) not in (0, stat.S_IFREG):
                 continue
             has_code = has_code or item.name.endswith((".py", ".go"))
-            if found := _NEEDED.fullmatch(item.name):
+            if item.name.rpartition("/")[2] == ".git":
+                self.has_pointer = True
+            elif found := _NEEDED.fullmatch(item.name):
                 place = self._folder / f"repository-{len(self.repositories)}"
                 self._copy(item, self.repositories.setdefault((source, found["repository"]), place) / found["file"])
             elif depth and item.name.lower().endswith(unpacking.ENDINGS):
@@ -91,7 +97,7 @@ def _time(repository: Path) -> str:
     command = [git, f"--git-dir={repository}", "cat-file", "commit", "HEAD"]
     done = subprocess.run(command, capture_output=True, env={"GIT_CONFIG_NOSYSTEM": "1"}, check=False)
     header = done.stdout.partition(b"\n\n")[0]
-    times = re.findall(rb"(?m)^(?:author|committer) .*> (\d{1,11}) [-+]\d+$", header)
+    times = re.findall(rb"(?m)^(?:author|committer) .*> (\d{1,10}) [-+]\d+$", header)
     if times:
         return datetime.fromtimestamp(max(map(int, times)), UTC).isoformat(" ")
     names_a_branch = (repository / "HEAD").is_file() and (repository / "HEAD").read_bytes().startswith(b"ref: ")

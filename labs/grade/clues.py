@@ -10,19 +10,29 @@ from labs.grade.running.submissions import Submission
 from labs.support.text import shown_part
 
 
-def collected(before: Ledger, after: Ledger, there: list[Submission], time: float) -> Collected:
-    """Return what is new in the submissions of a call. `after` has their hand-ins, and `before` does not."""
-    fact = Collected(time)
+def collected(before: Ledger, after: Ledger, there: list[Submission], names_list: bool, time: float) -> Collected:
+    """Return what is new in the submissions of a call. `after` has their hand-ins, and `before` does not.
+
+    Unless the call names a class list, it uses the folder's copy. That says nothing about work which came later.
+    """
+    with_files = sum(bool(student.work.digest) for student in after.students.values())
+    fact = Collected(time, is_whole_class=2 * sum(bool(each.digest) for each in there) > with_files)
     for submission in there:
-        name = submission.entry.id
-        if (student := after.students.get(name)) is None:
+        entry = submission.entry
+        if (student := after.students.get(entry.id)) is None:
             continue
-        extension = _extension(submission.entry.listed_extension)
-        if submission.entry.has_row and extension != student.listed_extension:
-            fact.extensions[name] = extension
-        found = _clues(submission, student, before.students.get(name))
-        if new := {number: clues for number, clues in found.items() if clues != student.clues.get(number, Clues())}:
-            fact.clues[name] = new
+        extension = _extension(entry.listed_extension)
+        if entry.has_row and extension != student.listed_extension:
+            fact.extensions[entry.id] = extension
+        number = hand_ins.number_of(hand_ins.as_known(submission.work(), student.history), student.history)
+        if not (number and submission.digest):
+            continue
+        clues = _with_submission(student.clues.get(number, Clues()), submission, student, number)
+        is_from_release = _is_from_release(before.students.get(entry.id), number)
+        if entry.listed_time and not entry.upload.time and (names_list or is_from_release):
+            clues = _with_list(clues, entry.listed_time, student, number, may_count=not is_from_release)
+        if clues != student.clues.get(number, Clues()):
+            fact.clues[entry.id] = {number: clues}
     return fact
 
 
@@ -34,47 +44,38 @@ def _extension(text: str) -> ListedExtension:
     return ListedExtension(text, days, until) if days or until else ListedExtension()
 
 
-def _clues(submission: Submission, student: Student, earlier: Student | None) -> dict[int, Clues]:
-    """Return the clues by the number of the hand-in. The first time of each kind stays, as the files are the same."""
-    work, entry, now = submission.work(), submission.entry, student.work
-    number = hand_ins.number_of(work, student.history)
-    if not number or not work.digest:
-        return {}
-    known = student.clues.get(number, Clues())
-    clues = replace(
-        known,
-        commit=known.commit or submission.commit,
-        unreadable=_unreadable(submission),
-        other_uploads=tuple(sorted({*known.other_uploads, *entry.upload.other_times})),
+def _is_from_release(student: Student | None, number: int) -> bool:
+    """Whether an earlier release has recorded this hand-in. Its grade must not change without a question."""
+    return student is not None and number <= len(student.history) and student.history[number - 1].other_labs is None
+
+
+def _with_submission(clues: Clues, submission: Submission, student: Student, number: int) -> Clues:
+    """Add what the download and the repository say. The first commit that we saw stays, as it had the same files."""
+    upload = submission.entry.upload
+    unreadable = f"its last commit ({submission.commit_error})" if submission.commit_error else ""
+    if upload.unread_time:
+        unreadable = f"the time {shown_part(upload.unread_time)!r} in the download"
+    return replace(
+        clues,
+        commit=clues.commit or submission.commit,
+        in_download=clues.in_download or ("" if student.history[number - 1].time else upload.time),
+        unreadable=unreadable,
+        other_uploads=tuple(sorted({*clues.other_uploads, *upload.other_times})),
     )
-    listed = _time(entry.listed_time)
-    others = {other: student.clues.get(other, Clues()).listed for other in range(1, len(student.history) + 1)}
-    if listed and not work.time and not known.listed and listed not in others.values():  # or the list is out of date
-        had = earlier.history[number - 1 : number] if earlier else ()
-        is_from_release = any(each.other_labs is None for each in had)  # its grade must not change without a question
-        has_rival = any(
-            other != number and student.history[other - 1].platform == "Moodle" and not time
-            for other, time in others.items()
-        )
-        counts = work.platform == "Moodle" and not is_from_release and not has_rival
-        clues = replace(clues, listed=listed, listed_counts=counts)
-    found = {number: clues}
-    if work.time and not now.time and (work.content, work.platform) == (now.content, now.platform):
-        found[student.number] = replace(student.clues_of(now), same_files=work.time)
-    return found
 
 
-def _time(text: str) -> str:
+def _with_list(clues: Clues, written: str, student: Student, number: int, may_count: bool) -> Clues:
+    """Add the time in the class list. It is about the student's newest upload, which need not be this hand-in."""
     try:
-        return dates.read(text).iso
+        time = dates.read(written).iso
     except dates.UnclearTime:
-        return ""
-
-
-def _unreadable(submission: Submission) -> str:
-    entry = submission.entry
-    if entry.upload.unread_time:
-        return f"the time {shown_part(entry.upload.unread_time)!r} in the download"
-    if entry.listed_time and not _time(entry.listed_time):
-        return f"the time {shown_part(entry.listed_time)!r} in the class list"
-    return f"its last commit ({submission.commit_error})" if submission.commit_error else ""
+        return replace(clues, unreadable_in_list=shown_part(written))
+    clues = replace(clues, unreadable_in_list="")
+    others = [(work, student.clues_of(work)) for other, work in enumerate(student.history, 1) if other != number]
+    if time == clues.listed or any(time in (each.listed, each.relisted) for _, each in others):
+        return clues  # we have seen this list before
+    if clues.listed:
+        return replace(clues, relisted=time)
+    has_rival = any(work.platform == "Moodle" and not each.listed for work, each in others)
+    is_from_moodle = student.history[number - 1].platform == "Moodle"
+    return replace(clues, listed=time, listed_counts=may_count and is_from_moodle and not has_rival)

@@ -2,6 +2,7 @@
 
 import math
 import re
+import unicodedata
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -18,7 +19,9 @@ _AMOUNT: Final = re.compile(r"'?([-+]?(?:\d+[.,]?\d*|[.,]\d+)(?:e[-+]?\d+)?)(?:(
 
 def amount(text: str, what: str = "a correction") -> tuple[float, bool]:
     """Read an amount such as "-2.5" or "-10%". Return its number, and whether it is a percentage. Raises `BadUsage`."""
-    plain = re.sub("[\N{MINUS SIGN}\N{EN DASH}]", "-", re.sub(r"(?<!\d)\s+|\s+(?!\d)", "", text))
+    plain = re.sub(
+        "[\N{MINUS SIGN}\N{EN DASH}]", "-", re.sub(r"(?<!\d)\s+|\s+(?!\d)", "", unicodedata.normalize("NFKC", text))
+    )
     found = _AMOUNT.fullmatch(plain)
     number = float(found[1].replace(",", ".")) if found else math.nan
     if not found or not math.isfinite(number):
@@ -40,6 +43,8 @@ def from_table(
     for entry in table.entries:
         with in_line(file, entry.line):
             students, team = names.of_entry(entry)
+            if not students:
+                continue
             if not (why := entry.values.get("reason") or reason):
                 raise BadUsage("a correction needs a student or a team, and a reason. You can also add --reason TEXT")
             for name in students:

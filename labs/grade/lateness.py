@@ -4,7 +4,6 @@ import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from datetime import timedelta
 from typing import Final
 
 from msgspec.structs import replace
@@ -16,8 +15,6 @@ from labs.grade.ledger.facts import Dated, Deadline, Extension
 from labs.grade.ledger.rules import Ledger
 from labs.support.usage import BadUsage
 
-EARLIEST: Final = timedelta(days=300)
-"""A hand-in that is this long before the due date has a wrong year."""
 _EXAMPLE: Final = '"2026-03-02 23:59 America/Detroit"'
 
 
@@ -64,7 +61,7 @@ def handed_in_at(text: str, deadline: Deadline) -> str:
     need_due_date(deadline)
     with _reading(text):
         time = dates.read(text).iso
-    if deadlines.local(time, deadline) < deadlines.own_due(deadline, None) - EARLIEST:
+    if deadlines.has_wrong_year(time, deadline):
         raise BadUsage(f"the time {time} is long before the due date, {deadline.due}. Correct the year")
     return time
 

@@ -51,8 +51,13 @@ class Names:
 
     def of_entry(self, entry: staff_table.Entry) -> tuple[tuple[str, ...], str]:
         """Like `groups`, for the student or else the team in a row of a table."""
-        if entry.student:
-            return (self._id(entry.student),), ""
+        spellings = [*entry.ids, *entry.others]
+        if len(spellings) == 1 and roster.is_summary(spellings[0]) and not self._called(spellings[0]):
+            return (), ""
+        if entry.ids and not any(map(self._called, entry.ids)):
+            spellings = entry.ids  # another student may have the same name
+        if spellings:
+            return (self._id(spellings),), ""
         if not entry.team:
             raise BadUsage("this row needs a student or a team")
         return next(self.groups([], [entry.team]))

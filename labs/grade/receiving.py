@@ -30,7 +30,7 @@ def facts(
 ) -> list[Fact]:
     """Return the new facts. If this call has a class list, `earlier_list` is the folder's copy of the last one."""
     graded = graded_packages(course, ledger)
-    attempts = {each.entry.id: [one.work(graded) for one in (*each.others, each)] for each in there}
+    attempts = {each.entry.id: [_as_known(one.work(graded), ledger) for one in (*each.others, each)] for each in there}
     found = {name: _newest(works) for name, works in attempts.items()}
     found |= {
         name: replace(work, dated=handed_in)
@@ -58,10 +58,14 @@ def facts(
     if aside.works:
         new.append(aside)
     after = ledger.after(*new)
-    collected = clues.collected(ledger, after, there, time)
-    if collected.clues or collected.extensions or _awaited(after) != _awaited(after.after(collected)):
+    collected = clues.collected(ledger, after, there, earlier_list is not None, time)
+    if new or collected.clues or collected.extensions or _awaited(after) != _awaited(after.after(collected)):
         new.append(collected)
     return new
+
+
+def _as_known(work: Work, ledger: Ledger) -> Work:
+    return hand_ins.as_known(work, ledger.students[work.id].history) if work.id in ledger.students else work
 
 
 def _awaited(ledger: Ledger) -> list[str]:

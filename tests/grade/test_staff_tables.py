@@ -1,5 +1,6 @@
 """Tables of extensions and corrections, as people save them. Di is two days late, and so has 8 of 10 points."""
 
+import shutil
 from datetime import date, datetime
 from pathlib import Path
 
@@ -7,7 +8,7 @@ import openpyxl
 import pytest
 
 from labs.support.usage import BadUsage
-from tests.grade.office import DUE, GOOD, column, hand_in, write
+from tests.grade.office import DUE, GOOD, OUT, column, hand_in, write
 
 
 @pytest.fixture(autouse=True)
@@ -68,6 +69,23 @@ def test_a_percentage_in_a_workbook_stays_a_percentage(office, heading, cell, nu
     assert column()[0] == points
 
 
+def test_a_second_sheet_with_such_a_table_needs_attention(office):
+    book = openpyxl.load_workbook(workbook(["student", "extension"], [101, 1]))
+    book.copy_worksheet(book.active).title = "Lab 2"
+    book.save("table.xlsx")
+    assert "The sheet 'Lab 2' is not read" in office.lab("regrade out --extensions table.xlsx", 3)
+
+
+def test_a_row_of_a_team_may_have_its_name_and_a_contact(office):
+    Path("list.csv").write_text("id,email,team\n0101,di@example.edu,red\n0102,,red\n")
+    shutil.rmtree("out")
+    shutil.rmtree("class/0102")
+    office.lab(f"grade class {OUT} --roster list.csv")
+    Path("table.csv").write_text("team,name,email,add,reason\nred,red,di@example.edu,-1,style")
+    office.lab("regrade out --corrections table.csv")
+    assert column() == ["9", "9"]
+
+
 def test_formulas_without_results_are_refused(office):
     with pytest.raises(BadUsage, match="formulas in 'extension' have no results"):
         office.lab(f"regrade out --extensions {workbook(['student', 'extension'], [101, '=1+1'])}")
@@ -75,7 +93,16 @@ def test_formulas_without_results_are_refused(office):
 
 @pytest.mark.parametrize(
     ("heading", "status"),
-    [("notes", 0), ("add", 0), ("turned in at", 3), ("extention", 3), ("Extension 2", 3), ("days", 3)],
+    [
+        ("notes", 0),
+        ("add", 0),
+        ("turned in at", 3),
+        ("extention", 3),
+        ("Extension 2", 3),
+        ("days", 3),
+        ("Submission Date", 3),
+        ("Grace", 3),
+    ],
 )
 def test_a_column_that_is_not_read_is_named(office, heading, status):
     Path("table.csv").write_text(f"student,extension,{heading},empty\n101,1,5,\n")
@@ -92,6 +119,7 @@ def test_a_column_that_is_not_read_is_named(office, heading, status):
             "line 3: cannot read the time '3/4/2026': the order of day and month",
         ),
         ("id,name,extension\n101,Bo Ray,1", "'101' and 'Bo Ray' are different students"),
+        ("id,name,extension\n77,Ray Bo,1", "has no grade of '77'"),
         ("student,extension,Extension\n101,1,2", "has the columns 'extension' and 'Extension'"),
         ("student,Lab 1\n101,1", "and a column 'extension' or 'handed in', but has 'student', 'Lab 1'"),
         ("student,handed in\n101,2026-03-03\nDi Müller,2026-03-04", "has two times"),

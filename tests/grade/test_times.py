@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from labs.grade import receiving
+from labs.grade.intake.downloads import brightspace
 from tests.grade import platforms
 from tests.grade.office import DUE, GOOD, OUT, WEAK, column, hand_in, write
 from tests.grade.platforms import Upload
@@ -78,8 +79,10 @@ def test_a_damaged_repository_needs_attention_and_its_settings_are_not_used(offi
     Path("class/ann/.git/HEAD").write_text("0123" * 10)
     Path("class/bo/.git/config").write_text("this stops any git that reads it")
     subprocess.run(["git", "init", "-q", "class/cy"], check=True)
+    write(Path("class/di"), GOOD)
+    Path("class/di/.git").write_text("gitdir: ../../.git/modules/di")
     assert "we cannot read its last commit" in office.lab(f"grade class {OUT} {DUE}", 3)
-    assert column("days_late") == ["", "0", "0"]
+    assert column("days_late") == ["", "0", "0", ""]
 
 
 # --- Moodle ----------------------------------------------------------------------------------------------------------
@@ -98,11 +101,12 @@ def test_moodles_worksheet_has_the_time(office):
     assert "Handed in 2026-03-04 09:14 (from the class list)" in text_of("students/100.html")
 
 
-def test_a_translated_worksheet_has_the_time_in_the_same_place(office):
+@pytest.mark.parametrize(("maximum", "clock"), [('"10,00"', "09:14"), ('"10,00"', "09.14"), ("10", "09:14")])
+def test_a_translated_worksheet_has_the_time_in_the_same_place(office, maximum, clock):
     write(Path("class/Ann Lee_7_assignsubmission_file"), GOOD)
     Path("list.csv").write_text(
-        "Identificatie,Volledige naam,Status,Cijfer,Maximum cijfer,Gewijzigd (inzending),Gewijzigd (cijfer),Feedback\n"
-        'Deelnemer7,Ann Lee,Ingestuurd,,"10,00","woensdag, 4 maart 2026, 09:14","vrijdag, 13 maart 2026, 10:00",\n'
+        "Identificador,Nombre completo,Estado,Calificación,Calificación máxima,Entrega,Nota,Comentarios\n"
+        f'Participante 7,Ann Lee,Enviado,,{maximum},"miércoles, 4 de marzo de 2026, {clock}",-,\n'
     )
     office.lab(f"grade class {OUT} {DUE} --roster list.csv")
     assert column() == ["8"]
@@ -116,10 +120,28 @@ def test_an_old_worksheet_does_not_make_new_work_punctual(office):
     assert column() == ["8"]
 
 
-def test_the_same_files_keep_their_first_time(office):
+def test_another_time_for_the_same_files_needs_attention(office):
+    """The student may have uploaded them again, or the first worksheet was that of the last lab."""
     from_moodle(office, [Upload("ann", 1, IN_TIME, GOOD)])
-    from_moodle(office, [Upload("ann", 1, LATE, GOOD)])
+    said = from_moodle(office, [Upload("ann", 1, LATE, GOOD)], 3)
     assert column() == ["10"]
+    office.follow(said)
+    assert column() == ["8"]
+
+
+@pytest.mark.parametrize("names_it_again", [False, True])
+def test_the_time_of_a_repeated_upload_is_not_that_of_later_work(office, names_it_again):
+    from_moodle(office, [Upload("ann", 1, datetime(2026, 3, 1), WEAK)])
+    from_moodle(office, [Upload("ann", 1, IN_TIME, WEAK)])
+    platforms.download(platforms.moodle, "class", [Upload("ann", 2, LATE, GOOD)])
+    assert "has no time" in office.lab(f"grade class {OUT} {'--roster list.csv' if names_it_again else ''}", 3)
+
+
+def test_the_worksheet_of_the_last_lab_needs_attention(office):
+    uploads = [Upload(name, number, datetime(2026, 2, 9), GOOD) for number, name in enumerate(("ann", "bo", "cy"))]
+    platforms.download(platforms.moodle, "class", uploads)
+    platforms.class_list(platforms.moodle, {"ann": "", "bo": "", "cy": ""}, uploads)
+    assert "class list fit this lab?" in office.lab(f"grade class {OUT} {DUE} --roster list.csv", 3)
 
 
 @pytest.mark.parametrize(
@@ -131,6 +153,7 @@ def test_the_same_files_keep_their_first_time(office):
 )
 def test_a_time_in_doubt_is_not_punctual(office, edit, question):
     assert question in from_moodle(office, [Upload("ann", 1, IN_TIME, GOOD)], 3, edit)
+    office.lab("regrade out --student ann --extension 0", 3)
     assert column("days_late") == [""]
 
 
@@ -222,18 +245,39 @@ def test_nobody_gets_0_before_a_download_from_after_their_due_date(office, monke
         monkeypatch.setattr(receiving, "now", lambda: datetime(2026, 3, day, 12).timestamp())
 
     def exported():
-        return Path("out/import.csv").read_text().splitlines()[-1], column()[-1]
+        return Path("out/import.csv").read_text().splitlines()[2], column()[1]
 
-    Path("list.csv").write_text("id\nann\nbo\n")
+    Path("list.csv").write_text("id\nann\nbo\ncy\n")
+    write(Path("class/cy"), WEAK)
     at(4)
     hand_in(office, "class/ann", GOOD, f"{DUE} --roster list.csv")
     assert exported() == ("bo,0", "0")
-    office.lab("regrade out --student bo --extension 2026-03-06")  # by the real clock, this is long over
+    assert "whose due date has passed" in office.lab("regrade out --student bo --extension 2026-03-06", 3)
     assert exported() == ("bo,", "")
     assert "You have no grade yet. Your work is due 2026-03-06 23:59." in text_of("students/bo.html")
     at(8)
+    hand_in(office, "mailed/cy", GOOD, "--handed-in 2026-03-02", 3)
+    assert column()[1] == ""
     assert "bo: from no grade to 0 of 10" in office.lab(f"grade class {OUT}")
     assert exported() == ("bo,0", "0")
+
+
+def test_a_0_of_an_earlier_release_during_an_extension_needs_attention(office):
+    Path("list.csv").write_text("id\nann\nbo\n")
+    hand_in(office, "class/ann", GOOD, f"{DUE} --roster list.csv")
+    office.lab("regrade out --student bo --extension 2099-01-15")
+    as_an_earlier_release()
+    status, said = office.run("grade --out out")
+    assert (status, "bo: from 0 to no grade" in said) == (3, True)
+
+
+def test_a_time_that_an_earlier_release_could_not_read_only_raises_a_question(office, monkeypatch):
+    with monkeypatch.context() as in_english_only:
+        in_english_only.setattr(brightspace, "_time", lambda _: None)
+        hand_in(office, "class/1-2 - Ann Lee - 4 mars 2026 0914", GOOD)
+    as_an_earlier_release()
+    assert "its name in the download shows 2026-03-04 09:14" in office.lab(f"grade class {OUT} {DUE}", 3)
+    assert (column(), office.lab("regrade out --hand-ins", 3).count("Ann Lee - 4 mars")) == (["10"], 1)
 
 
 @pytest.mark.parametrize(("penalty", "is_old", "points"), [("1", False, "18"), ("10%", False, "16"), ("1", True, "16")])

@@ -24,20 +24,27 @@ _MONTHS: Final = (
     "december dezember decembre diciembre dezembro dicembre",
 )
 """In the languages of `headings`, without accents. The first three or more letters of a name stand for it."""
-_FILLERS: Final = {*"st nd rd th er of at um uhr a as de del las om ore alle feira t".split(), *"年月日"}  # noqa: SIM905
+_WEEKDAYS: Final = (
+    "monday tuesday wednesday thursday friday saturday sunday "
+    "montag dienstag mittwoch donnerstag freitag samstag sonnabend sonntag "
+    "lundi mardi mercredi jeudi vendredi samedi dimanche lunes martes miercoles jueves viernes sabado domingo "
+    "segunda terca quarta quinta sexta lunedi martedi mercoledi giovedi venerdi sabato domenica "
+    "maandag dinsdag woensdag donderdag vrijdag zaterdag zondag"
+)
+_FILLERS: Final = {*"st nd rd th er of at on until bis um uhr a as de del las om ore alle feira t".split(), *"年月日"}  # noqa: SIM905
 _NAMED_OFFSETS: Final = {"Z": "+00:00", "UTC": "+00:00", "GMT": "+00:00", "AOE": "-12:00"}
 _SECONDS: Final = re.compile(r"(?<=\d:\d\d):\d\d([.,]\d+)?")
 _ZONE: Final = re.compile(
-    r"(?<![a-z])(?P<name>Z|UTC|GMT|AoE|[a-z]+/[a-z][\w/+-]*)$"
+    r"(?<![a-z])(?P<name>(Z|UTC|GMT|AoE)(?![a-z]| ?[-+]\d)|[a-z]+/[a-z][\w/+-]*)"
     # In 13-03-2026, the end is no offset.
-    r"|(UTC|GMT| |(?<=:\d\d)|(?<=[ap]m)|(?<=\d{4}-\d\d-\d\d))(?P<sign>[-+])(?P<hours>\d\d?)(:?(?P<minutes>\d\d))?$",
+    r"|((UTC|GMT) ?| |(?<=:\d\d)|(?<=[ap]m)|(?<=\d{4}-\d\d-\d\d))(?P<sign>[-+])(?P<hours>\d\d?)(:?(?P<minutes>\d\d))?$",
     re.IGNORECASE,
 )
 _HALF: Final = r" ?(?P<half>[ap])\.? ?m\b\.?"
 _CLOCKS: Final = (
     re.compile(rf"(?<!\d)(?P<hour>\d\d?)(:| ?h ?)(?P<minute>\d\d)(?!\d)({_HALF})?", re.IGNORECASE),
     re.compile(rf"(?<=\d{{4}}),? (?P<hour>\d\d?)\.(?P<minute>\d\d)({_HALF}| Uhr)?$", re.IGNORECASE),
-    re.compile(rf"(?<= )(?P<hour>\d\d?){_HALF}", re.IGNORECASE),
+    re.compile(rf"(?<![^ ])(?P<hour>\d\d?){_HALF}", re.IGNORECASE),
 )
 _DURATION: Final = re.compile(r"\+?(\d{1,3}(?:[.,]\d+)?) ?([a-z]*)")
 _DAYS_IN: Final = {"": 1, "d": 1, "day": 1, "tag": 1, "tage": 1, "jour": 1, "week": 7, "h": 1 / 24, "hour": 1 / 24}
@@ -98,7 +105,7 @@ def _split_zone(text: str) -> tuple[str, str]:
         zone_named(zone)
     except (ValueError, KeyError, OSError):
         raise UnclearTime(f"there is no zone {zone}. Name one such as America/Detroit or -05:00") from None
-    return text[: found.start()], zone
+    return f"{text[: found.start()]} {text[found.end() :]}".strip(), zone
 
 
 def _split_clock(text: str) -> tuple[str, time]:
@@ -115,19 +122,23 @@ def _split_clock(text: str) -> tuple[str, time]:
 
 def _day(text: str) -> date:
     numbers = re.findall(r"[0-9]+", text)
-    month = _month_in(text)
+    month = _month_in(text, is_needed=len(numbers) < 3)
     if month and len(numbers) == 2:
         day, year = reversed(numbers) if len(numbers[0]) == 4 else numbers
         return date(_year(year), month, int(day))
+    if re.fullmatch(r"\d{5}([.,]\d+)?", text.strip()):
+        raise UnclearTime("it looks like a spreadsheet's number of a day. Format the cell as a date")
     if month or len(numbers) != 3:
         raise UnclearTime(f"it needs a day, a month and a year. {_EXAMPLE}")
     first, second, third = map(int, numbers)
     if len(numbers[0]) == 4:
         return date(_year(numbers[0]), second, third)
-    if first > 12 or first == second or re.search(r"\d\. ?\d+\. ?\d", text):  # with dots, the day always comes first
-        return date(_year(numbers[2]), second, first)
+    if len(numbers[2]) == 2 and first > 12 and re.search(r"\d-\d", text):
+        raise UnclearTime(f"it is ambiguous whether the year comes first. {_EXAMPLE}")
     if second > 12:
         return date(_year(numbers[2]), first, second)
+    if first > 12 or first == second or re.search(r"\d\. ?\d+\. ?\d", text):  # with dots, the day comes first
+        return date(_year(numbers[2]), second, first)
     day_first, month_first = date(_year(numbers[2]), second, first), date(_year(numbers[2]), first, second)
     raise UnclearTime(
         f"the order of day and month is ambiguous. Write {month_first} or {day_first}. "
@@ -136,18 +147,19 @@ def _day(text: str) -> date:
 
 
 def _year(digits: str) -> int:
-    if not re.fullmatch(r"([12]\d)?\d\d", digits):
-        raise UnclearTime(f"{digits} is no year. {_EXAMPLE}")
+    if not re.fullmatch(r"[12]\d{3}|[2-9]\d", digits):  # 26/03/09 begins with its year
+        raise UnclearTime(f"the year {digits} needs four digits. {_EXAMPLE}")
     return int(digits) if len(digits) == 4 else 2000 + int(digits)
 
 
-def _month_in(text: str) -> int | None:
+def _month_in(text: str, is_needed: bool) -> int | None:
     """Return the month that is named in a date, or None. A word that we do not know could change the meaning."""
     words = [word for word in re.findall(r"[^\W\d_]+", text) if _plain(word) not in _FILLERS]
-    if words and text.lstrip().startswith(words[0]) and (not _month(words[0]) or any(map(_month, words[1:]))):
-        del words[0]  # the day of the week
+    is_only_month = is_needed and len(words) == 1 and _month(words[0])  # "mar." is also a Tuesday
+    if words and f" {_plain(words[0])}" in f" {_WEEKDAYS}" and len(words[0]) > 1 and not is_only_month:
+        del words[0]
     for word in words:
-        if not _month(word) and re.fullmatch(r"[A-Z]{2,5}", word):
+        if not _month(word) and re.fullmatch(r"[A-Z]{1,4}[TZ]", word):
             raise UnclearTime(f"{word} can mean several zones. Name one such as America/Detroit or -05:00")
         if not _month(word) or word != words[0]:
             raise UnclearTime(f"the word {word!r} is not understood. {_EXAMPLE}")

@@ -17,12 +17,11 @@ NAMES: Final = ("name", "full name", "student", "student name")
 FIRST_AND_LAST: Final = ("first name", "last name")
 TEAMS: Final = ("team", "team name", "team id", "group name")
 """A column "Group" is often a tutorial group. It names teams only in Moodle's worksheet."""
-HANDED_IN: Final = (
-    *("handed in", "handed in at", "hand-in time", "submitted at", "submitted on", "submission time"),
-    *("submission date", "submission timestamp", "last modified (submission)"),
-)
+HANDED_IN: Final = ("handed in", "handed in at", "hand-in time", "last modified (submission)")
+SUBMITTED: Final = ("submitted at", "submitted on", "submission time", "submission date", "submission timestamp")
+"""In a class list, these are the times of hand-ins. In a table of extensions, they may be those of the requests."""
 EXTENSIONS: Final = (
-    *("extension", "extensions", "extension days", "extension (days)", "extension until", "extension date"),
+    *("extension", "extensions", "extension days", "extension (days)", "extension until", "extra days"),
     *("extended until", "extended to", "extended due date", "extension due date", "new due date", "new deadline"),
 )
 
@@ -97,13 +96,13 @@ def worksheet_submission_time(rows: list[Row], maximum: int) -> int | None:
 
     After the maximum come two columns of times: that of the submission, and then that of the grade.
     """
-    columns = range(maximum + 1, len(rows[0].cells))
+    columns = range(maximum + 1, len(rows[0].cells) if rows else 0)
     times = [column for column in columns if all(_is_time(row.cells[column]) for row in rows if row.cells[maximum])]
     return times[0] if len(times) > 1 else None
 
 
 def _is_time(cell: str) -> bool:
-    return cell == "-" or bool(re.search(r"\d{4}.* \d+:\d\d", cell[:99]))
+    return cell == "-" or bool(re.search(r"\d{4}.* \d+[:.h]\d\d", cell[:99]))
 
 
 def from_headings(rows: list[Row]) -> list[Row]:

@@ -4,11 +4,12 @@ from collections import Counter, defaultdict
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace
+from datetime import datetime
 from os.path import abspath, exists, isdir, relpath
 from pathlib import Path
 
 from labs.archives import unpacking
-from labs.grade.intake import columns, roster
+from labs.grade.intake import columns, dates, roster
 from labs.grade.intake.entry import StudentEntry
 from labs.grade.intake.owners import Owners, has_name_of, is_copy_for_member, similar_teams
 from labs.support.text import readable
@@ -160,7 +161,7 @@ def _as_team(team: str, members: Lines, found: dict[int, list[StudentEntry]], si
     if len(works) == 1 or all(is_copy_for_member(work, team) for work in works):
         givers = [each for each in members.values() if each.source]
         by = givers[0].id if len(givers) == 1 else ""
-        time = next((each.listed_time for each in (*givers, *members.values()) if each.listed_time), "")
+        time = max((each.listed_time for each in members.values() if each.listed_time), key=_lateness, default="")
         shared = replace(works[0], team=team, late=any(each.late for each in givers), by=by, listed_time=time)
         return {line: replace(shared, id=each.id, name=each.name) for line, each in members.items()}
     told = f"team {team} has {len(works)} submissions: {', '.join(map(_place, works[: unpacking.MOST_SHOWN]))}"
@@ -170,6 +171,14 @@ def _as_team(team: str, members: Lines, found: dict[int, list[StudentEntry]], si
         else _unmatched(each, f"{told}. Staff can remove all but one and run the same command again")
         for line, each in members.items()
     }
+
+
+def _lateness(time: str) -> datetime:
+    """Order the times in a class list. One that cannot be read may be the latest."""
+    try:
+        return dates.read(time).clock
+    except dates.UnclearTime:
+        return datetime.max
 
 
 def _is_from_canvas_groups(rows: Lines, found: dict[int, list[StudentEntry]]) -> bool:

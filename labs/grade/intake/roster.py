@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from labs.grade.intake import headings, spreadsheet
-from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, IDS, NAMES, TEAMS, key
+from labs.grade.intake.headings import EXTENSIONS, FIRST_AND_LAST, HANDED_IN, IDS, NAMES, SUBMITTED, TEAMS, key
 from labs.grade.intake.spreadsheet import Row, Sheet
 from labs.support.usage import BadUsage
 
@@ -81,11 +81,12 @@ class Roster:
             by_position = {"identifier": 0, "grade": maximum - 1, "maximum grade": maximum}
             if maximum > 3 and 1 not in map(self.column, ("status", *IDS)):  # anonymous grading leaves out the names
                 by_position["full name"] = 1
-            if not is_english and (time := headings.worksheet_submission_time(self.rows, maximum)):
-                by_position["last modified (submission)"] = time
             self._columns = {key(name): number for name, number in by_position.items()} | self._columns
         is_translated = "bewertung" in map(str.lower, self.head) and has_maximum  # its identifier is called "ID"
         self.is_worksheet = is_translated or None not in (self.column("identifier"), self.column("grade"))
+        maximum_column = self.column("maximum grade") if self.is_worksheet else None
+        if maximum_column and (time := headings.worksheet_submission_time(self.rows, maximum_column)):
+            self._columns.setdefault(key("last modified (submission)"), time)
         self._has_unknown_status = bool(maximum) and not is_english and self.column("status") is None
         self.name_columns = {self.column(name) for name in (*NAMES, *FIRST_AND_LAST)} - {None}
         self._team_column = self.column(*TEAMS, *["group"] * self.is_worksheet)
@@ -128,7 +129,7 @@ class Roster:
 
     def handed_in(self, row: Row, assignment: str = "") -> str:
         """Return the time of a student's hand-in as it is written, or ""."""
-        time = self.cell(row, f"{assignment} - submission time", *HANDED_IN)
+        time = self.cell(row, f"{assignment} - submission time", *HANDED_IN, *SUBMITTED)
         return "" if is_empty(time) else time
 
     def extension(self, row: Row) -> str:

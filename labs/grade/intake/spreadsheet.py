@@ -8,7 +8,7 @@ import re
 import warnings
 from collections.abc import Callable, Collection, Iterable, Mapping
 from datetime import datetime, time
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 if TYPE_CHECKING:
     from openpyxl import Workbook
@@ -37,6 +37,10 @@ class Sheet(NamedTuple):
     """The name of the sheet in the workbook."""
     formulas: frozenset[tuple[int, int]] = frozenset()
     """The line and column of each formula in the sheet."""
+    percentages: frozenset[tuple[int, int]] = frozenset()
+    """The same for each number that is shown as a percentage. The cell has -0.1 for -10%."""
+    other_titles: tuple[str, ...] = ()
+    """The names of other sheets that have such a table."""
 
 
 Trim = Callable[[list[Row]], list[Row]]
@@ -90,26 +94,39 @@ def _workbook(raw: bytes, values: bool) -> "Workbook":
 def _sheet(raw: bytes, trim: Trim) -> Sheet:
     """Return the sheet that was open when the workbook was saved, or else the first one with column names."""
     book = _workbook(raw, values=True)
+    tables = {}
     for sheet in sorted(book.worksheets, key=lambda each: each is not book.active):
         texts = ([_shown(cell.value, cell.number_format) for cell in cells] for cells in sheet.iter_rows())
         if rows := trim([Row(line, cells) for line, cells in enumerate(texts, 1) if any(map(str.strip, cells))]):
-            formulas = frozenset(
-                (line, column)
-                for line, cells in enumerate(_workbook(raw, values=False)[sheet.title].iter_rows(), 1)
-                for column, cell in enumerate(cells)
-                if cell.data_type == "f"
-            )
-            return Sheet(rows, workbook=raw, title=sheet.title, formulas=formulas)
-    return Sheet([])
+            tables[sheet.title] = rows
+    if not tables:
+        return Sheet([])
+    title, *others = tables
+    return Sheet(
+        tables[title],
+        workbook=raw,
+        title=title,
+        formulas=_places(_workbook(raw, values=False), title, lambda cell: cell.data_type == "f"),
+        percentages=_places(book, title, lambda cell: cell.data_type == "n" and "%" in _codes(cell.number_format)),
+        other_titles=tuple(others),
+    )
+
+
+def _places(book: "Workbook", title: str, fits: Callable[[Any], bool]) -> frozenset[tuple[int, int]]:
+    """Return the line and column of each cell that fits."""
+    rows = enumerate(book[title].iter_rows(), 1)
+    return frozenset((line, column) for line, cells in rows for column, cell in enumerate(cells) if fits(cell))
+
+
+def _codes(number_format: str) -> str:
+    """Return a format without its literal texts, colours and locales."""
+    return re.sub(r'"[^"]*"|\\.|\[[^]]*]', "", number_format).lower()
 
 
 def _shown(value: object, number_format: str) -> str:
-    """Return a cell as text. The format 00000 shows the id 503 as 00503, and 0% shows -0.1 as -10%."""
-    codes = re.sub(r'"[^"]*"|\\.|\[[^]]*]', "", number_format).lower()  # without literal texts, colours and locales
-    if isinstance(value, datetime) and value.time() == time() and "h" not in codes:
+    """Return a cell as text. The format 00000 shows the id 503 as 00503, and that of a day shows no time."""
+    if isinstance(value, datetime) and value.time() == time() and "h" not in _codes(number_format):
         return value.date().isoformat()
-    if isinstance(value, int | float) and "%" in codes:
-        return f"{100 * value:.10g}%"
     if isinstance(value, int) and set(number_format) == {"0"}:
         return str(value).zfill(len(number_format))
     return "" if value is None else str(value)

@@ -5,7 +5,7 @@ Invariant: each column that has content is either read or reported.
 
 import csv
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
 from functools import lru_cache
 from pathlib import Path
@@ -17,20 +17,21 @@ from labs.grade.intake.spreadsheet import Row, Sheet
 from labs.support.usage import BadUsage
 
 HEADINGS: Final = {
-    "extension": (*EXTENSIONS, "extra days", "days"),
-    "handed in": (*HANDED_IN, "submitted", "hand-in"),
+    "extension": EXTENSIONS,
+    "handed in": HANDED_IN,
     "add": ("add", "add points", "points to add", "correction", "adjustment"),
     "reason": ("reason", "reasons", "grund"),
 }
 """The meaning of each column that we read, with its usual names."""
 _SIGNS: Final = {
-    "extension": r"exten|verläng|\b(due|deadline|until|days?|hours?|frist)\b",
+    "extension": r"exten|verläng|\b(ext|extra|grace|new date|due|deadline|until|days?|hours?|frist)\b",
     "handed in": r"\bhand|submi|turned|upload|receiv|abgabe|\blate|^(date|time)$",
     "add": r"\badd\b|point|\bpts|bonus|penalt|deduct|adjust|correct|punkte|percent",
     "reason": r"reason|\bwhy\b",
 }
 """What a heading that we do not know may contain if its column is meant for us."""
 _TEAMS: Final = (*TEAMS, "group")
+_ADDRESSES: Final = ("email", "email address")
 _PEOPLE: Final = (*IDS, *NAMES, *FIRST_AND_LAST, *_TEAMS)
 
 
@@ -38,8 +39,9 @@ class Entry(NamedTuple):
     """A row that has a value."""
 
     line: int
-    student: list[str]
-    """The ids and the name in this row. It is empty if the row is about a team."""
+    ids: list[str]
+    others: list[str]
+    """The names and addresses in this row. The folder need not know them. A row about a team has neither."""
     team: str
     values: dict[str, str]
     """The cells that are not empty, by the meaning of their column."""
@@ -66,9 +68,11 @@ def read(file: Path, values: Sequence[str], optional: Sequence[str] = ()) -> Tab
     columns, people = _columns(file, head, (*values, *optional)), _positions(head, _PEOPLE)
     _check_cells(file, sheet, columns)
     rows = roster.Roster(sheet).rows
-    entries = [entry for row in rows if (entry := _entry(head, row, columns)) and entry.values.keys() & set(values)]
+    entries = [entry for row in rows if (entry := _entry(sheet, row, columns)) and entry.values.keys() & set(values)]
     where = f"the sheet {sheet.title!r} of {file}" if sheet.workbook else str(file)
     table = Table(entries, [f"Rows with a value in {where}: {len(entries)}"], [])
+    for title in sheet.other_titles:
+        table.doubts.append(f"The sheet {title!r} is not read. To use it, save the workbook while it is open")
     for position, name in enumerate(head):
         if position not in (*people, *columns.values()) and any(row.cells[position].strip() for row in rows):
             _report(table, name.strip() or f"number {position + 1}", (*values, *optional))
@@ -128,21 +132,31 @@ def _check_cells(file: Path, sheet: Sheet, columns: Mapping[str, int]) -> None:
             raise BadUsage(f"{file}: the formulas in {head[position]!r} have no results. Open the file, and save it")
 
 
-def _entry(head: list[str], row: Row, columns: Mapping[str, int]) -> Entry | None:
-    """Return what a row says, or None if it repeats the headings or is about the whole class."""
-
-    def cells(names: Sequence[str]) -> Iterator[str]:
-        found = (row.cells[position].strip() for position in _positions(head, names))
-        return (cell for cell in found if not roster.is_empty(cell))
-
-    student = [*cells((*IDS, *NAMES)), *filter(None, [" ".join(cells(FIRST_AND_LAST))])]
-    if row.cells == head or (len(student) == 1 and roster.is_summary(student[0])):
+def _entry(sheet: Sheet, row: Row, columns: Mapping[str, int]) -> Entry | None:
+    """Return what a row says, or None if it repeats the headings."""
+    head = sheet.rows[0].cells
+    if row.cells == head:
         return None
+
+    def cells(names: Sequence[str]) -> list[str]:
+        found = (row.cells[position].strip() for position in _positions(head, names))
+        return [cell for cell in found if not roster.is_empty(cell)]
+
+    team = next(iter(cells(_TEAMS)), "")
+    ids = cells([name for name in (*IDS, "student") if name not in _ADDRESSES])
+    names = [*cells([name for name in NAMES if name != "student"]), " ".join(cells(FIRST_AND_LAST))]
+    others = [name for name in names if name not in ("", team)]
+    if ids or others or not team:  # beside only a team, an address is that of its contact
+        others += cells(_ADDRESSES)
     values = {}
     for meaning, position in columns.items():
-        if not roster.is_empty(cell := row.cells[position].strip()):
-            values[meaning] = f"{cell}%" if "%" in head[position] and "%" not in cell else cell
-    return Entry(row.line, student, next(cells(_TEAMS), ""), values)
+        cell = row.cells[position].strip()
+        if roster.is_empty(cell):
+            continue
+        if (row.line, position) in sheet.percentages:
+            cell = f"{100 * float(cell):.10g}%"
+        values[meaning] = f"{cell}%" if "%" in head[position] and "%" not in cell else cell
+    return Entry(row.line, ids, others, team, values)
 
 
 def _report(table: Table, heading: str, meanings: Sequence[str]) -> None:

@@ -5,7 +5,6 @@ second case, it is marked as assumed. Students set the dates of their commits, s
 """
 
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from typing import NamedTuple
 
 from labs.grade.ledger import deadlines
@@ -47,15 +46,28 @@ def arrival(evidence: Evidence, deadline: Deadline, extension: Extension | None)
     time, source = _time(evidence, deadline)
     if not deadline.due:
         return Arrival(time, source)
+    is_extended = deadlines.own_due(deadline, extension) > deadlines.own_due(deadline, None)
+    was_here = bool(evidence.found) and not deadlines.days_late(deadlines.at(evidence.found), deadline, extension)
     if time:
         time = deadlines.shown(time, deadline)
-        days = deadlines.days_late(time, deadline, extension)
+        came = Arrival(time, source, deadlines.days_late(time, deadline, extension))
+        if evidence.named or work.time:
+            return came
+        # The same files may have been uploaded again, or the first list may have been that of another lab.
+        if (
+            clues.relisted
+            and deadlines.days_late(clues.relisted, deadline, extension) != came.days_late
+            and not was_here
+        ):
+            other = deadlines.shown(clues.relisted, deadline)
+            return came._replace(
+                doubt=f"has the time {time} in one class list, and {other} in a later one", likely=other
+            )
         # The worksheet shows its times in the zone of the person who has downloaded it, and does not name the zone.
-        if work.late and not (days or extension or evidence.named or work.time):
+        if work.late and not (came.days_late or is_extended or clues.relisted):
             return Arrival(doubt=f"is marked as late, although the class list has the time {time}", likely=time)
-        return Arrival(time, source, days)
-    was_here = evidence.found and not deadlines.days_late(_iso(evidence.found), deadline, extension)
-    if was_here and (extension or not work.late):
+        return came
+    if was_here and (is_extended or not work.late):
         return Arrival(source="it was here before the due date", days_late=0)
     if doubt := next(_doubts(work, clues, deadline, extension), None):
         return doubt
@@ -78,7 +90,9 @@ def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
         return work.time, f"from {work.platform}"
     if not clues.listed_counts:
         return "", ""
-    if deadline.due and deadlines.local(clues.listed, deadline) > deadlines.local(_iso(evidence.found), deadline):
+    if deadline.due and deadlines.local(clues.listed, deadline) > deadlines.local(
+        deadlines.at(evidence.found), deadline
+    ):
         return "", ""  # we had these files before, so the list shows a later upload
     return clues.listed, "from the class list"
 
@@ -86,8 +100,8 @@ def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
 def _doubts(work: Work, clues: Clues, deadline: Deadline, extension: Extension | None) -> Iterator[Arrival]:
     """Yield the signs that work without a time is late, the most telling first."""
     signs = (
-        (clues.listed, "the class list shows"),
-        (clues.same_files, f"{work.platform} has the same files with the time"),
+        (clues.relisted or clues.listed, "the class list shows"),
+        (clues.in_download, "its name in the download shows"),
         (clues.commit, "its last commit is from"),
     )
     for time, words in signs:
@@ -96,10 +110,10 @@ def _doubts(work: Work, clues: Clues, deadline: Deadline, extension: Extension |
             yield Arrival(doubt=f"has no time, but {words} {likely}, after the due date", likely=likely)
     if clues.unreadable:
         yield Arrival(doubt=f"has no time, because we cannot read {clues.unreadable}")
+    if clues.unreadable_in_list:
+        yield Arrival(
+            doubt=f"has no time, because we cannot read the time {clues.unreadable_in_list!r} in the class list"
+        )
     if work.late:
         likely = clues.listed and deadlines.shown(clues.listed, deadline)
         yield Arrival(doubt="is marked as late, but has no time", likely=likely)
-
-
-def _iso(seconds: float) -> str:
-    return datetime.fromtimestamp(seconds, UTC).isoformat()

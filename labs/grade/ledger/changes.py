@@ -4,6 +4,7 @@ The changes come from a comparison of two ledgers, and not from the command. So 
 """
 
 from collections.abc import Iterator
+from datetime import timedelta
 from typing import Final, NamedTuple
 
 from labs.grade.ledger import deadlines, rules
@@ -14,6 +15,8 @@ from labs.support.text import counted
 
 FEW: Final = 2
 """So few hand-ins can all be late by chance."""
+LONG_BEFORE: Final = timedelta(days=10)
+"""In any class, somebody hands in less than this before the due date."""
 
 
 class Change(NamedTuple):
@@ -64,21 +67,39 @@ def is_same(old: Grade, new: Grade) -> bool:
 
 
 def doubts(before: Ledger, after: Ledger, changed: list[Change]) -> Iterator[str]:
-    """Yield the signs that the due date of a command belongs to another lab."""
-    if not after.deadline.due or before.deadline.due == after.deadline.due:
+    """Yield the reasons to check a command once more. Most are signs that an option belongs to another lab."""
+    awaited = [change.new.id for change in changed if change.new.is_awaited]
+    if awaited and not before.last_collected:
+        yield f"An earlier release has exported a grade for {', '.join(awaited)}, whose work may still come."
+    deadline = after.deadline
+    if not deadline.due or before.deadline.due == deadline.due:
         return
-    has_new_work = any(
-        name not in before.students or len(student.history) > len(before.students[name].history)
-        for name, student in after.students.items()
-        if student.history
-    )
-    if before.deadline.due and changed and has_new_work:
+    if before.deadline.due and changed and _hand_ins(after) > _hand_ins(before):
         yield "This command has both added work and moved the due date. Was it meant for another --out?"
-    teams = by_team(after.students.values(), lambda student: student.work)
-    times = [[work.time or members[0].clues_of(work).listed for work in members[0].history] for members in teams]
-    firsts = [min(deadlines.shown(time, after.deadline) for time in each) for each in times if each and all(each)]
-    if len(firsts) > FEW and deadlines.days_late(min(firsts), after.deadline, None):
-        yield f"Every hand-in with a time is late, and the first is from {min(firsts)}. Is the due date right?"
+    times, teams = _platform_times(after)
+    if teams <= FEW:
+        return
+    if deadlines.days_late(min(times), deadline, None):
+        yield f"Every hand-in with a time is late, and the first is from {min(times)}. Is the due date right?"
+    is_over = deadlines.days_late(deadlines.at(after.last_collected), deadline, None)
+    is_early = deadlines.local(max(times), deadline) < deadlines.own_due(deadline, None) - LONG_BEFORE
+    if is_over and is_early and not before.deadline.due:
+        yield f"The last hand-in with a time is from {max(times)}. Do the due date and the class list fit this lab?"
+
+
+def _hand_ins(ledger: Ledger) -> int:
+    return sum(len(student.history) for student in ledger.students.values())
+
+
+def _platform_times(ledger: Ledger) -> tuple[list[str], int]:
+    """Return the times that platforms and class lists give, and the number of students or teams that have one."""
+    times, teams = [], 0
+    for student, *_ in by_team(ledger.students.values(), lambda student: student.work):
+        theirs = [work.time or student.clues_of(work).listed for work in student.history]
+        times += [deadlines.shown(time, ledger.deadline) for time in theirs if time]
+        if any(theirs):
+            teams += 1
+    return times, teams
 
 
 def _about_work(old: Grade, new: Grade) -> Iterator[str]:
@@ -111,7 +132,7 @@ def _about_corrections(old: Grade, new: Grade) -> Iterator[str]:
 
 def _about_time(old: Grade, new: Grade) -> Iterator[str]:
     if new.is_awaited:
-        yield f"the work is due {new.timing.own_due}, and no download since then has been graded"
+        yield f"the work is due {new.timing.own_due}, and no later download of the class has been graded"
     elif old.is_awaited and not new.digest:
         yield "nothing that can be graded has come by the due date"
     elif old.penalty != new.penalty:

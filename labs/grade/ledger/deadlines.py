@@ -5,7 +5,7 @@ calendar, so a change to summer time moves no deadline. Seconds are ignored: 23:
 """
 
 import math
-from datetime import datetime, timedelta, tzinfo
+from datetime import UTC, datetime, timedelta, tzinfo
 from typing import Final
 from zoneinfo import ZoneInfo
 
@@ -15,11 +15,18 @@ from labs.scoring.results import Points, rounded
 from labs.support.text import counted
 
 MINUTES_PER_DAY: Final = 24 * 60
+EARLIEST: Final = timedelta(days=300)
+"""A hand-in that is this long before the due date has a wrong year."""
 
 
 def zone_named(name: str) -> tzinfo | None:
     """Return a zone such as "Europe/Berlin" or "+01:00". Raises `ValueError`, `KeyError` and `OSError`."""
     return datetime.fromisoformat(f"2000-01-01T00:00{name}").tzinfo if name[0] in "+-" else ZoneInfo(name)
+
+
+def at(seconds: float) -> str:
+    """Return the time that is this many seconds after the beginning of 1970."""
+    return datetime.fromtimestamp(seconds, UTC).isoformat()
 
 
 def local(time: str, deadline: Deadline) -> datetime:
@@ -56,6 +63,11 @@ def extension_text(extension: Extension | None, deadline: Deadline) -> str:
 def days_late(time: str, deadline: Deadline, extension: Extension | None) -> int:
     """Return the number of days that have begun between a student's due date and this time."""
     return max(0, math.ceil((local(time, deadline) - own_due(deadline, extension)) / timedelta(days=1)))
+
+
+def has_wrong_year(time: str, deadline: Deadline) -> bool:
+    """Whether this time is too early for a hand-in."""
+    return local(time, deadline) < own_due(deadline, None) - EARLIEST
 
 
 def gives_nothing(days: int | None, deadline: Deadline, maximum: Points) -> bool:

@@ -113,15 +113,19 @@ class Clues(msgspec.Struct, frozen=True, omit_defaults=True):
     """What else is known about the time of a hand-in. Times are in ISO format, and "" means that there is none."""
 
     listed: str = ""
-    """The time in the class list."""
+    """The first time that a class list showed."""
     listed_counts: bool = False
     """Whether `listed` is surely the time of this hand-in."""
+    relisted: str = ""
+    """Another time that a later class list showed."""
     commit: str = ""
     """The time of the last commit."""
-    same_files: str = ""
-    """A time that the platform gives for the same files. An earlier release could not read it."""
+    in_download: str = ""
+    """The time in the download, if an earlier release could not read it."""
     unreadable: str = ""
     """What should have shown the time but cannot be read, in words."""
+    unreadable_in_list: str = ""
+    """The time in the class list as it is written, if it cannot be read."""
     other_uploads: tuple[str, ...] = ()
     """The times of uploads that the platform lists without their files. One that cannot be read is ""."""
 
@@ -246,9 +250,11 @@ class Dated(msgspec.Struct, tag="dated", tag_field="event"):
 
 
 class Collected(msgspec.Struct, tag="collected", tag_field="event"):
-    """A `lab grade` has learnt this about times, or has seen no work after a student's due date."""
+    """A `lab grade` has looked for work, and has learnt this about times."""
 
     time: float
+    is_whole_class: bool
+    """Whether it had the work of most students. A folder of mailed work does not show who has handed in nothing."""
     clues: dict[str, dict[int, Clues]] = {}
     """By student, and by the number of the hand-in."""
     extensions: dict[str, ListedExtension] = {}

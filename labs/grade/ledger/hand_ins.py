@@ -11,6 +11,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import PurePath
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from labs.grade.ledger.facts import Work
 
 
@@ -31,6 +33,13 @@ def are_same(one: Work, other: Work) -> bool:
 def number_of(work: Work, history: Sequence[Work]) -> int:
     """Return the number of a hand-in, from 1, or 0 if it is new."""
     return next((number for number, each in enumerate(history, 1) if are_same(each, work)), 0)
+
+
+def as_known(work: Work, history: Sequence[Work]) -> Work:
+    """Return a hand-in as the history has it. An earlier release may have been unable to read the time in its name."""
+    timeless = replace(work, attempt=0, time="")
+    is_known = work.part and any(each.part == work.part and are_same(each, timeless) for each in history)
+    return timeless if is_known else work
 
 
 def objection(new: Work, now: Work, history: Sequence[Work], places: Mapping[str, Work]) -> Objection | None:

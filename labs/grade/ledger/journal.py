@@ -113,6 +113,8 @@ class Journal:
         self._replay(events[:listed])
         self.last_listed = self.ledger.after()
         """The facts whose grades staff have seen."""
+        if listed == len(events) and any(work.other_labs is None for work in self.ledger.works.values()):
+            self.last_listed.last_collected = 0.0  # an earlier release did not wait for anybody's work
         self._replay(events[listed:])
         self.at_start = self.ledger.after()
         """The facts before this call."""

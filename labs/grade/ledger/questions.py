@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from labs.grade.ledger import deadlines, decisions, hand_ins, rules
 from labs.grade.ledger.decisions import option
-from labs.grade.ledger.facts import Adjustment, Extension, reason_key
+from labs.grade.ledger.facts import Adjustment, Deadline, Extension, reason_key
 from labs.grade.ledger.grades import UNJUDGED, Answer, Grade, Question, points
 from labs.grade.ledger.rules import Ledger, Student
 from labs.scoring.results import Points
@@ -83,16 +83,29 @@ def _about_time(ledger: Ledger, student: Student) -> Iterator[Question]:
     arrival = rules.arrival(ledger, student, student.number)
     if not (student.work.digest and arrival.doubt):
         return
-    due = deadlines.own_due(ledger.deadline, student.extension)
-    times = {"if it was in time": due.isoformat(" ", "minutes")}
-    if arrival.likely and not deadlines.days_late(arrival.likely, ledger.deadline, student.extension):
-        times = {"if it was in time": arrival.likely}
-    if arrival.likely and deadlines.days_late(arrival.likely, ledger.deadline, student.extension):
-        times["if that is its time"] = arrival.likely
+    if arrival.time:
+        times = {"if the first is right": arrival.time, "if the second is right": arrival.likely}
+        meanwhile = "The first counts for now"
     else:
-        times["if it was one day late"] = (due + timedelta(days=1)).isoformat(" ", "minutes")
-    answers = (_answer(label, student, option("handed-in", time)) for label, time in times.items())
-    yield _ask(f"the hand-in {arrival.doubt}. It has no penalty until you name its time", *answers)
+        times = _possible_times(arrival.likely, ledger.deadline, student.extension)
+        meanwhile = "It has no penalty until you name its time"
+    answers = [
+        _answer(label, student, option("handed-in", time))
+        for label, time in times.items()
+        if not deadlines.has_wrong_year(time, ledger.deadline)
+    ]
+    yield _ask(f"the hand-in {arrival.doubt}. {meanwhile}", *answers)
+
+
+def _possible_times(likely: str, deadline: Deadline, extension: Extension | None) -> dict[str, str]:
+    """Return a punctual time and a late one, each with its label. One of them is the `likely` time, if there is one."""
+    due = deadlines.own_due(deadline, extension)
+    punctual, next_day = (each.isoformat(" ", "minutes") for each in (due, due + timedelta(days=1)))
+    if likely and deadlines.days_late(likely, deadline, extension):
+        return {"if it was in time": punctual, "if that is its time": likely}
+    if likely and not deadlines.has_wrong_year(likely, deadline):
+        punctual = likely
+    return {"if it was in time": punctual, "if it was one day late": next_day}
 
 
 def _about_limit(ledger: Ledger, student: Student) -> Iterator[Question]:

@@ -17,7 +17,6 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from copy import copy
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -177,7 +176,7 @@ class Ledger:
         self.collected = 0.0
         """When the first work was found."""
         self.last_collected = 0.0
-        """When a command last found work, or found that a student's due date had passed without any."""
+        """When we last saw the work of the whole class."""
 
     @property
     def maximum(self) -> Points:
@@ -308,7 +307,8 @@ class Ledger:
             student.question = "an earlier hand-in was chosen before this extension"
 
     def _collect(self, fact: Collected) -> None:
-        self.last_collected = fact.time
+        if fact.is_whole_class:
+            self.last_collected = fact.time
         with self._remembering(fact.clues):
             for name, clues in fact.clues.items():
                 self.students[name].clues = {**self.students[name].clues, **clues}
@@ -317,8 +317,8 @@ class Ledger:
 
     def _hand_in(self, fact: HandedIn) -> None:
         self.collected = self.collected or fact.time
-        if not fact.is_chosen:
-            self.last_collected = fact.time
+        if not fact.is_chosen and any(work.digest and work.other_labs is None for work in fact.works):
+            self.last_collected = fact.time  # earlier releases recorded no `Collected`
         for work in fact.works:
             self._take(work, fact.time, fact.is_chosen)
         for team in _teams(self.students.values()):  # a new member gets the results of the team
@@ -545,8 +545,7 @@ def is_awaited(ledger: Ledger, student: Student) -> bool:
     """Whether a student without work could still hand in when we last looked. The clock alone does not show a 0."""
     if student.work.digest or student.work.unmatched or not (ledger.deadline.due and ledger.last_collected):
         return False
-    last_look = datetime.fromtimestamp(ledger.last_collected, UTC).isoformat()
-    return not deadlines.days_late(last_look, ledger.deadline, student.extension)
+    return not deadlines.days_late(deadlines.at(ledger.last_collected), ledger.deadline, student.extension)
 
 
 def _described(ledger: Ledger, student: Student, number: int, tests: list[TestGrade]) -> HandIn:

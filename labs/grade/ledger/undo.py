@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from labs.grade.ledger import changes, decisions, rules
+from labs.grade.ledger import changes, deadlines, decisions, rules
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.facts import Adjustment, Dated, Extension, Fact, Tested, by_team, reason_key
 from labs.grade.ledger.grades import Grade, points
@@ -107,7 +107,9 @@ def _earlier_times(before: Ledger, after: Ledger, name: str) -> Iterator[tuple[s
     if decisions.extension_option(earlier.extension) != decisions.extension_option(now.extension):
         extension = replace(earlier.extension, team="") if earlier.extension else Extension(name, 0.0, "", "")
         yield decisions.extension_option(extension), Dated([extension], {}, 0.0)
-    if (time := earlier.times.get(now.number, "")) != now.times.get(now.number, ""):
+    time = earlier.times.get(now.number, "")
+    is_refused = time and deadlines.has_wrong_year(time, before.deadline)
+    if time != now.times.get(now.number, "") and not is_refused:
         yield option("handed-in", time or "none"), Dated([], {name: time}, 0.0)
 
 

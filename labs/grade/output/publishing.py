@@ -6,10 +6,10 @@ from pathlib import Path
 from rich.console import Console
 from rich.text import Text
 
-from labs.grade.ledger import deadlines, scale
+from labs.grade.ledger import deadlines, rules, scale
 from labs.grade.ledger.commands import Commands
 from labs.grade.ledger.grades import VERSION, ClassResult, Effort
-from labs.grade.ledger.journal import Journal
+from labs.grade.ledger.journal import Journal, now
 from labs.grade.ledger.questions import grades_with_questions
 from labs.grade.output import result_files, summary
 from labs.support.text import shortened, visible
@@ -61,7 +61,24 @@ def publish(
             f"To go on: {commands.go_on()}"
         )
         console.print(Text(visible(told), "yellow"), soft_wrap=True)
+    if overdue := _overdue(journal.ledger):
+        told = (
+            f"No grade for {shortened(', '.join(overdue))}, whose due date has passed since the last download of the "
+            "class. Grade a new one, or the same again if nothing has come"
+        )
+        console.print(Text(visible(told), "yellow"), soft_wrap=True)
     has_doubts = summary.show_decisions(console, commands, journal.last_listed, journal.ledger)
     journal.mark_as_listed()
     needs_attention = any(grade.needs_attention for grade in result.submissions) or (export and export.needs_attention)
-    return INCONCLUSIVE if waiting or has_doubts or needs_attention else PASSED
+    return INCONCLUSIVE if waiting or overdue or has_doubts or needs_attention else PASSED
+
+
+def _overdue(ledger: rules.Ledger) -> list[str]:
+    """Return the students whose work was awaited, and should be there by now."""
+    return [
+        name
+        for name, student in ledger.students.items()
+        if rules.is_awaited(ledger, student)
+        and not student.dropped
+        and deadlines.days_late(deadlines.at(now()), ledger.deadline, student.extension)
+    ]

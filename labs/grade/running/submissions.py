@@ -46,7 +46,7 @@ class Submission:
     begun: tuple[str, ...] = ()
     """Those of them that are more than a skeleton."""
     commit: str = ""
-    """The time of its last commit, or "". It is only looked for if the platform says nothing about the time."""
+    """The time of its last commit, or "". It is only looked for if the download has no time."""
     commit_error: str = ""
     """Why the last commit cannot be read, or ""."""
     others: list["Submission"] = field(default_factory=list)
@@ -106,7 +106,7 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
     with suppress(BadUsage):  # its grade will show this error
         submission.packages = tuple(packages(course, folder))
         submission.begun = tuple(each for each in submission.packages if not starter.is_skeleton(course, each, folder))
-    if not entry.upload.time and entry.platform != "Canvas":
+    if not entry.upload.time:
         try:
             submission.commit = apart(commits.last_commit, entry.source, entry.only, entry.trusted)
         except SubmissionRefused as error:
