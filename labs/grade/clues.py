@@ -72,10 +72,10 @@ def _with_list(clues: Clues, written: str, student: Student, number: int, may_co
         return replace(clues, unreadable_in_list=shown_part(written))
     clues = replace(clues, unreadable_in_list="")
     others = [(work, student.clues_of(work)) for other, work in enumerate(student.history, 1) if other != number]
-    if time == clues.listed or any(time in (each.listed, each.relisted) for _, each in others):
+    if time == clues.listed or any(time == each.listed for _, each in others):
         return clues  # we have seen this list before
     if clues.listed:
         return replace(clues, relisted=time)
-    has_rival = any(work.platform == "Moodle" and not each.listed for work, each in others)
+    has_rival = any(time == each.relisted or (work.platform == "Moodle" and not each.listed) for work, each in others)
     is_from_moodle = student.history[number - 1].platform == "Moodle"
     return replace(clues, listed=time, listed_counts=may_count and is_from_moodle and not has_rival)

@@ -106,6 +106,7 @@ def grade(request: GradeOptions) -> int:
             _announce_column(journal, request, header)
             journal.add(header)
         facts = _facts(journal.ledger, request, there, has_labels)
+        doubt = _column_doubt(journal, request, journal.opened)
         _remember_options(journal, request, [*handed_in, *finding.repositories(entries)])
         known = journal.ledger.works
         with shelf.switching(known, journal.ledger.after(*facts).works, request.out):
@@ -117,6 +118,9 @@ def grade(request: GradeOptions) -> int:
         status = run_missing(
             journal, request, [name for name, work in works.items() if not work.digest and work != known.get(name)]
         )
+    if doubt and status != INTERRUPTED:
+        print(doubt)
+        status = INCONCLUSIVE
     if request.github and (only := rules.grade(journal.ledger, entries[0].id)):
         classroom.write(only.for_student())
     return status
@@ -153,12 +157,14 @@ def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: boo
     runs = dry_run.show(there, works, ledger)
     _check_removed(ledger, journal, request.commands)
     has_column = _announce_column(journal, request, header)
+    if doubt := _column_doubt(journal, request, header):
+        print(doubt)
     dry_run.show_effort(request.course, runs, header, journal.grades.values(), request.plan)
     known = journal.ledger.works
     is_unclear = any(work.unmatched or work.doubt or not (has_labels or work.id in known) for work in works)
     has_doubts = summary.show_decisions(terminal(), None, journal.ledger, ledger)
     print("This was a dry run: no test has run, and nothing was written")
-    return INCONCLUSIVE if is_unclear or has_doubts or not has_column else PASSED
+    return INCONCLUSIVE if is_unclear or has_doubts or doubt or not has_column else PASSED
 
 
 # --- running ---------------------------------------------------------------------------------------------------------
@@ -364,6 +370,15 @@ def _announce_column(journal: Journal, request: GradeOptions, opened: JournalHea
         details += f". It has entries for {filled} of the students already"
     print(visible(f"Column: {column.name!r}{details}"))
     return True
+
+
+def _column_doubt(journal: Journal, request: GradeOptions, header: JournalHeader | None) -> str:
+    """Return a warning if the call names a new `--column` that looks like another lab's, or else ""."""
+    if not (header and request.column) or request.column == journal.column:
+        return ""
+    table = roster.read(request.roster or request.out / result_files.ROSTER)
+    other = other_lab.of_column(request.course, header, table, request.column)
+    return other and visible(f"Please check: the column {request.column!r} looks like that of {other}. Is it right?")
 
 
 def _labs_found(course: Course, there: list[Submission]) -> tuple[str, ...]:

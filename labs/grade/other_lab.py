@@ -1,14 +1,18 @@
-"""Notice submissions that are meant for another lab than that of the output folder.
+"""Notice submissions and columns that are meant for another lab than that of the output folder.
 
-Staff recall the last command for the next lab, and forget to change `--out` or `--lab`. One student who hands in the
-wrong lab, or who is late and has begun the next one, is no such sign.
+Staff recall the last command for the next lab, and forget to change `--out`, `--lab` or `--column`. One student who
+hands in the wrong lab, or who is late and has begun the next one, is no such sign.
 """
 
 from collections import Counter
+from contextlib import suppress
 from pathlib import Path
 
+from labs.course import Course
+from labs.grade.intake import columns
+from labs.grade.intake.roster import Roster
 from labs.grade.ledger import hand_ins
-from labs.grade.ledger.facts import Deadline, Work, by_team
+from labs.grade.ledger.facts import Deadline, JournalHeader, Work, by_team
 from labs.grade.ledger.rules import Ledger
 from labs.support.usage import BadUsage
 
@@ -34,6 +38,18 @@ def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, name
             f"these submissions have {further[0]}, which most work in {out} lacks. No grade has changed. "
             "For another lab, use a new --out. If they are meant for this folder, name its lab with --lab"
         )
+
+
+def of_column(course: Course, header: JournalHeader, table: Roster, wanted: str) -> str:
+    """Return the other lab of the course that has this column by default, or ""."""
+    graded = {test.lab for test in header.catalogue}
+    for lab in course.labs:
+        with suppress(BadUsage):
+            theirs = columns.column(table, lab.name)
+            is_wanted = theirs.position is not None and theirs == columns.column(table, lab.name, wanted)
+            if lab.name not in graded and is_wanted and lab.name in theirs.name.casefold().replace(" ", ""):
+                return lab.name
+    return ""
 
 
 def _with_files(works: list[Work]) -> list[Work]:

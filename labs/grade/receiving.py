@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from labs.course import Course
 from labs.grade import clues
 from labs.grade.intake import roster
-from labs.grade.ledger import hand_ins, rules
+from labs.grade.ledger import deadlines, hand_ins, rules
 from labs.grade.ledger.facts import Dropped, Fact, HandedIn, SetAside, Withdrawn, Work
 from labs.grade.ledger.journal import now
 from labs.grade.ledger.rules import Ledger
@@ -81,20 +81,31 @@ def graded_packages(course: Course, ledger: Ledger) -> set[str]:
 def to_date(before: Ledger, after: Ledger, there: list[Submission], time: str) -> list[str]:
     """Return the students whose known work gets the `time` of `--handed-in`. Raises `BadUsage` if that is unclear.
 
-    That is work which may be late. If the call has neither such work nor new work, it corrects an earlier time, unless
-    it only repeats a call: the folder `mailed` may have the work of several days.
+    New work has this time already. The folder `mailed` may also have the work of other days, so known work gets it only
+    from a call without new work that does not repeat an earlier one. If nothing lacks a time, it corrects one.
     """
     works = [work for each in there if _needs_time(work := each.work()) and work.id in after.students]
-    students = [student for work in works if hand_ins.are_same(work, (student := after.students[work.id]).work)]
-    unknown = [each.work.id for each in students if rules.arrival(after, each, each.number).days_late is None]
     is_repeated = any(after.students[work.id].times.get(_number(work, after)) == time for work in works)
-    if unknown or is_repeated or not all(_number(work, before) for work in works):
+    if is_repeated or not all(_number(work, before) for work in works):
+        return []
+    counting = [(work, each) for work in works if hand_ins.are_same(work, (each := after.students[work.id]).work)]
+    if unknown := [work.id for work, each in counting if rules.arrival(after, each, each.number).days_late is None]:
         return unknown
-    dated = {each.work.id: earlier for each in students if (earlier := each.times.get(each.number))}
-    if len(set(dated.values())) == 1:
-        return list(dated)
-    problem = "the work here has different times already" if dated else "no work here needs --handed-in"
-    raise BadUsage(f"{problem}. To change a time, use lab regrade with --student and --handed-in")
+    dated = {work.id: earlier for work, each in counting if (earlier := each.times.get(each.number))}
+    if len(set(dated.values())) != 1:
+        problem = "the work here has different times already" if dated else "no work here needs --handed-in"
+        raise BadUsage(f"{problem}. To change a time, use lab regrade with --student and --handed-in")
+    students = []
+    for work, each in counting:
+        if work.id not in dated:
+            continue
+        first_place = next((source for source, seen in each.places.items() if hand_ins.are_same(seen, work)), "")
+        is_later = deadlines.local(time, after.deadline) > deadlines.local(dated[work.id], after.deadline)
+        if is_later and first_place != work.source:
+            print(visible(f"{work.id}: these files came before, so they keep their time, {dated[work.id]}"))
+        else:
+            students.append(work.id)
+    return students
 
 
 def _needs_time(work: Work) -> bool:

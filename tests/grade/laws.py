@@ -24,12 +24,13 @@ class Seen(NamedTuple):
 
     points: float | None
     maximum: float
+    days_late: int
     digest: str
     questions: list[str]
 
     @property
     def grade(self):
-        return (self.points, self.maximum) if self.points else self.points
+        return self.points, self.maximum if self.points else None, self.days_late
 
 
 def seen():
@@ -38,6 +39,7 @@ def seen():
         each["id"]: Seen(
             None if each["is_awaited"] else each["points"],
             each["max_points"],
+            each["days_late"] or 0,
             each["digest"],
             [question["text"] for question in each["questions"]],
         )

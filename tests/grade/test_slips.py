@@ -53,15 +53,19 @@ def test_a_new_due_date_lists_the_grades_that_rise(office):
     assert "  ann: from 8 to 10 of 10: no longer late" in office.lab(f"grade class {OUT} --due 2026-03-21")
 
 
-def test_the_due_date_of_the_last_lab_needs_attention_in_a_new_folder(office):
-    for student in ("ann", "bo", "cy"):
-        write(Path(attempt("class", student, 20)), GOOD)
+@pytest.mark.parametrize(("students", "day"), [(("ann", "bo", "cy"), 4), (("ann", "bo"), 20)])
+def test_the_due_date_of_the_last_lab_needs_attention_in_a_new_folder(office, students, day):
+    for student in students:
+        write(Path(attempt("class", student, day)), GOOD)
     assert "Every hand-in with a time is late" in office.lab(f"grade class {OUT} {DUE}", 3)
 
 
-def test_the_column_of_the_last_lab_needs_attention(office):
-    Path("list.csv").write_text("id,Warm-up,viewservice\nann,7,\n")
-    assert "Is --column right?" in hand_in(office, "class/ann", GOOD, "--roster list.csv --column Warm-up", 3)
+@pytest.mark.parametrize(
+    ("name", "cell", "doubt"), [("Warm-up", "7", "Is --column right?"), ("Lab 2", "", "looks like that of lab2")]
+)
+def test_the_column_of_the_last_lab_needs_attention(office, name, cell, doubt):
+    Path("list.csv").write_text(f"id,{name},viewservice\nann,{cell},\n")
+    assert doubt in hand_in(office, "class/ann", GOOD, f"--roster list.csv --column '{name}'", 3)
 
 
 def test_repeating_the_time_of_new_mail_leaves_earlier_mail_alone(office):
@@ -70,6 +74,38 @@ def test_repeating_the_time_of_new_mail_leaves_earlier_mail_alone(office):
     with pytest.raises(BadUsage, match="different times already"):
         office.lab(f"grade mailed {OUT} --handed-in 2026-03-06")
     assert column() == ["9", "7"]
+
+
+def test_the_time_of_new_mail_is_not_that_of_earlier_mail_without_one(office):
+    hand_in(office, "class/cy", GOOD, DUE)
+    hand_in(office, "mailed/ann", GOOD, status=3)
+    hand_in(office, "mailed/bo", GOOD, "--handed-in 2026-03-05", 3)
+    office.lab(f"grade mailed {OUT} --handed-in 2026-03-03")
+    assert column() == ["9", "7", "10"]
+
+
+def test_the_same_files_in_a_later_mail_keep_their_time(office):
+    hand_in(office, "tuesday/ann", GOOD, f"{DUE} --handed-in 2026-03-03")
+    assert "they keep their time" in hand_in(office, "saturday/ann", GOOD, "--handed-in 2026-03-07")
+    assert column() == ["9"]
+
+
+@pytest.mark.parametrize(("was_graded", "status"), [(True, 0), (False, 3)])
+def test_an_old_export_does_not_break_up_a_team_on_gradescope(office, was_graded, status):
+    alone = [Upload("ann", 1, datetime(2026, 3, 1), WEAK), Upload("bo", 2, datetime(2026, 3, 1), WEAK)]
+    platforms.download(platforms.gradescope, "old", alone)
+    platforms.download(platforms.gradescope, "new", [*alone, Upload("ann", 3, datetime(2026, 3, 2), GOOD, ("bo",))])
+    if was_graded:
+        office.lab(f"grade old {OUT}")
+    office.lab(f"grade new {OUT}")
+    office.lab(f"grade old {OUT}", status)
+    assert column() == ["10", "10"]
+
+
+def test_days_late_are_listed_even_if_they_cost_no_points(office):
+    """The gradebook counts them as slip days."""
+    hand_in(office, attempt("class", "ann", 4), GOOD, f"{DUE} --late-penalty 0")
+    assert "ann: from 10 to 10 of 10: no longer late (before: 2 days)" in office.lab("regrade out --due 2026-03-21")
 
 
 def test_the_changes_of_a_killed_command_are_listed_by_the_next(office, monkeypatch):

@@ -102,6 +102,7 @@ def test_formulas_without_results_are_refused(office):
         ("days", 3),
         ("Submission Date", 3),
         ("Grace", 3),
+        ("Lab", 3),
     ],
 )
 def test_a_column_that_is_not_read_is_named(office, heading, status):

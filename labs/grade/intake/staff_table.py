@@ -165,7 +165,10 @@ def _report(table: Table, heading: str, meanings: Sequence[str]) -> None:
     like = [
         each for each in meanings if re.search(_SIGNS[each], words) or get_close_matches(words, [each], cutoff=0.75)
     ]
-    if like:
+    if re.fullmatch(r"(lab|assignment|project|homework|exercise|aufgabe)( name| id| number)?", words):
+        advice = "Keep only the rows of this lab, and remove the column"
+        table.doubts.append(f"The column {heading!r} is not read, so every row counts for this lab. {advice}")
+    elif like:
         advice = f"If it is meant as {like[0]!r}, give it that name. Otherwise remove it"
         table.doubts.append(f"The column {heading!r} is not read. {advice}")
     elif _positions([heading], HEADINGS["add"]):

@@ -28,6 +28,11 @@ class Change(NamedTuple):
     """Whether the student has both other partners and other work."""
 
     @property
+    def is_lower(self) -> bool:
+        """Whether the grade is a smaller share of its maximum now."""
+        return self.new.points * self.old.max_points < self.old.points * self.new.max_points
+
+    @property
     def reason(self) -> str:
         """All that is different now, in words."""
         old, new = self.old, self.new
@@ -60,9 +65,11 @@ def _partners(grades: dict[str, Grade]) -> dict[str, set[str]]:
 
 
 def is_same(old: Grade, new: Grade) -> bool:
-    """Whether a gradebook would get the same from both grades."""
+    """Whether a gradebook would get the same from both grades. With slip days, it also gets the days late."""
     if old.is_pending or new.is_pending:
         return old.is_pending == new.is_pending
+    if (old.days_late or 0) != (new.days_late or 0):
+        return False
     return old.points == new.points and (old.max_points == new.max_points or not new.points)
 
 
@@ -77,13 +84,14 @@ def doubts(before: Ledger, after: Ledger, changed: list[Change]) -> Iterator[str
     if before.deadline.due and changed and _hand_ins(after) > _hand_ins(before):
         yield "This command has both added work and moved the due date. Was it meant for another --out?"
     times, teams = _platform_times(after)
-    if teams <= FEW:
+    if teams < 2:
         return
-    if deadlines.days_late(min(times), deadline, None):
+    days = deadlines.days_late(min(times), deadline, None)
+    if (days and teams > FEW) or deadlines.gives_nothing(days, deadline, after.maximum):
         yield f"Every hand-in with a time is late, and the first is from {min(times)}. Is the due date right?"
     is_over = deadlines.days_late(deadlines.at(after.last_collected), deadline, None)
     is_early = deadlines.local(max(times), deadline) < deadlines.own_due(deadline, None) - LONG_BEFORE
-    if is_over and is_early and not before.deadline.due:
+    if is_over and is_early and teams > FEW and not before.deadline.due:
         yield f"The last hand-in with a time is from {max(times)}. Do the due date and the class list fit this lab?"
 
 
@@ -135,5 +143,8 @@ def _about_time(old: Grade, new: Grade) -> Iterator[str]:
         yield f"the work is due {new.timing.own_due}, and no later download of the class has been graded"
     elif old.is_awaited and not new.digest:
         yield "nothing that can be graded has come by the due date"
-    elif old.penalty != new.penalty:
-        yield new.lateness or "no longer late"
+    elif old.days_late and old.days_late != new.days_late:
+        now = "its time is in doubt" if new.days_late is None and new.timing.due and new.digest else "no longer late"
+        yield f"{new.lateness if new.days_late else now} (before: {counted(old.days_late, 'day')})"
+    elif old.penalty != new.penalty or (new.days_late and not old.days_late):
+        yield new.lateness

@@ -85,6 +85,11 @@ class Work(msgspec.Struct, frozen=True):
         return self.part if self.attempt else "/".join(PurePath(self.source, self.part).parts[-2:])
 
     @property
+    def has_team_of_download(self) -> bool:
+        """Whether its team comes with the hand-in, as on Gradescope, and not from the class list."""
+        return bool(self.team) and self.team == self.part
+
+    @property
     def is_usable(self) -> bool:
         """Whether it could earn points."""
         return bool(self.digest) and self.labs != ()

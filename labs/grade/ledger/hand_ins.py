@@ -78,7 +78,8 @@ def _lacks(new: Work, now: Work) -> Objection | None:
 
 def _is_earlier(one: Work, other: Work) -> bool:
     """Whether a platform has received `one` before `other`, from the same student or team."""
-    if not one.platform or one.platform != other.platform or (one.team != other.team and one.by != other.by):
+    is_regrouped = one.team != other.team and not (one.has_team_of_download or other.has_team_of_download)
+    if not one.platform or one.platform != other.platform or (is_regrouped and one.by != other.by):
         return False
     return (one.attempt, one.time) < (other.attempt, other.time)
 

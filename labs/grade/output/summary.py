@@ -121,14 +121,15 @@ def show_decisions(console: Console, commands: Commands | None, before: Ledger, 
     elif old and commands and before is not after:
         say("No earlier grade has changed.")
     for change in changed:
-        is_lower = change.new.points * change.old.max_points < change.old.points * change.new.max_points
-        say(f"  {change.new.id}: {_from_to(change)}: {change.reason}", "red" if is_lower else "")
+        say(f"  {change.new.id}: {_from_to(change)}: {change.reason}", "red" if change.is_lower else "")
     if any(change.is_from_other_team for change in changed):
-        say("If a team is wrong, correct the class list and grade again.")
+        say("If a team is wrong, correct the class list or the group on the platform, and grade again.")
     if commands and (changed or (before.deadline.due and before.deadline != after.deadline)):
         way_back = undo(before, after, old, new)
-        if way_back.commands and way_back.left:
-            say(f"No command brings back the earlier grade of {shortened(', '.join(way_back.left))}. For the rest:")
+        has_fallen = any(change.is_lower for change in changed)
+        if way_back.left and (way_back.commands or has_fallen):
+            rest = " For the rest:" if way_back.commands else ""
+            say(f"No command brings back the earlier grade of {shortened(', '.join(way_back.left))}.{rest}")
         for options in way_back.commands:
             say(f"    to undo: {commands.regrade(options)}")
     return bool(doubts) or has_questions

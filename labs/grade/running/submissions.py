@@ -132,7 +132,8 @@ def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: b
             is_gone = _is_reassigned(old, found, known, sources)
             works[name] = _without(new, ledger) if is_gone else _kept(old, new, known, teams)
         elif stays := staying(new, ledger, teams):
-            works[name] = _kept(_handed_to(new, stays[0]), new, known, teams) if has_labels else stays[0]
+            kept = _handed_to(new, stays[0]) if has_labels else stays[0]
+            works[name] = _kept(kept, new, known, teams) if has_labels and not _names_team(kept, new) else kept
         elif old and _spoils(new, old):
             doubt = f"the later work in {new.source} cannot be used: {new.refused}. Staff can mend or remove it"
             works[name] = replace(old, doubt=doubt)
@@ -153,9 +154,14 @@ def staying(new: Work, ledger: Ledger, teams: Teams) -> tuple[Work, hand_ins.Obj
         if now.team not in ("", new.team) and now.team in teams.values():  # this work stays with the former team
             continue
         why = hand_ins.objection(new, now, student.history, student.places) or _by_time(new, student, ledger)
-        if why and not _is_parted(_handed_to(new, now), ledger.works, teams):
+        if why and (_names_team(now, new) or not _is_parted(_handed_to(new, now), ledger.works, teams)):
             return now, why
     return None
+
+
+def _names_team(now: Work, new: Work) -> bool:
+    """Whether each of these hand-ins names its own students. An old download then says nothing about today's team."""
+    return now.has_team_of_download and new.platform == now.platform and (new.has_team_of_download or not new.team)
 
 
 def _by_time(new: Work, student: Student, ledger: Ledger) -> hand_ins.Objection | None:
@@ -245,7 +251,7 @@ def _kept(old: Work, new: Work, known: Works, teams: Teams) -> Work:
         )
         return replace(old, doubt=doubt)
     by = old.by if old.team else old.id
-    team = old.team if new.team and new.team == new.part else new.team  # Gradescope names a team after its hand-in
+    team = old.team if new.has_team_of_download else new.team
     return replace(old, name=old.name if new.name == new.id else new.name, team=team, doubt="", by=by)
 
 
