@@ -16,6 +16,7 @@ from typing import Final
 
 from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused
+from labs.course.submission import FILE
 
 _NEEDED: Final = re.compile(
     r"(?P<repository>(.*/)?\.git)/(?P<file>HEAD|packed-refs|refs/heads/.+|objects/(pack|[0-9a-f]{2})/[\w.-]+)"
@@ -64,7 +65,7 @@ class _Copies:
         for item in unpacking.entries(source, only, _SKIPPED):
             if stat.S_IFMT(item.mode) not in (0, stat.S_IFREG):
                 continue
-            has_code = has_code or item.name.endswith((".py", ".go"))
+            has_code = has_code or item.name.endswith((".py", ".go", FILE))
             if item.name.rpartition("/")[2] == ".git":
                 self.has_pointer = True
             elif found := _NEEDED.fullmatch(item.name):
@@ -98,7 +99,7 @@ def _time(repository: Path) -> str:
     done = subprocess.run(command, capture_output=True, env={"GIT_CONFIG_NOSYSTEM": "1"}, check=False)
     header = done.stdout.partition(b"\n\n")[0]
     times = re.findall(rb"(?m)^(?:author|committer) .*> (\d{1,10}) [-+]\d+$", header)
-    if times:
+    if len(times) == 2:
         return datetime.fromtimestamp(max(map(int, times)), UTC).isoformat(" ")
     names_a_branch = (repository / "HEAD").is_file() and (repository / "HEAD").read_bytes().startswith(b"ref: ")
     has_branches = (repository / "packed-refs").exists() or (repository / "refs/heads").exists()
