@@ -6,6 +6,7 @@ import tomllib
 import traceback
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from types import ModuleType
 from typing import Annotated, Any, Final, TypeVar
@@ -203,22 +204,23 @@ def read_toml(file: Path, kind: type[S], **defaults: Any) -> S:
     except (OSError, ValueError, msgspec.ValidationError) as error:
         misplaced = re.search(r"unknown field .*\$\.(suites|parameters)", str(error))
         hint = f". The settings of the lab must stand above the first [[{misplaced[1]}]]." if misplaced else ""
-        message = str(error)
-        if table := re.search(r"`\$\.(\w+)\[\.\.\.]", message):  # msgspec does not name the key in a table
-            entries = {key: defaults | content | {table[1]: {key: value}} for key, value in content[table[1]].items()}
-            key = next(key for key, alone in entries.items() if _problem(alone, kind, path) == message)
-            message = f"{key!r} in [{table[1]}]: {message.replace('[...]', '.' + key, 1)}"
-            hint = ". Write numbers without quotes." if re.search("`(int|float).*got `str`", message) else hint
+        message = _with_key(str(error), defaults | content, partial(msgspec.convert, type=kind, dec_hook=path))
         raise BadUsage(f"cannot read {file}: {message}{hint}") from None
 
 
-def _problem(content: dict[str, Any], kind: type[S], hook: Callable[[type, Any], Any]) -> str:
-    """Return why this is no valid `kind`, or ""."""
-    try:
-        msgspec.convert(content, kind, dec_hook=hook)
-    except msgspec.ValidationError as error:
-        return str(error)
-    return ""
+def _with_key(message: str, content: dict[str, Any], convert: Callable[[dict[str, Any]], object]) -> str:
+    """For a wrong entry in a table, msgspec writes `$.points[...]`. Find its key by trying each entry alone."""
+    table = re.search(r"`\$\.(\w+)\[\.\.\.]", message)
+    if not table:
+        return message
+    advice = ". Write numbers without quotes." if re.search(r"`(int|float).*got `str`", message) else ""
+    for key, value in content[table[1]].items():
+        try:
+            convert(content | {table[1]: {key: value}})
+        except msgspec.ValidationError as error:
+            if str(error) == message:
+                return f"{key!r} in [{table[1]}]: {message.replace('[...]', f'.{key}', 1)}{advice}"
+    return message
 
 
 def course_hint(folder: Path) -> str:

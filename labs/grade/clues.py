@@ -5,7 +5,8 @@ from msgspec.structs import replace
 from labs.grade.intake import dates
 from labs.grade.ledger import hand_ins
 from labs.grade.ledger.facts import Clues, Collected, ListedExtension
-from labs.grade.ledger.rules import Ledger, Student
+from labs.grade.ledger.rules import Ledger
+from labs.grade.ledger.student import Student
 from labs.grade.running.submissions import Submission
 from labs.support.text import shown_part
 

@@ -159,8 +159,8 @@ def _date(journal: Journal, again: RegradeOptions, names: Names) -> int:
             lateness.add(dated, ledger, *names.of_entry(entry), *map(entry.values.get, ("extension", "handed in")))
     ledger.note(dated)
     named = dict.fromkeys([*(each.student for each in dated.extensions), *dated.times])
-    for name in named or (ledger.students if again.dry_run else ()):
-        print(visible(f"{name}: {times_of(ledger, ledger.students[name]) or 'no extension, and no time'}"))
+    for name in named or (ledger.students if again.dry_run and deadline.due else ()):
+        print(visible(f"{name}: {times_of(ledger, ledger.students[name]) or 'no extension, and no work'}"))
     _mention_partners("No extension", [each.student for each in dated.extensions], journal.grades)
     return _with_table(table, _apply(journal, [deadline, dated], again))
 

@@ -68,6 +68,11 @@ def test_the_column_of_the_last_lab_needs_attention(office, name, cell, doubt):
     assert doubt in hand_in(office, "class/ann", GOOD, f"--roster list.csv --column '{name}'", 3)
 
 
+def test_the_time_of_the_last_labs_mail_needs_attention(office):
+    hand_in(office, "class/ann", GOOD, DUE)
+    assert "left over from another lab" in hand_in(office, "mailed/bo", GOOD, "--handed-in 2026-02-11", 3)
+
+
 def test_repeating_the_time_of_new_mail_leaves_earlier_mail_alone(office):
     hand_in(office, "mailed/ann", GOOD, f"{DUE} --handed-in 2026-03-03")
     hand_in(office, "mailed/bo", GOOD, "--handed-in 2026-03-05")

@@ -46,28 +46,10 @@ def arrival(evidence: Evidence, deadline: Deadline, extension: Extension | None)
     time, source = _time(evidence, deadline)
     if not deadline.due:
         return Arrival(time, source)
-    is_extended = deadlines.own_due(deadline, extension) > deadlines.own_due(deadline, None)
-    was_here = bool(evidence.found) and not deadlines.days_late(deadlines.at(evidence.found), deadline, extension)
     if time:
-        time = deadlines.shown(time, deadline)
-        came = Arrival(time, source, deadlines.days_late(time, deadline, extension))
-        if evidence.named or work.time:
-            return came
-        # The same files may have been uploaded again, or the first list may have been that of another lab.
-        if (
-            clues.relisted
-            and deadlines.days_late(clues.relisted, deadline, extension) != came.days_late
-            and not was_here
-        ):
-            other = deadlines.shown(clues.relisted, deadline)
-            return came._replace(
-                doubt=f"has the time {time} in one class list, and {other} in a later one", likely=other
-            )
-        # The worksheet shows its times in the zone of the person who has downloaded it, and does not name the zone.
-        if work.late and not (came.days_late or is_extended or clues.relisted):
-            return Arrival(doubt=f"is marked as late, although the class list has the time {time}", likely=time)
-        return came
-    if was_here and (is_extended or not work.late):
+        came = Arrival(deadlines.shown(time, deadline), source, deadlines.days_late(time, deadline, extension))
+        return came if evidence.named or work.time else _from_list(came, evidence, deadline, extension)
+    if _was_here(evidence, deadline, extension) and not _is_marked(work, deadline, extension):
         return Arrival(source="it was here before the due date", days_late=0)
     if doubt := next(_doubts(work, clues, deadline, extension), None):
         return doubt
@@ -90,11 +72,35 @@ def _time(evidence: Evidence, deadline: Deadline) -> tuple[str, str]:
         return work.time, f"from {work.platform}"
     if not clues.listed_counts:
         return "", ""
-    if deadline.due and deadlines.local(clues.listed, deadline) > deadlines.local(
-        deadlines.at(evidence.found), deadline
-    ):
+    found = deadlines.at(evidence.found)
+    if deadline.due and deadlines.local(clues.listed, deadline) > deadlines.local(found, deadline):
         return "", ""  # we had these files before, so the list shows a later upload
     return clues.listed, "from the class list"
+
+
+def _from_list(came: Arrival, evidence: Evidence, deadline: Deadline, extension: Extension | None) -> Arrival:
+    """Check a time from Moodle's worksheet against the rest of the evidence."""
+    if relisted := evidence.clues.relisted:
+        # The same files may have been uploaded again, or the first list may have been that of another lab.
+        matters = deadlines.days_late(relisted, deadline, extension) != came.days_late
+        if matters and not _was_here(evidence, deadline, extension):
+            other = deadlines.shown(relisted, deadline)
+            doubt = f"has the time {came.time} in one class list, and {other} in a later one"
+            return came._replace(doubt=doubt, likely=other)
+    elif _is_marked(evidence.work, deadline, extension) and not came.days_late:
+        # The worksheet has the zone of the person who has downloaded it, and does not name this zone.
+        return Arrival(doubt=f"is marked as late, although the class list has the time {came.time}", likely=came.time)
+    return came
+
+
+def _was_here(evidence: Evidence, deadline: Deadline, extension: Extension | None) -> bool:
+    """Whether we had the files by the student's due date."""
+    return bool(evidence.found) and not deadlines.days_late(deadlines.at(evidence.found), deadline, extension)
+
+
+def _is_marked(work: Work, deadline: Deadline, extension: Extension | None) -> bool:
+    """Whether the work has a late mark that no extension explains."""
+    return work.late and deadlines.own_due(deadline, extension) == deadlines.own_due(deadline, None)
 
 
 def _doubts(work: Work, clues: Clues, deadline: Deadline, extension: Extension | None) -> Iterator[Arrival]:
@@ -110,10 +116,8 @@ def _doubts(work: Work, clues: Clues, deadline: Deadline, extension: Extension |
             yield Arrival(doubt=f"has no time, but {words} {likely}, after the due date", likely=likely)
     if clues.unreadable:
         yield Arrival(doubt=f"has no time, because we cannot read {clues.unreadable}")
-    if clues.unreadable_in_list:
-        yield Arrival(
-            doubt=f"has no time, because we cannot read the time {clues.unreadable_in_list!r} in the class list"
-        )
+    if written := clues.unreadable_in_list:
+        yield Arrival(doubt=f"has no time, because we cannot read the time {written!r} in the class list")
     if work.late:
         likely = clues.listed and deadlines.shown(clues.listed, deadline)
         yield Arrival(doubt="is marked as late, but has no time", likely=likely)

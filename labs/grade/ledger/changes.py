@@ -4,19 +4,13 @@ The changes come from a comparison of two ledgers, and not from the command. So 
 """
 
 from collections.abc import Iterator
-from datetime import timedelta
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
-from labs.grade.ledger import deadlines, rules
+from labs.grade.ledger import rules
 from labs.grade.ledger.facts import by_team
 from labs.grade.ledger.grades import Grade
 from labs.grade.ledger.rules import Ledger
 from labs.support.text import counted
-
-FEW: Final = 2
-"""So few hand-ins can all be late by chance."""
-LONG_BEFORE: Final = timedelta(days=10)
-"""In any class, somebody hands in less than this before the due date."""
 
 
 class Change(NamedTuple):
@@ -73,43 +67,6 @@ def is_same(old: Grade, new: Grade) -> bool:
     return old.points == new.points and (old.max_points == new.max_points or not new.points)
 
 
-def doubts(before: Ledger, after: Ledger, changed: list[Change]) -> Iterator[str]:
-    """Yield the reasons to check a command once more. Most are signs that an option belongs to another lab."""
-    awaited = [change.new.id for change in changed if change.new.is_awaited]
-    if awaited and not before.last_collected:
-        yield f"An earlier release has exported a grade for {', '.join(awaited)}, whose work may still come."
-    deadline = after.deadline
-    if not deadline.due or before.deadline.due == deadline.due:
-        return
-    if before.deadline.due and changed and _hand_ins(after) > _hand_ins(before):
-        yield "This command has both added work and moved the due date. Was it meant for another --out?"
-    times, teams = _platform_times(after)
-    if teams < 2:
-        return
-    days = deadlines.days_late(min(times), deadline, None)
-    if (days and teams > FEW) or deadlines.gives_nothing(days, deadline, after.maximum):
-        yield f"Every hand-in with a time is late, and the first is from {min(times)}. Is the due date right?"
-    is_over = deadlines.days_late(deadlines.at(after.last_collected), deadline, None)
-    is_early = deadlines.local(max(times), deadline) < deadlines.own_due(deadline, None) - LONG_BEFORE
-    if is_over and is_early and teams > FEW and not before.deadline.due:
-        yield f"The last hand-in with a time is from {max(times)}. Do the due date and the class list fit this lab?"
-
-
-def _hand_ins(ledger: Ledger) -> int:
-    return sum(len(student.history) for student in ledger.students.values())
-
-
-def _platform_times(ledger: Ledger) -> tuple[list[str], int]:
-    """Return the times that platforms and class lists give, and the number of students or teams that have one."""
-    times, teams = [], 0
-    for student, *_ in by_team(ledger.students.values(), lambda student: student.work):
-        theirs = [work.time or student.clues_of(work).listed for work in student.history]
-        times += [deadlines.shown(time, ledger.deadline) for time in theirs if time]
-        if any(theirs):
-            teams += 1
-    return times, teams
-
-
 def _about_work(old: Grade, new: Grade) -> Iterator[str]:
     if (old.digest, old.number) != (new.digest, new.number):
         yield f"hand-in {new.number} ({new.hand_ins[new.number - 1].label}) counts now" if new.number else new.note
@@ -123,9 +80,8 @@ def _about_work(old: Grade, new: Grade) -> Iterator[str]:
             yield f'it {verb} "{titles[0]}"' + (f" and {len(titles) - 1} more" if titles[1:] else "")
     if added := len(new.tests) - len(both):
         yield f"there {'is' if added == 1 else 'are'} {counted(added, 'new test')}"
-    if len(both) < len(had) or any(
-        (was.max_points, was.essential) != (now.max_points, now.essential) for was, now in both
-    ):
+    is_reweighted = any((was.max_points, was.essential) != (now.max_points, now.essential) for was, now in both)
+    if is_reweighted or len(both) < len(had):
         yield "the points of the tests have changed"
     elif not (worse or better) and any((was.points, was.status) != (now.points, now.status) for was, now in both):
         yield "its tests have other results"

@@ -14,7 +14,8 @@ from labs.grade.ledger import deadlines, decisions, hand_ins, rules
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.facts import Adjustment, Deadline, Extension, reason_key
 from labs.grade.ledger.grades import UNJUDGED, Answer, Grade, Question, points
-from labs.grade.ledger.rules import Ledger, Student
+from labs.grade.ledger.rules import Ledger
+from labs.grade.ledger.student import Student
 from labs.scoring.results import Points
 
 

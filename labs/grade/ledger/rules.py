@@ -16,13 +16,12 @@ A `Ledger` is the sum of the facts so far. Commands only add facts, and run what
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from copy import copy
-from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from labs.grade.ledger import arrivals, deadlines, hand_ins
+from labs.grade.ledger import arrivals, deadlines
 from labs.grade.ledger.facts import (
     Adjustment,
     Clues,
@@ -36,7 +35,6 @@ from labs.grade.ledger.facts import (
     Graded,
     HandedIn,
     JournalHeader,
-    ListedExtension,
     Regraded,
     Rescaled,
     Results,
@@ -59,111 +57,9 @@ from labs.grade.ledger.grades import (
     points,
     test_grades,
 )
+from labs.grade.ledger.student import Student
 from labs.scoring.points import max_points
 from labs.scoring.results import Attempt, Points, rounded
-
-
-@dataclass(slots=True)
-class Student:
-    """The facts about one student."""
-
-    work: Work
-    results: Results | None = None
-    adjustments: Mapping[str, Adjustment] = field(default_factory=dict)
-    """The corrections by hand, by reason. One of 0 points records that staff want none."""
-    before: Points | None = None
-    """The points before the last regrade or correction."""
-    released: Grade | None = None
-    """The grade that an earlier release stored, until its results or corrections change."""
-    history: tuple[Work, ...] = ()
-    """All hand-ins, in the order in which they were found. They are numbered from 1."""
-    places: Mapping[str, Work] = field(default_factory=dict)
-    """The last hand-in from each source."""
-    found: Mapping[int, float] = field(default_factory=dict)
-    """When each hand-in was first found."""
-    times: Mapping[int, str] = field(default_factory=dict)
-    """The times that staff have named for hand-ins."""
-    clues: Mapping[int, Clues] = field(default_factory=dict)
-    """What else is known about the time of each hand-in."""
-    shelved: Mapping[str, Results] = field(default_factory=dict)
-    """The results of hand-ins that no longer count, by digest. A regrade outdates them."""
-    last_grade: Grade | None = None
-    """The grade before the work changed."""
-    is_chosen: bool = False
-    question: str = ""
-    """Why another hand-in should perhaps count, or ""."""
-    extension: Extension | None = None
-    listed_extension: ListedExtension = field(default_factory=ListedExtension)
-    has_decided_extension: bool = False
-    """Whether staff have named an extension, perhaps of 0 days, since the class list showed its own."""
-    deliberate: frozenset[str] = frozenset()
-    """The reasons of the corrections that staff made while the work had a penalty for days late."""
-    dropped: bool = False
-    wanted: Collection[str] | None = None
-    """In a regrade, the ids of the chosen tests. None means all tests."""
-    must_prove: bool = False
-    """Whether the chosen tests all had no verdict, and so must pass several times."""
-
-    @property
-    def number(self) -> int:
-        """The number of the hand-in that counts, or 0 if there is none."""
-        return hand_ins.number_of(self.work, self.history)
-
-    @property
-    def uploads_without_files(self) -> list[str]:
-        """The times of the uploads that a platform has only listed."""
-        known = {work.time for work in self.history if work.time}
-        return sorted(time for time in self.clues_of(self.work).other_uploads if time not in known)
-
-    def clues_of(self, work: Work) -> Clues:
-        """Return the clues about one of the hand-ins."""
-        return self.clues.get(hand_ins.number_of(work, self.history), Clues())
-
-    def remember(self, work: Work, time: float) -> None:
-        """Add a hand-in to the history, or bring its entry up to date."""
-        if work.is_missing or work.unmatched:
-            return
-        number = hand_ins.number_of(work, self.history) or len(self.history) + 1
-        self.history = (*self.history[: number - 1], work, *self.history[number:])
-        self.found = {number: time, **self.found}
-        self.times = {number: work.dated, **self.times} if work.dated else self.times
-
-    def take(self, work: Work, time: float, is_chosen: bool = False) -> None:
-        """Let this work count."""
-        is_other = not hand_ins.are_same(work, self.work)
-        if is_other or is_chosen:
-            is_back = (
-                work.platform is None
-                and not is_chosen
-                and work.source not in self.places
-                and work.team == self.work.team
-            )
-            number = hand_ins.number_of(work, self.history)
-            self.question = f"an earlier release let hand-in {number} replace later work" * bool(
-                is_back and number and self.work.digest
-            )
-            self.is_chosen = is_chosen
-        if work.content != self.work.content:
-            self.shelved = {**self.shelved, self.work.digest: self.results} if self.results else self.shelved
-            kept = self.shelved.get(work.digest) if is_chosen else None
-            self.results = kept if kept and kept.version == (self.results or kept).version else None
-            self.before = self.released = None
-        if work.source and not is_chosen and (is_other or work.source not in self.places):
-            self.places = {**self.places, work.source: work}
-        self.work = work
-        self.remember(work, time)
-
-    def check_old_choice(self) -> None:
-        """Ask staff if an earlier release has let work without this lab replace work that had points."""
-        has_none = not any(test.ran for test in _tests(self.results)) and self.work.digest
-        if (
-            self.work.platform is None
-            and has_none
-            and not self.is_chosen
-            and self.last_grade
-            and self.last_grade.points
-        ):
-            self.question = "an earlier release let work without this lab replace work that had points"
 
 
 class Ledger:
@@ -207,7 +103,7 @@ class Ledger:
         other = Ledger(header)
         for name, tests in wanted.items():
             old = self.students[name]
-            unclear = {test.id for test in _tests(old.results) if test.status == "inconclusive"}
+            unclear = {test.id for test in old.tests if test.status == "inconclusive"}
             other.students[name] = Student(old.work, wanted=tests, must_prove=set(tests) <= unclear)
         return other
 
@@ -442,7 +338,7 @@ def lacking(ledger: Ledger, student: Student) -> list[Attempt]:
     """Return the tests that still have to run. After a run that ended early, the others count as not run."""
     if not student.work.digest or (student.results and student.results.outcome != "graded"):
         return []
-    known = {test.id for test in _tests(student.results)}
+    known = {test.id for test in student.tests}
     return [test for test in _chosen(ledger, student) if test.test not in known]
 
 

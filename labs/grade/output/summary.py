@@ -9,11 +9,12 @@ from rich.text import Text
 from labs.course import Course
 from labs.course.version import version
 from labs.grade.intake.export import Plan
-from labs.grade.ledger import changes, deadlines, questions, rules
+from labs.grade.ledger import changes, deadlines, questions, rules, slips
 from labs.grade.ledger.commands import Commands
 from labs.grade.ledger.facts import by_team
 from labs.grade.ledger.grades import ClassResult, Effort, Grade
-from labs.grade.ledger.rules import Ledger, Student
+from labs.grade.ledger.rules import Ledger
+from labs.grade.ledger.student import Student
 from labs.grade.ledger.undo import undo
 from labs.grade.output import result_files
 from labs.sandbox import layers
@@ -111,7 +112,7 @@ def show_decisions(console: Console, commands: Commands | None, before: Ledger, 
         say(line)
     old, new = changes.earlier_grades(before), questions.grades_with_questions(after)
     changed = changes.changes(old, new)
-    doubts = list(changes.doubts(before, after, changed))
+    doubts = list(slips.signs(before, after, changed))
     for doubt in doubts:
         say(f"Please check: {doubt}", "yellow")
     has_questions = _show_questions(say, commands, after, new)

@@ -18,7 +18,8 @@ from labs.grade.intake.entry import StudentEntry
 from labs.grade.ledger import deadlines, hand_ins
 from labs.grade.ledger.facts import Work
 from labs.grade.ledger.grades import joined
-from labs.grade.ledger.rules import Ledger, Student, arrival
+from labs.grade.ledger.rules import Ledger, arrival
+from labs.grade.ledger.student import Student
 from labs.grade.output import result_files
 from labs.grade.running import shelf
 from labs.support.text import readable, shown_part
