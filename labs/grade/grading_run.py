@@ -229,19 +229,30 @@ def _entries(request: GradeOptions) -> tuple[list[StudentEntry], bool]:
     journal, saved = Journal(request.course, request.out), request.out / result_files.ROSTER
     if journal.opened and not (request.sources or request.roster or single):
         return [], False  # only go on with the work that the folder has
-    lab = scale.name(request.course, journal.opened) if journal.opened else " ".join(request.lab)
+    lab = _lab_of(journal, request.out) or " ".join(request.lab)
     known = list(journal.ledger.works), lab, request.column or journal.column
     if request.roster or not saved.is_file():
         return finding.find(request.course, request.sources, request.roster, single, *known), True
     problem = "its paths are relative to its old place"
     try:
         if request.sources and roster.read(saved).column("path") is None:
-            return finding.find(request.course, request.sources, saved, single, *known), True
-    except BadUsage as error:  # for example, none of the submissions has a row
+            return finding.find(request.course, request.sources, saved, single, *known, fits=True), True
+    except BadUsage as error:
         problem = str(error)
     entries = finding.find(request.course, request.sources, None, single)
     print(visible(f"The folder's copy of the class list is not used: {problem}"))
     return entries, False
+
+
+def _lab_of(journal: Journal, out: Path) -> str:
+    """Return the name of what a folder has graded, or "" if it is new. Raises `BadUsage`."""
+    try:
+        return scale.name(journal.course, journal.opened) if journal.opened else ""
+    except BadUsage:
+        raise BadUsage(
+            f"{out} has the grades of a lab that this course lacks. For another lab, use a new --out. "
+            "Otherwise name the folder's own --course"
+        ) from None
 
 
 def _facts(ledger: rules.Ledger, request: GradeOptions, there: list[Submission], has_labels: bool) -> list[Fact]:

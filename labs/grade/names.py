@@ -27,6 +27,8 @@ class Names:
         self._out = out
         spellings = [(spelling, name) for name, grade in grades.items() for spelling in (name, grade.name)]
         self._listed: set[str] = set()
+        self._team_of = {name: grade.team for name, grade in grades.items()}
+        labelled = set(self._team_of.values())
         if (out / ROSTER).is_file():
             table = roster.read(out / ROSTER)
             ids = roster.Index((name, number) for number, name in enumerate(grades))
@@ -34,9 +36,11 @@ class Names:
             for row, listed in table.students([name] for name in grades):
                 if (number := ids.find(listed)) is not None:
                     self._listed.add(names[number])
+                    if table.team(row) not in labelled and not self._team_of[names[number]]:
+                        self._team_of[names[number]] = table.team(row)  # its members are graded alone
                     spellings += [(table.cell(row, column), names[number]) for column in roster.IDS]
         self._students = _Spellings(spellings)
-        self._teams = _Spellings((grade.team, grade.team) for grade in grades.values())
+        self._teams = _Spellings((team, team) for team in self._team_of.values())
 
     def ids(self, students: Iterable[str], teams: Iterable[str] = ()) -> tuple[str, ...]:
         """Return the ids of these students, and of the members of these teams. Raises `BadUsage`."""
@@ -85,10 +89,10 @@ class Names:
         called = self._teams.find(team)
         called = {team} if team in called else called
         if len(called) != 1:
-            teams = ", ".join(sorted({grade.team for grade in self._grades.values() if grade.team}))
+            teams = ", ".join(sorted(set(self._team_of.values()) - {""}))
             advice = f"Choose one of {teams}" if teams else "Use --student"
             raise BadUsage(f"{self._out} has no team {team!r}. {advice}")
-        return tuple(name for name, grade in self._grades.items() if grade.team in called)
+        return tuple(name for name, team in self._team_of.items() if team in called)
 
 
 class _Spellings:

@@ -1,7 +1,7 @@
 """Notice submissions and columns that are meant for another lab than that of the output folder.
 
 Staff recall the last command for the next lab, and forget to change `--out`, `--lab` or `--column`. One student who
-hands in the wrong lab, or who is late and has begun the next one, is no such sign.
+is late and has begun the next lab is no such sign, and neither is one whose wrong lab replaces nothing.
 """
 
 from collections import Counter
@@ -24,13 +24,16 @@ def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, name
     moves_due_date = bool(ledger.deadline.due) and deadline.due != ledger.deadline.due
     counts = Counter(package for work in new for package in work.other_labs or ())
     others = [package for package, count in counts.items() if 2 * count > len(new)]
-    if others and not any(work.labs for work in works) and (moves_due_date or len(new) > 1):
+    earlier = _with_files(list(ledger.works.values()))
+    would_count = any(work.id not in ledger.students or not ledger.students[work.id].work.is_usable for work in new)
+    is_wrong = (len(new) > 1 and bool(others or earlier)) or (others and (moves_due_date or (earlier and would_count)))
+    if is_wrong and not any(work.labs for work in works):
+        found_labs = f"have {' and '.join(others)}, and" if others else "have"
         raise BadUsage(
-            f"these submissions have {' and '.join(others)}, and nothing of the lab that is graded in {out}. "
+            f"these submissions {found_labs} nothing of the lab that is graded in {out}. "
             "No grade has changed. For another lab, use a new --out, and check --lab"
         )
     # Students may hand in all their labs together, and lab 3 contains lab 2.
-    earlier = _with_files(list(ledger.works.values()))
     further = [package for package in others if 2 * sum(_may_have(work, package) for work in earlier) < len(earlier)]
     is_whole_class = len(new) > 1 and 2 * len(new) > len(earlier)
     if further and (moves_due_date or is_whole_class) and not names_lab:

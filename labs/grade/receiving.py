@@ -31,7 +31,7 @@ def facts(
     """Return the new facts. If this call has a class list, `earlier_list` is the folder's copy of the last one."""
     graded = graded_packages(course, ledger)
     attempts = {each.entry.id: [_as_known(one.work(graded), ledger) for one in (*each.others, each)] for each in there}
-    found = {name: _newest(works) for name, works in attempts.items()}
+    found = submissions.with_platform_teams({name: _newest(works) for name, works in attempts.items()}, ledger)
     found |= {
         name: replace(work, dated=handed_in)
         for name, work in found.items()
@@ -39,17 +39,14 @@ def facts(
     }
     gone = {name for name, student in ledger.students.items() if student.dropped}
     dropped = _dropped(there, ledger, gone, earlier_list) if earlier_list else gone
-    labels = {_file(work) for name in dropped for work in ledger.students[name].history}
-    found = {
-        name: new for name, new in found.items() if name not in dropped and not (new.unmatched and _file(new) in labels)
-    }
+    found = _without_dropped(found, dropped, ledger)
     works, known, time = submissions.current(found, ledger, sources, has_labels), ledger.works, now()
     _announce(found, works, ledger, sources)
     new: list[Fact] = [Dropped(sorted(dropped), time)] if dropped != gone else []
     for old in submissions.withdrawn(works, known, sources) if has_labels else ():
         print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
         new.append(Withdrawn(old.id, time))
-    several = (work for name in found for work in attempts[name] if not hand_ins.are_same(work, found[name]))
+    several = (work for name in found for work in attempts.get(name, ()) if not hand_ins.are_same(work, found[name]))
     if others := [work for work in several if not _number(work, ledger)]:
         new.append(SetAside(others, time))
     if changed := [work for name, work in works.items() if work != known.get(name)]:
@@ -62,6 +59,21 @@ def facts(
     if new or collected.clues or collected.extensions or _awaited(after) != _awaited(after.after(collected)):
         new.append(collected)
     return new
+
+
+def _without_dropped(found: Works, dropped: set[str], ledger: Ledger) -> dict[str, Work]:
+    """Leave out the work of students who have left the class. New work under such a name may be that of their team."""
+    labels = {_file(work) for name in dropped for work in ledger.students[name].history}
+    works = {}
+    for name, work in found.items():
+        if work.unmatched and _file(work) in labels:
+            continue
+        if name not in dropped:
+            works[name] = work
+        elif work.unmatched and ledger.members(ledger.students[name].work.team):
+            stray = replace(work, id=f"{name} (dropped)", folder=f"{work.folder}~dropped")
+            works[stray.id] = stray
+    return works
 
 
 def _as_known(work: Work, ledger: Ledger) -> Work:

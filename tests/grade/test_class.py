@@ -382,7 +382,7 @@ def test_a_dry_run_notices_late_work_without_a_row(capsys):
     lab_grade()
     right(Path("late/zoe"))
     assert grade(GradeOptions(inherited_course(), (Path("late"),), OUT, PLAN, dry_run=True)) == 3
-    assert "no row for these submissions: zoe" in capsys.readouterr().out
+    assert "zoe is not graded: roster.csv has no row for this submission" in capsys.readouterr().out
 
 
 def test_a_student_who_is_no_longer_listed_does_not_hold_back_the_late_work_of_the_team():

@@ -107,6 +107,62 @@ def test_an_old_export_does_not_break_up_a_team_on_gradescope(office, was_graded
     assert column() == ["10", "10"]
 
 
+@pytest.mark.parametrize("roster", ["", "--roster list.csv"])
+@pytest.mark.parametrize(
+    ("student", "day", "points"),
+    [
+        ("100", "2026-03-01", ["6", "6", "6"]),
+        ("100", "2026-03-03", ["9", "9", "6"]),
+        ("102", "2026-03-03", ["6", "6", "9"]),
+    ],
+)
+def test_mailed_work_keeps_the_teams_of_gradescope(office, roster, student, day, points):
+    uploads = [Upload("ann", 1, datetime(2026, 3, 2), WEAK, ("bo",)), Upload("cy", 2, datetime(2026, 3, 2), WEAK)]
+    platforms.download(platforms.gradescope, "class", uploads)
+    platforms.class_list(platforms.gradescope, {"ann": "", "bo": "", "cy": ""}, uploads)
+    office.lab(f"grade class {OUT} {DUE} {roster}")
+    hand_in(office, f"mailed/{student}", GOOD, f"--handed-in {day}")
+    for source in ("class", "mailed"):
+        office.lab(f"grade {source} {OUT}")
+        assert (column(), column("name")) == (points, ["ann", "bo", "cy"])
+
+
+def test_mail_with_a_wrong_name_leaves_no_student_behind(office):
+    Path("list.csv").write_text("id\nann\nbo\n")
+    hand_in(office, "class/ann", GOOD, "--roster list.csv")
+    hand_in(office, "mailed/my-lab", GOOD, status=3)
+    Path("mailed/my-lab").rename("mailed/bo")
+    office.lab(f"grade mailed {OUT}")
+    assert (column("id"), column()) == (["ann", "bo"], ["10", "10"])
+
+
+def test_new_work_in_the_name_of_a_partner_who_has_dropped_needs_attention(office):
+    Path("list.csv").write_text("id,team\nann,red\nbo,red\n")
+    hand_in(office, "class/red", WEAK, "--roster list.csv")
+    Path("list.csv").write_text("id,team\nann,red\n")
+    office.lab(f"grade class {OUT} --roster list.csv")
+    hand_in(office, "mailed/bo", GOOD, status=3)
+    Path("mailed/bo").rename("mailed/red")
+    office.lab(f"grade mailed {OUT}")
+    assert column()[0] == "10"
+
+
+def test_a_team_whose_members_are_graded_alone_can_be_named(office):
+    Path("list.csv").write_text("id,team\nann,red\nbo,red\n")
+    write(Path("class/bo"), WEAK)
+    hand_in(office, "class/ann", GOOD, "--roster list.csv")
+    office.lab("regrade out --team red --add -1 --reason style")
+    assert column() == ["9", "5"]
+
+
+def test_mail_of_the_next_lab_does_not_become_late_work(office):
+    Path("list.csv").write_text("id\nann\nbo\n")
+    hand_in(office, "class/ann", GOOD, f"{DUE} --roster list.csv")
+    write(Path("mailed/bo"), GOOD, package="lab2_kvpaxos")
+    with pytest.raises(BadUsage, match="use a new --out"):
+        office.lab("grade mailed --out out --handed-in 2026-03-20")
+
+
 def test_days_late_are_listed_even_if_they_cost_no_points(office):
     """The gradebook counts them as slip days."""
     hand_in(office, attempt("class", "ann", 4), GOOD, f"{DUE} --late-penalty 0")

@@ -50,8 +50,8 @@ def test_each_form_of_a_table_gives_the_same_extension(office, text):
     [(date(2026, 3, 4), "10"), (datetime(2026, 3, 4), "9"), (datetime(2026, 3, 4, 10), "10"), (1, "9")],
 )
 def test_a_day_in_a_workbook_means_its_end_unless_it_shows_a_time(office, cell, points):
-    office.lab(f"regrade out --extensions {workbook(['student', 'extension'], [101, cell])}")
-    assert column()[0] == points
+    said = office.lab(f"regrade out --extensions {workbook(['student', 'extension'], [101, cell])}", None)
+    assert (column()[0], "ends at 00:00" in said) == (points, cell == datetime(2026, 3, 4))
 
 
 @pytest.mark.parametrize(

@@ -45,17 +45,18 @@ def find(
     earlier: Collection[str] = (),
     lab: str = "",
     column: str | None = None,
+    fits: bool = False,
 ) -> list[StudentEntry]:
     """Return all submissions, sorted by id. Raises `BadUsage`. If the roster has a mistake, the message names the line.
 
     A source can contain several submissions only if no other source is given. If `single` is true, even this source is
-    one submission. `earlier` are the ids that have a grade already. `lab` and `column` are for `matching.listed`.
+    one submission. `earlier` are the ids that have a grade already. The rest is for `matching.listed`.
     """
     if single and (len(sources) != 1 or class_list is not None):
         raise BadUsage(f"expected a single submission, got {'a roster' if class_list else len(sources)}")
     entries = list(_found(course, sources, single or len(sources) > 1))
     if class_list is not None:
-        entries = matching.listed(class_list, entries, earlier, lab, column)
+        entries = matching.listed(class_list, entries, earlier, lab, column, fits)
     elif not entries:
         raise BadUsage("expected submissions: folders, archives, a folder that holds them, or --roster FILE")
     entries = sorted(_without_links([*_unique(entries)]), key=lambda entry: entry.id)

@@ -20,18 +20,24 @@ Lines = dict[int, StudentEntry]
 
 
 def listed(
-    file: Path, handed_in: list[StudentEntry], earlier: Collection[str], lab: str = "", column: str | None = None
+    file: Path,
+    handed_in: list[StudentEntry],
+    earlier: Collection[str],
+    lab: str = "",
+    column: str | None = None,
+    fits: bool = False,
 ) -> list[StudentEntry]:
     """Return an entry for each row of a roster, and for each submission without a row. Raises `BadUsage`.
 
     If the roster has late marks for several assignments, `lab` and `column` choose one, as in `columns.column`.
+    A roster that has no row for any submission is refused, unless we know that it `fits` this class.
     """
     table = roster.read(file)
     owners = Owners(table, handed_in)
     assignment = _assignment(table, lab, column)
     rows = _rows(file, table, owners.students, earlier, assignment)
     found, unknown = _assigned(handed_in, rows, owners)
-    if unknown and len(unknown) == len(handed_in):
+    if unknown and len(unknown) == len(handed_in) and not fits:
         names = ", ".join(each.id if each.name == each.id else f"{each.id} ({each.name})" for each in unknown)
         advice = "If they are from teams, add a column 'team'"
         if unknown[0].platform == "Brightspace" and not table.name_columns:

@@ -30,7 +30,9 @@ class Change(NamedTuple):
     def reason(self) -> str:
         """All that is different now, in words."""
         old, new = self.old, self.new
-        reasons = ["the team has changed"] if self.is_from_other_team else []
+        reasons = []
+        if self.is_from_other_team:
+            reasons.append("the team has changed" if new.team else "no longer graded with a team")
         reasons += [*_about_work(old, new), *_about_corrections(old, new), *_about_time(old, new)]
         if new.points > new.max_points:
             reasons.append("this is more than the maximum")

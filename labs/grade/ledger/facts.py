@@ -78,6 +78,8 @@ class Work(msgspec.Struct, frozen=True):
     """The time that staff named when they first graded it, or ""."""
     other_labs: tuple[str, ...] | None = None
     """The packages that `has_other_lab` means. None if an earlier release has recorded it."""
+    team_from: str = ""
+    """The platform that has named the team, if this work came another way, as by mail. Otherwise ""."""
 
     @property
     def label(self) -> str:
@@ -85,9 +87,10 @@ class Work(msgspec.Struct, frozen=True):
         return self.part if self.attempt else "/".join(PurePath(self.source, self.part).parts[-2:])
 
     @property
-    def has_team_of_download(self) -> bool:
-        """Whether its team comes with the hand-in, as on Gradescope, and not from the class list."""
-        return bool(self.team) and self.team == self.part
+    def team_platform(self) -> str:
+        """The platform whose download has named the team, as Gradescope's does. "" for a team of the class list."""
+        is_named_after_hand_in = bool(self.team) and self.team == self.part
+        return (self.platform or "") if is_named_after_hand_in else self.team_from
 
     @property
     def is_usable(self) -> bool:

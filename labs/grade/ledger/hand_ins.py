@@ -78,7 +78,7 @@ def _lacks(new: Work, now: Work) -> Objection | None:
 
 def _is_earlier(one: Work, other: Work) -> bool:
     """Whether a platform has received `one` before `other`, from the same student or team."""
-    is_regrouped = one.team != other.team and not (one.has_team_of_download or other.has_team_of_download)
+    is_regrouped = one.team != other.team and not (one.team_platform or other.team_platform)
     if not one.platform or one.platform != other.platform or (is_regrouped and one.by != other.by):
         return False
     return (one.attempt, one.time) < (other.attempt, other.time)

@@ -6,7 +6,7 @@ A question changes no grade. It needs attention until a fact answers it. Each of
 
 import re
 from collections.abc import Iterator, Mapping
-from datetime import timedelta
+from datetime import time, timedelta
 
 from msgspec.structs import replace
 
@@ -91,9 +91,9 @@ def _about_time(ledger: Ledger, student: Student) -> Iterator[Question]:
         times = _possible_times(arrival.likely, ledger.deadline, student.extension)
         meanwhile = "It has no penalty until you name its time"
     answers = [
-        _answer(label, student, option("handed-in", time))
-        for label, time in times.items()
-        if not deadlines.has_wrong_year(time, ledger.deadline)
+        _answer(label, student, option("handed-in", each))
+        for label, each in times.items()
+        if not deadlines.has_wrong_year(each, ledger.deadline)
     ]
     yield _ask(f"the hand-in {arrival.doubt}. {meanwhile}", *answers)
 
@@ -123,9 +123,9 @@ def _about_limit(ledger: Ledger, student: Student) -> Iterator[Question]:
     if numbers := [each for each in others if not gives_nothing(rules.arrival(ledger, student, each).days_late)]:
         yield _choice(f"{text}, but hand-in {numbers[-1]} is not", student, numbers[-1:])
         return
-    for time in reversed(student.uploads_without_files):
-        if not time or not gives_nothing(deadlines.days_late(time, deadline, student.extension)):
-            when = f"from {deadlines.shown(time, deadline)}" if time else "whose time we cannot read"
+    for upload in reversed(student.uploads_without_files):
+        if not upload or not gives_nothing(deadlines.days_late(upload, deadline, student.extension)):
+            when = f"from {deadlines.shown(upload, deadline)}" if upload else "whose time we cannot read"
             advice = "Its files are not in the download. To grade it, activate it there, and export and grade again"
             yield _choice(f"{text}, but {student.work.platform} has another one {when}. {advice}", student, [])
             return
@@ -139,6 +139,13 @@ def _about_extension(ledger: Ledger, student: Student) -> Iterator[Question]:
     if own and own.until and deadlines.local(own.until, deadline) < deadlines.local(deadline.due, deadline):
         text = f"the extension until {own.until} ends before the due date. Repeat it with the right date, or remove it"
         yield _ask(text, _answer("to remove it", student, "--extension 0"))
+    elif own and own.until and (end := deadlines.local(own.until, deadline)).time() == time():
+        # A spreadsheet shows a day alone as 00:00, and people say "midnight" for both ends of a day.
+        yield _ask(
+            f"the extension ends at 00:00 on {end.date()}, so it does not include this day",
+            _answer("if that is right", student, option("extension", end.date() - timedelta(days=1))),
+            _answer("to include the day", student, option("extension", end.date())),
+        )
     if not listed.text or student.has_decided_extension:
         return
     refusal = _answer("to change nothing", student, decisions.extension_option(own))
@@ -196,7 +203,7 @@ def _about_team(student: Student, teams: Mapping[str, list[Student]], maximum: P
     own, members = _decisions(student), {each.work.id for each in team}
     for what, each in own.items():
         if each.team and each.team != student.work.team and set(each.members) != members and _has_effect(each):
-            yield ask(f"has left team {each.team}, but still has its {what}", each)
+            yield ask(f"has left team {each.team} or is graded alone, but still has its {what}", each)
     of_partners = {
         what: each for partner in team for what, each in _decisions(partner).items() if each.team and _has_effect(each)
     }

@@ -16,7 +16,7 @@ from labs.course import Course
 from labs.course.submission import packages
 from labs.grade.intake.entry import StudentEntry
 from labs.grade.ledger import deadlines, hand_ins
-from labs.grade.ledger.facts import Work
+from labs.grade.ledger.facts import Work, by_team
 from labs.grade.ledger.grades import joined
 from labs.grade.ledger.rules import Ledger, arrival
 from labs.grade.ledger.student import Student
@@ -118,6 +118,23 @@ def _unpack(course: Course, entry: StudentEntry, folder: Path) -> Submission:
 # --- which work counts -----------------------------------------------------------------------------------------------
 
 
+def with_platform_teams(found: Works, ledger: Ledger) -> dict[str, Work]:
+    """Keep the teams that a platform has named, unless this is its download. Mailed work says nothing about teams."""
+    platforms = {work.platform for work in found.values()}
+    works = dict(found)
+    for members in by_team(ledger.works.values(), lambda work: work):
+        team, platform = members[0].team, members[0].team_platform
+        theirs = [found[each.id] for each in members if each.id in found]
+        if not platform or platform in platforms or any(work.team or work.unmatched for work in theirs):
+            continue
+        works |= {work.id: replace(work, team=team, team_from=platform) for work in theirs}
+        givers = [works[work.id] for work in theirs if not work.is_missing]
+        if len({work.content for work in givers}) == 1:
+            shared = replace(givers[0], by=givers[0].id)
+            works |= {each.id: _handed_to(each, shared) for each in members if not ledger.students[each.id].dropped}
+    return works
+
+
 def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: bool = True) -> dict[str, Work]:
     """Return the work of the students in `found`, given what the folder knows from earlier calls.
 
@@ -141,7 +158,7 @@ def current(found: Works, ledger: Ledger, sources: Sequence[Path], has_labels: b
         elif old and not has_labels:
             works[name] = old if old.digest and old.digest == new.digest else replace(new, name=old.name)
         else:
-            works[name] = new
+            works[name] = replace(new, name=old.name) if old and new.name == new.id else new
     return {name: _with_team(work, works, known) if work.team else work for name, work in works.items()}
 
 
@@ -162,7 +179,7 @@ def staying(new: Work, ledger: Ledger, teams: Teams) -> tuple[Work, hand_ins.Obj
 
 def _names_team(now: Work, new: Work) -> bool:
     """Whether each of these hand-ins names its own students. An old download then says nothing about today's team."""
-    return now.has_team_of_download and new.platform == now.platform and (new.has_team_of_download or not new.team)
+    return bool(now.team_platform) and new.platform == now.team_platform and bool(new.team_platform or not new.team)
 
 
 def _by_time(new: Work, student: Student, ledger: Ledger) -> hand_ins.Objection | None:
@@ -252,7 +269,7 @@ def _kept(old: Work, new: Work, known: Works, teams: Teams) -> Work:
         )
         return replace(old, doubt=doubt)
     by = old.by if old.team else old.id
-    team = old.team if new.has_team_of_download else new.team
+    team = old.team if new.team_platform else new.team
     return replace(old, name=old.name if new.name == new.id else new.name, team=team, doubt="", by=by)
 
 
