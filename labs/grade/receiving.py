@@ -98,7 +98,8 @@ def to_date(before: Ledger, after: Ledger, there: list[Submission], time: str) -
     """
     works = [work for each in there if _needs_time(work := each.work()) and work.id in after.students]
     is_repeated = any(after.students[work.id].times.get(_number(work, after)) == time for work in works)
-    if is_repeated or not all(_number(work, before) for work in works):
+    is_only_unusable = not works and any(each.refused for each in there)  # the call reports that instead
+    if is_repeated or is_only_unusable or not all(_number(work, before) for work in works):
         return []
     counting = [(work, each) for work in works if hand_ins.are_same(work, (each := after.students[work.id]).work)]
     if unknown := [work.id for work, each in counting if rules.arrival(after, each, each.number).days_late is None]:

@@ -129,11 +129,11 @@ def test_mailed_work_keeps_the_teams_of_gradescope(office, roster, student, day,
 
 def test_mail_with_a_wrong_name_leaves_no_student_behind(office):
     Path("list.csv").write_text("id\nann\nbo\n")
-    hand_in(office, "class/ann", GOOD, "--roster list.csv")
-    hand_in(office, "mailed/my-lab", GOOD, status=3)
+    hand_in(office, "class/ann", GOOD, f"{DUE} --roster list.csv")
+    hand_in(office, "mailed/my-lab", GOOD, "--handed-in 2026-03-03", 3)
     Path("mailed/my-lab").rename("mailed/bo")
-    office.lab(f"grade mailed {OUT}")
-    assert (column("id"), column()) == (["ann", "bo"], ["10", "10"])
+    office.lab(f"grade mailed {OUT} --handed-in 2026-03-03")
+    assert (column("id"), column()) == (["ann", "bo"], ["10", "9"])
 
 
 def test_new_work_in_the_name_of_a_partner_who_has_dropped_needs_attention(office):
