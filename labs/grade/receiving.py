@@ -97,9 +97,13 @@ def to_date(before: Ledger, after: Ledger, there: list[Submission], time: str) -
     from a call without new work that does not repeat an earlier one. If nothing lacks a time, it corrects one.
     """
     works = [work for each in there if _needs_time(work := each.work()) and work.id in after.students]
-    is_repeated = any(after.students[work.id].times.get(_number(work, after)) == time for work in works)
-    is_only_unusable = not works and any(each.refused for each in there)  # the call reports that instead
-    if is_repeated or is_only_unusable or not all(_number(work, before) for work in works):
+    is_repeated = any(time in before.students[work.id].used_times for work in works if work.id in before.students)
+    if not all(_number(work, before) for work in works):
+        return []
+    if is_repeated:
+        print(f"No work is new, and --handed-in {time} was used before. So no time changes")
+        return []
+    if not works and any(each.refused for each in there):  # the call reports that instead
         return []
     counting = [(work, each) for work in works if hand_ins.are_same(work, (each := after.students[work.id]).work)]
     if unknown := [work.id for work, each in counting if rules.arrival(after, each, each.number).days_late is None]:
@@ -107,7 +111,7 @@ def to_date(before: Ledger, after: Ledger, there: list[Submission], time: str) -
     dated = {work.id: earlier for work, each in counting if (earlier := each.times.get(each.number))}
     if len(set(dated.values())) != 1:
         problem = "the work here has different times already" if dated else "no work here needs --handed-in"
-        raise BadUsage(f"{problem}. To change a time, use lab regrade with --student and --handed-in")
+        raise BadUsage(f"{problem}. Nothing has changed. Leave this option out, or use lab regrade with --student")
     students = []
     for work, each in counting:
         if work.id not in dated:

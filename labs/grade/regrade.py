@@ -146,7 +146,7 @@ def _choose(journal: Journal, again: RegradeOptions, number: int) -> int:
 def _date(journal: Journal, again: RegradeOptions, names: Names) -> int:
     """Change the deadline, grant extensions, or say when work was handed in."""
     deadline = again.deadline.applied_to(journal.ledger)
-    ledger, dated = journal.ledger.after(deadline), Dated([], {}, now())
+    ledger, dated = journal.ledger.after(deadline), Dated([], {}, now(), deadline.due if again.deadline.due else "")
     if bool(again.extension or again.handed_in) != bool(again.students or again.teams):
         raise BadUsage("--extension and --handed-in need --student or --team. The other times are for the whole class")
     if again.dates:

@@ -57,7 +57,11 @@ def test_a_new_due_date_lists_the_grades_that_rise(office):
 def test_the_due_date_of_the_last_lab_needs_attention_in_a_new_folder(office, students, day):
     for student in students:
         write(Path(attempt("class", student, day)), GOOD)
-    assert "Every hand-in with a time is late" in office.lab(f"grade class {OUT} {DUE}", 3)
+    for _ in range(2):
+        said = office.lab(f"grade class {OUT} {DUE}", 3)
+        assert "Every hand-in with a time is late" in said
+    office.follow(said)
+    office.lab(f"grade class {OUT} {DUE}")
 
 
 @pytest.mark.parametrize(
@@ -71,6 +75,24 @@ def test_the_column_of_the_last_lab_needs_attention(office, name, cell, doubt):
 def test_the_time_of_the_last_labs_mail_needs_attention(office):
     hand_in(office, "class/ann", GOOD, DUE)
     assert "left over from another lab" in hand_in(office, "mailed/bo", GOOD, "--handed-in 2026-02-11", 3)
+    office.lab(f"grade mailed {OUT} --handed-in 2026-02-11", 3)
+
+
+def test_an_older_command_does_not_give_newer_mail_its_time(office):
+    hand_in(office, "mailed/ann", WEAK, f"{DUE} --handed-in 2026-03-03")
+    hand_in(office, "mailed/ann", GOOD, "--handed-in 2026-03-05")
+    assert "no time changes" in office.lab(f"grade mailed {OUT} --handed-in 2026-03-03")
+    assert column() == ["7"]
+
+
+def test_a_choice_holds_in_a_new_export_with_the_same_submission(office):
+    uploads = [Upload("ann", 1, datetime(2026, 3, 1), WEAK), Upload("ann", 2, datetime(2026, 3, 9), GOOD)]
+    for name, count in (("first", 1), ("second", 2), ("third", 2)):
+        platforms.download(platforms.gradescope, name, uploads[:count])
+    office.lab(f"grade first {OUT} {DUE}")
+    office.follow(office.lab(f"grade second {OUT}"))
+    office.lab(f"grade third {OUT}")
+    assert column() == ["6"]
 
 
 def test_repeating_the_time_of_new_mail_leaves_earlier_mail_alone(office):

@@ -27,7 +27,8 @@ from tests.grade import platforms
 from tests.grade.office import DUE, LONG, NAMES, OUT, Code, Office, read, write
 
 STUDENTS = ("ann", "bob", "cem", "dan")
-TERMS = 5
+TERMS = 4
+"""The number of terms of each kind in the quick check. The full check plays nine times as many."""
 GRADEBOOK = "Student,ID,Section,team,viewservice (1),Lab 1 (2)\nPoints Possible,,,,20,100\n"
 
 codes = st.builds(Code, st.lists(st.integers(0, 3), max_size=2), st.sampled_from([4, 4, 3, 1]), st.booleans())

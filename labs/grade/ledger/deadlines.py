@@ -17,6 +17,8 @@ from labs.support.text import counted
 MINUTES_PER_DAY: Final = 24 * 60
 EARLIEST: Final = timedelta(days=300)
 """A hand-in that is this long before the due date has a wrong year."""
+LONG_BEFORE: Final = timedelta(days=10)
+"""Hardly anybody hands in earlier than this before the due date."""
 
 
 def zone_named(name: str) -> tzinfo | None:
@@ -68,6 +70,11 @@ def days_late(time: str, deadline: Deadline, extension: Extension | None) -> int
 def has_wrong_year(time: str, deadline: Deadline) -> bool:
     """Whether this time is too early for a hand-in."""
     return local(time, deadline) < own_due(deadline, None) - EARLIEST
+
+
+def is_early(time: str, deadline: Deadline) -> bool:
+    """Whether this time is more likely that of a hand-in for an earlier lab."""
+    return local(time, deadline) < own_due(deadline, None) - LONG_BEFORE
 
 
 def gives_nothing(days: int | None, deadline: Deadline, maximum: Points) -> bool:

@@ -255,6 +255,8 @@ class Dated(msgspec.Struct, tag="dated", tag_field="event"):
     times: dict[str, str]
     """The time "" removes the one that staff had named."""
     time: float
+    due: str = ""
+    """The due date, if they have named it in the same `lab regrade`."""
 
 
 class Collected(msgspec.Struct, tag="collected", tag_field="event"):

@@ -62,6 +62,8 @@ def objection(new: Work, now: Work, history: Sequence[Work], places: Mapping[str
     has_moved = any(_ending(source) == _ending(new.source) and are_same(new, each) for source, each in places.items())
     if is_known and (has_moved or (new.platform and not now.platform)):  # a platform knows nothing of mailed work
         return Objection("is unchanged")
+    if is_known and _is_earlier(now, new):  # staff have chosen the earlier one
+        return Objection("is unchanged")
     if is_known or _is_earlier(new, now):
         return Objection("is earlier work, to which the student may have gone back", is_certain=False)
     return None

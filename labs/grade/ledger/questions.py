@@ -53,6 +53,7 @@ def about_hand_ins(ledger: Ledger, student: Student) -> Iterator[Question]:
         yield _choice(text, student, _alternatives(ledger, student))
     if ledger.deadline.due:
         yield from _about_time(ledger, student)
+        yield from _about_early_time(ledger, student)
         yield from _about_limit(ledger, student)
         yield from _about_extension(ledger, student)
 
@@ -96,6 +97,15 @@ def _about_time(ledger: Ledger, student: Student) -> Iterator[Question]:
         if not deadlines.has_wrong_year(each, ledger.deadline)
     ]
     yield _ask(f"the hand-in {arrival.doubt}. {meanwhile}", *answers)
+
+
+def _about_early_time(ledger: Ledger, student: Student) -> Iterator[Question]:
+    named = student.times.get(student.number)
+    if named and student.number not in student.confirmed and deadlines.is_early(named, ledger.deadline):
+        answers = [_answer("to remove it", student, "--handed-in none")]
+        if not deadlines.has_wrong_year(named, ledger.deadline):
+            answers.insert(0, _answer("if it is right", student, option("handed-in", named)))
+        yield _ask(f"the time {named} is long before the due date. Is it left over from another lab?", *answers)
 
 
 def _possible_times(likely: str, deadline: Deadline, extension: Extension | None) -> dict[str, str]:

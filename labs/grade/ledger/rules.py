@@ -69,6 +69,9 @@ class Ledger:
         self.header = header
         self.students: dict[str, Student] = {}
         self.deadline = Deadline()
+        self.first_due = ""
+        self.confirmed_due = ""
+        """The last due date that staff have named in `lab regrade`."""
         self.collected = 0.0
         """When the first work was found."""
         self.last_collected = 0.0
@@ -122,6 +125,7 @@ class Ledger:
             case Deadline():
                 with self._remembering(self.students if fact != self.deadline else ()):
                     self.deadline = fact
+                self.first_due = self.first_due or fact.due
                 for student in self.students.values():
                     student.released = None
             case Dated():
@@ -178,6 +182,7 @@ class Ledger:
                 self.students[name].before = had.points
 
     def _date(self, fact: Dated) -> None:
+        self.confirmed_due = fact.due or self.confirmed_due
         teams = {each.team for each in fact.extensions} - {""}
         # A team's new extension also replaces that of former members.
         extensions: dict[str, Extension | None] = {
@@ -194,6 +199,8 @@ class Ledger:
             for name, time in times.items():
                 student = self.students[name]
                 student.times = {**student.times, student.number: time}
+                student.used_times |= {time}
+                student.confirmed |= {student.number}
 
     def _extend(self, student: Student, extension: Extension | None) -> None:
         earlier, student.extension = student.extension, extension

@@ -29,6 +29,10 @@ class Student:
     """When each hand-in was first found."""
     times: Mapping[int, str] = field(default_factory=dict)
     """The times that staff have named for hand-ins."""
+    used_times: frozenset[str] = frozenset()
+    """All times that staff have ever named for this student."""
+    confirmed: frozenset[int] = frozenset()
+    """The hand-ins whose time staff have named on its own, and not only along with new work."""
     clues: Mapping[int, Clues] = field(default_factory=dict)
     """What else is known about the time of each hand-in."""
     shelved: Mapping[str, Results] = field(default_factory=dict)
@@ -77,7 +81,9 @@ class Student:
         number = hand_ins.number_of(work, self.history) or len(self.history) + 1
         self.history = (*self.history[: number - 1], work, *self.history[number:])
         self.found = {number: time, **self.found}
-        self.times = {number: work.dated, **self.times} if work.dated else self.times
+        if work.dated:
+            self.times = {number: work.dated, **self.times}
+            self.used_times |= {work.dated}
 
     def take(self, work: Work, time: float, is_chosen: bool = False) -> None:
         """Let this work count."""

@@ -114,7 +114,9 @@ def show_decisions(console: Console, commands: Commands | None, before: Ledger, 
     changed = changes.changes(old, new)
     doubts = list(slips.signs(before, after, changed))
     for doubt in doubts:
-        say(f"Please check: {doubt}", "yellow")
+        say(f"Please check: {doubt.text}", "yellow")
+        if commands and doubt.answer:
+            say(f"    if all is right: {commands.regrade(doubt.answer)}")
     has_questions = _show_questions(say, commands, after, new)
     if changed:
         verb = "would change" if commands is None else "has changed" if len(changed) == 1 else "have changed"
