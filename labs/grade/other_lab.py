@@ -26,7 +26,10 @@ def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, name
     others = [package for package, count in counts.items() if 2 * count > len(new)]
     earlier = _with_files(list(ledger.works.values()))
     would_count = any(work.id not in ledger.students or not ledger.students[work.id].work.is_usable for work in new)
-    is_wrong = (len(new) > 1 and bool(others or earlier)) or (others and (moves_due_date or (earlier and would_count)))
+    if len(new) > 1:
+        is_wrong = bool(others or earlier)  # the course may not know the other lab
+    else:
+        is_wrong = bool(others) and (moves_due_date or (bool(earlier) and would_count))
     if is_wrong and not any(work.labs for work in works):
         found_labs = f"have {' and '.join(others)}, and" if others else "have"
         raise BadUsage(
