@@ -31,6 +31,7 @@ from labs.grade.ledger.facts import (
 )
 from labs.grade.ledger.grades import Grade, test_grades
 from labs.grade.ledger.journal import FILE, ColumnChosen, Journal, locked, now, resume_course
+from labs.grade.ledger.questions import grades_with_questions
 from labs.grade.output import classroom, result_files, summary
 from labs.grade.output.publishing import class_result, publish
 from labs.grade.running import shelf
@@ -162,7 +163,7 @@ def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: boo
     dry_run.show_effort(request.course, runs, header, journal.grades.values(), request.plan)
     known = journal.ledger.works
     is_unclear = any(work.unmatched or work.doubt or not (has_labels or work.id in known) for work in works)
-    has_doubts = summary.show_decisions(terminal(), None, journal.ledger, ledger)
+    has_doubts = summary.show_decisions(terminal(), None, journal.ledger, ledger, grades_with_questions(ledger))
     print("This was a dry run: no test has run, and nothing was written")
     return INCONCLUSIVE if is_unclear or has_doubts or doubt or not has_column else PASSED
 

@@ -11,7 +11,6 @@ from pathlib import Path
 from labs.course import Course
 from labs.grade.intake import columns
 from labs.grade.intake.roster import Roster
-from labs.grade.ledger import hand_ins
 from labs.grade.ledger.facts import Deadline, JournalHeader, Work, by_team
 from labs.grade.ledger.rules import Ledger
 from labs.support.usage import BadUsage
@@ -20,7 +19,7 @@ from labs.support.usage import BadUsage
 def check(ledger: Ledger, deadline: Deadline, found: list[Work], out: Path, names_lab: bool) -> None:
     """Raise `BadUsage` if the work of a call is for another lab. `deadline` is the one that the call would set."""
     works = _with_files(found)
-    new = [work for work in works if not _is_known(work, ledger)]
+    new = [work for work in works if not ledger.number_of(work)]
     moves_due_date = bool(ledger.deadline.due) and deadline.due != ledger.deadline.due
     counts = Counter(package for work in new for package in work.other_labs or ())
     others = [package for package, count in counts.items() if 2 * count > len(new)]
@@ -61,10 +60,6 @@ def of_column(course: Course, header: JournalHeader, table: Roster, wanted: str)
 def _with_files(works: list[Work]) -> list[Work]:
     """Return one work of each team that has files."""
     return [team[0] for team in by_team(works, lambda work: work) if team[0].digest]
-
-
-def _is_known(work: Work, ledger: Ledger) -> bool:
-    return work.id in ledger.students and hand_ins.number_of(work, ledger.students[work.id].history) > 0
 
 
 def _may_have(work: Work, package: str) -> bool:

@@ -30,12 +30,15 @@ def facts(
 ) -> list[Fact]:
     """Return the new facts. If this call has a class list, `earlier_list` is the folder's copy of the last one."""
     graded = graded_packages(course, ledger)
-    attempts = {each.entry.id: [_as_known(one.work(graded), ledger) for one in (*each.others, each)] for each in there}
+    attempts = {}
+    for each in there:
+        history = ledger.history(each.entry.id)
+        attempts[each.entry.id] = [hand_ins.as_known(one.work(graded), history) for one in (*each.others, each)]
     found = submissions.with_platform_teams({name: _newest(works) for name, works in attempts.items()}, ledger)
     found |= {
         name: replace(work, dated=handed_in)
         for name, work in found.items()
-        if _needs_time(work) and not _number(work, ledger)
+        if _needs_time(work) and not ledger.number_of(work)
     }
     gone = {name for name, student in ledger.students.items() if student.dropped}
     dropped = _dropped(there, ledger, gone, earlier_list) if earlier_list else gone
@@ -47,7 +50,7 @@ def facts(
         print(visible(f"{old.id} matched no student and is no longer there, so its grade is dropped"))
         new.append(Withdrawn(old.id, time))
     several = (work for name in found for work in attempts.get(name, ()) if not hand_ins.are_same(work, found[name]))
-    if others := [work for work in several if not _number(work, ledger)]:
+    if others := [work for work in several if not ledger.number_of(work)]:
         new.append(SetAside(others, time))
     if changed := [work for name, work in works.items() if work != known.get(name)]:
         new.append(HandedIn(changed, time))
@@ -76,10 +79,6 @@ def _without_dropped(found: Works, dropped: set[str], ledger: Ledger) -> dict[st
     return works
 
 
-def _as_known(work: Work, ledger: Ledger) -> Work:
-    return hand_ins.as_known(work, ledger.students[work.id].history) if work.id in ledger.students else work
-
-
 def _awaited(ledger: Ledger) -> list[str]:
     return [name for name, student in ledger.students.items() if rules.is_awaited(ledger, student)]
 
@@ -98,7 +97,7 @@ def to_date(before: Ledger, after: Ledger, there: list[Submission], time: str) -
     """
     works = [work for each in there if _needs_time(work := each.work()) and work.id in after.students]
     is_repeated = any(time in before.students[work.id].used_times for work in works if work.id in before.students)
-    if not all(_number(work, before) for work in works):
+    if not all(before.number_of(work) for work in works):
         return []
     if is_repeated:
         print(f"No work is new, and --handed-in {time} was used before. So no time changes")
@@ -141,10 +140,6 @@ def _file(work: Work) -> str:
     return Path(work.label).name
 
 
-def _number(work: Work, ledger: Ledger) -> int:
-    return hand_ins.number_of(work, ledger.students[work.id].history) if work.id in ledger.students else 0
-
-
 def _dropped(there: list[Submission], ledger: Ledger, gone: set[str], earlier_list: Path) -> set[str]:
     """Return the students who had a row in an earlier class list, and have none in this one."""
     if not earlier_list.is_file():
@@ -163,7 +158,7 @@ def _set_aside(objections: Iterator[tuple[Work, hand_ins.Objection]], ledger: Le
     fact = SetAside([], now())
     for new, objection in objections:
         student = ledger.students[new.id]
-        text = f"hand-in {_number(new, ledger) or len(student.history) + 1} ({new.label}) {objection.reason}"
+        text = f"hand-in {ledger.number_of(new) or len(student.history) + 1} ({new.label}) {objection.reason}"
         print(visible(f"{new.id}: {text}. Hand-in {student.number} ({student.work.label}) still counts"))
         if new.source not in student.places or not hand_ins.are_same(student.places[new.source], new):
             fact.works.append(new)

@@ -19,6 +19,7 @@ from labs.grade.ledger.decisions import with_partners
 from labs.grade.ledger.facts import Dated, Fact, JournalHeader, Regraded, Results, Tested, Work, by_team
 from labs.grade.ledger.grades import Effort, Grade, TestGrade, is_hidden
 from labs.grade.ledger.journal import FILE, Journal, RunsDiscarded, locked, now, resume_course
+from labs.grade.ledger.questions import grades_with_questions
 from labs.grade.names import Names
 from labs.grade.output.publishing import publish
 from labs.grade.output.result_files import SUBMISSIONS
@@ -111,9 +112,10 @@ def _apply(journal: Journal, facts: list[Fact], again: RegradeOptions, efforts: 
     """Add facts, unless this is a dry run, and show what they change. Return the exit status."""
     if again.dry_run:
         after = journal.ledger.after(*facts)
-        has_doubts = show_decisions(terminal(), None, journal.ledger, after)
+        grades = grades_with_questions(after)
+        has_doubts = show_decisions(terminal(), None, journal.ledger, after, grades)
         print("This is a dry run, so no grade changes.")
-        needs_attention = has_doubts or any(grade.needs_attention for grade in rules.grades(after).values())
+        needs_attention = has_doubts or any(grade.needs_attention for grade in grades.values())
         return INCONCLUSIVE if needs_attention else PASSED
     for fact in facts:
         journal.add(fact)
@@ -123,7 +125,9 @@ def _apply(journal: Journal, facts: list[Fact], again: RegradeOptions, efforts: 
 
 def _unchanged(journal: Journal, again: RegradeOptions) -> int:
     """End a command that has changed nothing with the open questions. Return the exit status."""
-    return INCONCLUSIVE if show_decisions(terminal(), again.commands, journal.ledger, journal.ledger) else PASSED
+    ledger = journal.ledger
+    has_doubts = show_decisions(terminal(), again.commands, ledger, ledger, grades_with_questions(ledger))
+    return INCONCLUSIVE if has_doubts else PASSED
 
 
 def _choose(journal: Journal, again: RegradeOptions, number: int) -> int:

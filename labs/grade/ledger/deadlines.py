@@ -104,4 +104,4 @@ def described(deadline: Deadline) -> str:
     limit = ""
     if deadline.most_days is not None:
         limit = f", and work more than {counted(deadline.most_days, 'day')} late gives 0"
-    return f"Due {deadline.due} {deadline.zone}. Each day late costs {cost}{limit}."
+    return f"Due {deadline.due_with_zone}. Each day late costs {cost}{limit}."

@@ -71,4 +71,4 @@ def deadline_options(deadline: Deadline) -> str:
         return "--due none"
     penalty = f"{deadline.points:.10g}" if deadline.points else f"{100 * deadline.penalty:.10g}%"
     days = "none" if deadline.most_days is None else deadline.most_days
-    return f"{option('due', f'{deadline.due} {deadline.zone}')} --late-penalty {penalty} --late-days {days}"
+    return f"{option('due', deadline.due_with_zone)} --late-penalty {penalty} --late-days {days}"

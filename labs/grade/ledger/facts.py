@@ -247,6 +247,11 @@ class Deadline(msgspec.Struct, frozen=True, tag="deadline", tag_field="event"):
     points: float = 0.0
     """The points that each day costs, if staff have named no share. Earlier releases stored only `penalty`."""
 
+    @property
+    def due_with_zone(self) -> str:
+        """The due date as `--due` takes it, or "" if there is none."""
+        return self.due and f"{self.due} {self.zone}"
+
 
 class Dated(msgspec.Struct, tag="dated", tag_field="event"):
     """Staff have granted extensions, or named the times of the hand-ins that count for these students."""

@@ -192,7 +192,7 @@ class Grade(msgspec.Struct, kw_only=True):
     """What the days late cost."""
     timing: Timing = Timing()
     is_awaited: bool = False
-    """Whether there is no work, and no `lab grade` has run since the student's due date. No points are exported."""
+    """Whether there is no work, and we have seen no download of the class since the student's due date."""
     dropped: bool = False
     """Whether the student has left the class list."""
     hand_ins: list[HandIn] = []
@@ -365,6 +365,11 @@ def _did_not_run(blank: Attempt, why: str) -> TestGrade:
 def points(tests: Iterable[TestGrade], corrections: Iterable[Correction] = ()) -> Points:
     """Add the points of these tests and corrections. Return an `int` if the sum is a whole number."""
     return max(0, rounded(total(tests) + sum(each.points for each in corrections)))
+
+
+def catalogue_points(tests: Iterable[Attempt]) -> Points:
+    """Return the points of all these tests."""
+    return rounded(sum(test.points for test in tests))
 
 
 def on_scale(

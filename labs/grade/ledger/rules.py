@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from labs.grade.ledger import arrivals, deadlines
+from labs.grade.ledger import arrivals, deadlines, hand_ins
 from labs.grade.ledger.facts import (
     Adjustment,
     Clues,
@@ -51,6 +51,7 @@ from labs.grade.ledger.grades import (
     HandIn,
     TestGrade,
     Timing,
+    catalogue_points,
     is_hidden,
     joined,
     on_scale,
@@ -80,7 +81,7 @@ class Ledger:
     @property
     def maximum(self) -> Points:
         """The points of all tests."""
-        return rounded(sum(test.points for test in self.header.catalogue)) if self.header else 0
+        return catalogue_points(self.header.catalogue) if self.header else 0
 
     @property
     def works(self) -> dict[str, Work]:
@@ -148,6 +149,14 @@ class Ledger:
                 self.header = fact.header
                 for old in fact.grades:
                     self._take_apart(old)
+
+    def history(self, name: str) -> tuple[Work, ...]:
+        """Return the hand-ins of a student. A new student has none."""
+        return self.students[name].history if name in self.students else ()
+
+    def number_of(self, work: Work) -> int:
+        """Return the number of a hand-in among those of its student, or 0 if it is new."""
+        return hand_ins.number_of(work, self.history(work.id))
 
     def members(self, team: str | None) -> tuple[str, ...]:
         """Return the students of a team. There are none for "" and None."""
@@ -435,7 +444,7 @@ def timing(ledger: Ledger, student: Student) -> Timing:
     if not deadline.due:
         return Timing(handed_in=came.time, source=came.source)
     return Timing(
-        due=f"{deadline.due} {deadline.zone}",
+        due=deadline.due_with_zone,
         extension=deadlines.extension_text(student.extension, deadline),
         own_due=deadlines.own_due(deadline, student.extension).isoformat(" ", "minutes"),
         handed_in=came.time,

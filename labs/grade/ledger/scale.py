@@ -13,11 +13,11 @@ from msgspec.structs import replace
 from labs.course import VARIABLE, Course
 from labs.grade.ledger.commands import Commands
 from labs.grade.ledger.facts import JournalHeader, Selection, Settings
-from labs.grade.ledger.grades import is_hidden
+from labs.grade.ledger.grades import catalogue_points, is_hidden
 from labs.grade.ledger.journal import now
 from labs.grade.ledger.old_suites import RELEASED_SIZES
 from labs.runner.selection import catalogue
-from labs.scoring.results import Attempt, Points, rounded
+from labs.scoring.results import Attempt
 from labs.support.paths import root, short
 from labs.support.usage import BadUsage
 
@@ -45,7 +45,7 @@ def _inferred(tests: list[Attempt]) -> Selection:
     whole = []
     for suite, sizes in RELEASED_SIZES.items():
         public = [test for test in tests if test.suite == suite and not is_hidden(test.test)]
-        if len(public) >= max(sizes) or sizes.get(len(public)) == maximum(public):
+        if len(public) >= max(sizes) or sizes.get(len(public)) == catalogue_points(public):
             whole.append(suite)
     hidden = next((str(Path(test.test).parent) for test in tests if is_hidden(test.test)), None)
     suites = tuple(dict.fromkeys(test.suite for test in tests))
@@ -93,15 +93,10 @@ def differ(one: JournalHeader, other: JournalHeader) -> bool:
     return first != second
 
 
-def maximum(tests: list[Attempt]) -> Points:
-    """Return the points of all these tests."""
-    return rounded(sum(test.points for test in tests))
-
-
 def described(header: JournalHeader) -> str:
     """Return the size of a scale in words."""
     tests = header.catalogue
-    return f"{len(tests)} test{'s' * (len(tests) != 1)} with {maximum(tests)} points"
+    return f"{len(tests)} test{'s' * (len(tests) != 1)} with {catalogue_points(tests)} points"
 
 
 def kept(opened: JournalHeader, commands: Commands) -> str:

@@ -37,7 +37,7 @@ def signs(before: Ledger, after: Ledger, changed: list[Change]) -> Iterator[Sign
         yield Sign("This command has both added work and moved the due date. Was it meant for another --out?")
     is_confirmed = after.confirmed_due == deadline.due
     if is_new or not is_confirmed:
-        answer = "" if is_confirmed else option("due", f"{deadline.due} {deadline.zone}")
+        answer = "" if is_confirmed else option("due", deadline.due_with_zone)
         yield from (Sign(text, answer) for text in _about_due_date(after))
 
 

@@ -58,7 +58,7 @@ def undo(before: Ledger, after: Ledger, old: dict[str, Grade], new: dict[str, Gr
     for members in by_team(new.values(), lambda grade: grade):
         trial = _Trial(after.of(grade.id for grade in members).after(before.deadline))
         if differing := trial.differing(old):
-            _take_back(trial, before, [(old[name], new[name]) for name in differing])
+            _take_back(trial, before, old, [new[name] for name in differing])
             if trial.differing(old):
                 found.left.extend(differing)
             else:
@@ -66,12 +66,15 @@ def undo(before: Ledger, after: Ledger, old: dict[str, Grade], new: dict[str, Gr
     return found
 
 
-def _take_back(trial: _Trial, before: Ledger, grades: list[tuple[Grade, Grade]]) -> None:
-    """Try to give these members of a team their earlier hand-in, decisions and points."""
-    old, new = grades[0]
-    if old.number != new.number and old.digest and all(_had(before, name, old) for name in trial.ledger.students):
-        _choose(trial, old)
-    for old, new in grades:
+def _take_back(trial: _Trial, before: Ledger, earlier: dict[str, Grade], grades: list[Grade]) -> None:
+    """Try to give the members with these grades their earlier hand-in, decisions and points."""
+    first = earlier[grades[0].id]
+    # A choice is for the whole team, so all members must have had this work.
+    all_had_it = all(name in earlier and earlier[name].digest == first.digest for name in trial.ledger.students)
+    if first.number != grades[0].number and first.digest and all_had_it:
+        _choose(trial, first)
+    for new in grades:
+        old = earlier[new.id]
         if before.deadline.due:
             for options, fact in _earlier_times(before, trial.ledger, old.id):
                 trial.run(old.id, options, fact)
@@ -82,14 +85,6 @@ def _take_back(trial: _Trial, before: Ledger, grades: list[tuple[Grade, Grade]])
             others = sum(each.points for each in (*now.corrections, now.penalty) if each and each.reason != GIVEN_BACK)
             missing = rounded(old.points - points(now.tests) - others)
             trial.correct(Adjustment(old.id, GIVEN_BACK, missing, now.max_points), now)
-
-
-def _had(ledger: Ledger, name: str, grade: Grade) -> bool:
-    """Whether a student had the work of this grade. A choice is for the whole team, so all must have had it."""
-    if name not in ledger.students:
-        return False
-    earlier = rules.grade(ledger, name) or ledger.students[name].last_grade
-    return earlier is not None and earlier.digest == grade.digest
 
 
 def _choose(trial: _Trial, old: Grade) -> None:

@@ -24,12 +24,12 @@ def class_result(journal: Journal) -> ClassResult:
         version=VERSION,
         lab=scale.name(journal.course, header),
         tests=len(header.catalogue),
-        max_points=scale.maximum(header.catalogue),
+        max_points=journal.ledger.maximum,
         policy=header.settings.policy,
         efforts=journal.efforts,
         submissions=list(grades_with_questions(journal.ledger).values()),
         original=header.selection is not None and header.selection.original,
-        due=journal.ledger.deadline.due and f"{journal.ledger.deadline.due} {journal.ledger.deadline.zone}",
+        due=journal.ledger.deadline.due_with_zone,
         late_rule=deadlines.described(journal.ledger.deadline) if journal.ledger.deadline.due else "",
     )
 
@@ -67,7 +67,8 @@ def publish(
             "class. Grade a new one, or the same again if nothing has come"
         )
         console.print(Text(visible(told), "yellow"), soft_wrap=True)
-    has_doubts = summary.show_decisions(console, commands, journal.last_listed, journal.ledger)
+    grades = {grade.id: grade for grade in result.submissions}
+    has_doubts = summary.show_decisions(console, commands, journal.last_listed, journal.ledger, grades)
     journal.mark_as_listed()
     needs_attention = any(grade.needs_attention for grade in result.submissions) or (export and export.needs_attention)
     return INCONCLUSIVE if waiting or overdue or has_doubts or needs_attention else PASSED

@@ -99,10 +99,13 @@ def times_of(ledger: Ledger, student: Student) -> str:
     return "; ".join(parts)
 
 
-def show_decisions(console: Console, commands: Commands | None, before: Ledger, after: Ledger) -> bool:
+def show_decisions(
+    console: Console, commands: Commands | None, before: Ledger, after: Ledger, new: dict[str, Grade]
+) -> bool:
     """Print what staff have to decide, and then the grades that change. Return whether anything needs attention.
 
-    Every command ends with these lines. A dry run has no `commands`, because these need the facts that it leaves out.
+    Every command ends with these lines. `new` has the grades of `after`, with their questions. A dry run has no
+    `commands`, because these need the facts that it leaves out.
     """
 
     def say(text: str, style: str = "") -> None:
@@ -110,7 +113,7 @@ def show_decisions(console: Console, commands: Commands | None, before: Ledger, 
 
     for line in _about_deadline(before, after):
         say(line)
-    old, new = changes.earlier_grades(before), questions.grades_with_questions(after)
+    old = changes.earlier_grades(before)
     changed = changes.changes(old, new)
     doubts = list(slips.signs(before, after, changed))
     for doubt in doubts:
