@@ -27,7 +27,7 @@ FILE: Final = ".snapshot"
 """The snapshot's file name, beside the server's socket file. No server can have a name that begins with a dot."""
 
 
-class Place(NamedTuple):
+class CodeLine(NamedTuple):
     """A line of code."""
 
     file: str
@@ -39,12 +39,12 @@ class Place(NamedTuple):
     def __str__(self) -> str:
         return f"{self.file}:{self.line} in {self.function}" + (f": {self.text}" if self.text else "")
 
-    def read(self) -> "Place":
+    def read(self) -> "CodeLine":
         """Return the same place with the text of the line. Do this only in a process that may read the file."""
         return self._replace(text=linecache.getline(self.file, self.line).strip())
 
 
-class Waiting(msgspec.Struct):
+class UnansweredCall(msgspec.Struct):
     """A call that has no reply yet."""
 
     to: str
@@ -57,7 +57,7 @@ class Task(msgspec.Struct):
     """A task that has not finished."""
 
     name: str
-    places: list[Place]
+    places: list[CodeLine]
     """Where the task waits: one line for each coroutine, the innermost last."""
     is_handler: bool = False
     """Whether it answers a request. Only servers in other languages set this and `activity`."""
@@ -69,7 +69,7 @@ class Snapshot(msgspec.Struct):
     """The state of one server at one moment."""
 
     state: str = "running"
-    calls: list[Waiting] = []
+    calls: list[UnansweredCall] = []
     tasks: list[Task] = []
     requests: int | None = None
     """Requests that the server has sent since it started. None if they were not counted."""
@@ -90,14 +90,14 @@ def failed_tasks(objects: Iterable[Any]) -> "list[tuple[Any, str]]":
     ]
 
 
-def await_chain(coroutine: Any) -> list[Place]:
+def await_chain(coroutine: Any) -> list[CodeLine]:
     """Return where a coroutine waits. Each coroutine that it awaits has its own line. The innermost is last."""
     places = []
     while coroutine is not None:
         for kind in ("cr", "gi", "ag"):  # coroutine, generator, asynchronous generator
             frame: FrameType | None = getattr(coroutine, f"{kind}_frame", None)
             if frame is not None:
-                places.append(Place(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name).read())
+                places.append(CodeLine(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name).read())
         coroutine = (
             getattr(coroutine, "cr_await", None)
             or getattr(coroutine, "gi_yieldfrom", None)
@@ -116,9 +116,9 @@ _LAST: Final = re.compile(r'^  (?:File ".+", line \d+ in _run_module_as_main|\.\
 """The last line of a complete traceback: where `python -m` begins, or "..." if the traceback was too long."""
 
 
-def read_trace(text: str) -> list[Place]:
+def read_trace(text: str) -> list[CodeLine]:
     """Return the places in the traceback that SIGUSR2 has written, the innermost last."""
-    return [Place(file, int(line), function) for file, line, function in reversed(_FRAME.findall(text))]
+    return [CodeLine(file, int(line), function) for file, line, function in reversed(_FRAME.findall(text))]
 
 
 def is_whole(text: str) -> bool:
@@ -142,3 +142,8 @@ def answer_signals(folder: Path, look: Callable[[], Snapshot]) -> None:
 
     loop.add_signal_handler(signal.SIGUSR1, write)
     faulthandler.register(signal.SIGUSR2, sys.stderr)
+
+
+# The names that these classes had in earlier releases.
+Place = CodeLine
+Waiting = UnansweredCall

@@ -25,7 +25,7 @@ from typing import Any, Final, TypeVar, cast
 from common import links, platforms
 from common.disk import Disk
 from common.host import CALL_TIMEOUT, BadRequest, CallFailed, CallRefused, Handlers
-from common.snapshot import Snapshot, Waiting
+from common.snapshot import Snapshot, UnansweredCall
 from common.storage import find_disk
 from common.wire import (
     LOST,
@@ -508,7 +508,7 @@ class TcpHost:
     def snapshot(self) -> Snapshot:
         """Return the calls of this server that have no reply yet, and the number of requests that it has sent."""
         waiting = [
-            Waiting(address, request, seconds)
+            UnansweredCall(address, request, seconds)
             for address, client in self._clients.items()
             for request, seconds in client.under_way()
         ]

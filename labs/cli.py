@@ -718,7 +718,7 @@ def linearizable(files: tuple[Path, ...], **options: Any) -> int:
     """
     from labs.linearizability.files import judging
 
-    return judging.judge_files(files, judging.Options(**options))
+    return judging.judge_files(files, judging.LinearizableOptions(**options))
 
 
 @lab.command()

@@ -36,7 +36,7 @@ ENOUGH_FILES: Final = 4096
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class MachineFact:
     """One line of the doctor's report."""
 
     what: str
@@ -47,7 +47,7 @@ class Finding:
     """The consequence for a run, if there is one."""
 
 
-def examine(announce: Announce = str) -> list[Finding]:
+def examine(announce: Announce = str) -> list[MachineFact]:
     """Run all checks. This takes about half a second, plus the time to try Go in the simulation."""
     return [
         _python(),
@@ -65,7 +65,7 @@ def examine(announce: Announce = str) -> list[Finding]:
     ]
 
 
-def conclusion(findings: list[Finding]) -> str:
+def conclusion(findings: list[MachineFact]) -> str:
     """Say in one sentence whether the labs will work here."""
     short = [finding for finding in findings if finding.what in NEEDED and not finding.good]
     if short:
@@ -73,72 +73,80 @@ def conclusion(findings: list[Finding]) -> str:
     return "Everything that you need for the labs is here."
 
 
-def _python() -> Finding:
+def _python() -> MachineFact:
     name = f"{platform.python_implementation()} {platform.python_version()}"
-    return Finding("Python", f"{name} ({sys.executable})", sys.version_info >= (3, 11))
+    return MachineFact("Python", f"{name} ({sys.executable})", sys.version_info >= (3, 11))
 
 
-def _system() -> Finding:
+def _system() -> MachineFact:
     linux = platforms.LINUX
     missing = "if the harness is killed with SIGKILL, its servers keep running: look for them and kill them"
-    return Finding(
+    return MachineFact(
         "System", f"{platform.system()} {platform.release()}, {platform.machine()}", linux, "" if linux else missing
     )
 
 
-def _cores() -> Finding:
+def _cores() -> MachineFact:
     usable = quota.cores()
-    return Finding("Cores", f"{usable:g}", usable > 1, "" if usable > 1 else "use --patience 2 in the process world")
+    return MachineFact(
+        "Cores", f"{usable:g}", usable > 1, "" if usable > 1 else "use --patience 2 in the process world"
+    )
 
 
-def _memory() -> Finding:
+def _memory() -> MachineFact:
     total = quota.memory()
     free = min(total, psutil.virtual_memory().available)
     found = f"{free / 2**30:.1f} of {total / 2**30:.1f} GiB free"
-    return Finding("Memory", found, free > 2**30, "" if free > 2**30 else "use fewer workers (-n)")
+    return MachineFact("Memory", found, free > 2**30, "" if free > 2**30 else "use fewer workers (-n)")
 
 
-def _files() -> Finding:
+def _files() -> MachineFact:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     best = sys.maxsize if hard == resource.RLIM_INFINITY else hard
     found = f"{soft} ({'no limit' if best == sys.maxsize else best} at most)"
-    return Finding("Open files", found, best >= ENOUGH_FILES, "" if best >= ENOUGH_FILES else "use fewer workers (-n)")
+    return MachineFact(
+        "Open files", found, best >= ENOUGH_FILES, "" if best >= ENOUGH_FILES else "use fewer workers (-n)"
+    )
 
 
-def _uvloop() -> Finding:
+def _uvloop() -> MachineFact:
     try:
-        return Finding("uvloop", importlib.metadata.version("uvloop"), True)
+        return MachineFact("uvloop", importlib.metadata.version("uvloop"), True)
     except importlib.metadata.PackageNotFoundError:
-        return Finding(
+        return MachineFact(
             "uvloop", "not installed", False, "servers run on asyncio's own loop: slower, otherwise the same"
         )
 
 
-def _runtimes() -> Finding:
+def _runtimes() -> MachineFact:
     found = [said for program, question in RUNTIMES.items() if (said := _version(program, question))]
     missing = [program for program in RUNTIMES if shutil.which(program) is None]
     follows = f"submissions whose lab.toml needs {' or '.join(missing)} cannot be run" if missing else ""
-    return Finding("Other languages", ", ".join(found) or "none", not missing, follows)
+    return MachineFact("Other languages", ", ".join(found) or "none", not missing, follows)
 
 
-def _go() -> list[Finding]:
+def _go() -> list[MachineFact]:
     """Check the compiler, if the student's code is in Go."""
     if (mine := own_code()) is None or not go.is_root(mine):
         return []
     missing = go.missing_compiler(mine)
-    return [Finding("Go", _version("go", "version") or "not installed", not missing, missing and f"install {missing}")]
+    return [
+        MachineFact("Go", _version("go", "version") or "not installed", not missing, missing and f"install {missing}")
+    ]
 
 
-def _go_simulation(announce: Announce) -> list[Finding]:
+def _go_simulation(announce: Announce) -> list[MachineFact]:
     """Build and run a small program for the simulation, if Go is installed and the student's code is not in Python."""
     mine = own_code()
     if go.installed_version() < go.OLDEST or (mine is not None and not go.is_root(mine)):
         return []
     try:
         with TemporaryDirectory() as builds:
-            return [Finding("Go in the simulation", f"works with {toolchain(Path(builds), announce).version}", True)]
+            return [
+                MachineFact("Go in the simulation", f"works with {toolchain(Path(builds), announce).version}", True)
+            ]
     except NotBuilt as error:
-        return [Finding("Go in the simulation", "does not work", False, str(error))]
+        return [MachineFact("Go in the simulation", "does not work", False, str(error))]
 
 
 def _version(program: str, question: str) -> str:
@@ -153,12 +161,14 @@ def _version(program: str, question: str) -> str:
     return f"{program} {number[0]}" if number else program
 
 
-def _sandbox() -> list[Finding]:
+def _sandbox() -> list[MachineFact]:
     """Test the layers of the sandbox."""
     try:
         found = layers.probe(Path())
     except layers.NoSandbox as error:
-        return [Finding("Sandbox", error.why, False, "lab grade needs --no-sandbox: grade only code that you trust")]
+        return [
+            MachineFact("Sandbox", error.why, False, "lab grade needs --no-sandbox: grade only code that you trust")
+        ]
     missing = {layer.name for layer in found.layers if not layer.works}
 
     def consequence(name: layers.Name) -> str:
@@ -166,12 +176,12 @@ def _sandbox() -> list[Finding]:
         return layers.consequence(together, found.exposed)
 
     return [
-        Finding(f"Sandbox: {layer.name}", layer.found, layer.works, "" if layer.works else consequence(layer.name))
+        MachineFact(f"Sandbox: {layer.name}", layer.found, layer.works, "" if layer.works else consequence(layer.name))
         for layer in found.layers
     ]
 
 
-def _timers() -> Finding:
+def _timers() -> MachineFact:
     late = []
     for _ in range(100):
         asked = time.perf_counter()
@@ -180,21 +190,21 @@ def _timers() -> Finding:
     typical, worst = statistics.median(late), max(late)
     good = worst < 0.02
     found = f"a sleep of 1 ms ends {typical * 1000:.2f} ms late, {worst * 1000:.2f} ms at worst"
-    return Finding("Timers", found, good, "" if good else "this machine is busy or slow: use --patience 2")
+    return MachineFact("Timers", found, good, "" if good else "this machine is busy or slow: use --patience 2")
 
 
-def _pressure() -> Finding:
+def _pressure() -> MachineFact:
     before = busyness.read_counters()
     time.sleep(PRESSURE_SECONDS)
     after = busyness.read_counters()
     if not Path("/proc/stat").exists():
-        return Finding("Load", "unknown", False, "only delays of the harness itself show that the machine is busy")
+        return MachineFact("Load", "unknown", False, "only delays of the harness itself show that the machine is busy")
     seconds = after.clock - before.clock
     stolen = (after.stolen - before.stolen) / seconds / (os.cpu_count() or 1)
     pressed = min(1.0, (after.pressed - before.pressed) / seconds)
     waiting = f"tasks wait {pressed:.0%} of the time" if Path("/proc/pressure/cpu").exists() else "waiting is unknown"
     good = stolen <= busyness.MOST_STEAL
-    return Finding(
+    return MachineFact(
         "Load",
         f"{stolen:.0%} stolen by other virtual machines, {waiting}",
         good,

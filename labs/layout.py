@@ -6,17 +6,17 @@ These names keep their meaning in later releases.
 from labs.live.cluster_state import ClusterPicture, Observed, Observer, SeenServer
 from labs.live.code import literal, variable
 from labs.live.command_table import TypedCommand, command
-from labs.live.layouts import Experiment, Layout, Start, Step, clerks
+from labs.live.layouts import Experiment, Instruction, Launch, Layout, clerks
 from labs.live.live_session import LiveSession
 from labs.prompt.grammar import BadCommand
 
 __all__ = [  # noqa: RUF022  # the reference page has this order, and these headings
     # Layouts
     "Layout",
-    "Start",
+    "Launch",
     "clerks",
     "Experiment",
-    "Step",
+    "Instruction",
     # The state of servers
     "Observer",
     "Observed",
@@ -30,3 +30,7 @@ __all__ = [  # noqa: RUF022  # the reference page has this order, and these head
     "literal",
     "variable",
 ]
+
+# The names that these classes had in earlier releases.
+Start = Launch
+Step = Instruction

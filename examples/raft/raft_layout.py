@@ -10,11 +10,11 @@ from labs.layout import (
     BadCommand,
     ClusterPicture,
     Experiment,
+    Instruction,
+    Launch,
     Layout,
     Observed,
     Observer,
-    Start,
-    Step,
     TypedCommand,
     command,
 )
@@ -87,22 +87,22 @@ FIGURE_8: Final = Experiment(
     "figure-8",
     "Can an entry that a majority has still be replaced? Try it with five new peers.",
     (
-        Step("timers off", "now you decide who is elected"),
-        Step("campaign s1", ""),
-        Step("partition s1 s2 | s3 s4 s5", ""),
-        Step("submit x at s1", "(a) only s1 and s2 get x"),
-        Step("campaign s5", "s3 and s4 vote for it"),
-        Step("partition s1 s2 | s3 s4 | s5", ""),
-        Step("submit y at s5", "(b) only s5 has y, at the same index"),
-        Step("partition s1 s2 s3 | s4 | s5", ""),
-        Step("campaign s1", ""),
-        Step("wait 1", ""),
-        Step("status", "(c) s1, s2 and s3 have x. It is from an earlier term, so s1 must not commit it"),
-        Step("partition s1 | s2 s3 s4 s5", ""),
-        Step("campaign s5", "its last entry has the higher term"),
-        Step("submit z at s5", ""),
-        Step("wait 1", ""),
-        Step("status", "(d) y has replaced x, although a majority had x"),
+        Instruction("timers off", "now you decide who is elected"),
+        Instruction("campaign s1", ""),
+        Instruction("partition s1 s2 | s3 s4 s5", ""),
+        Instruction("submit x at s1", "(a) only s1 and s2 get x"),
+        Instruction("campaign s5", "s3 and s4 vote for it"),
+        Instruction("partition s1 s2 | s3 s4 | s5", ""),
+        Instruction("submit y at s5", "(b) only s5 has y, at the same index"),
+        Instruction("partition s1 s2 s3 | s4 | s5", ""),
+        Instruction("campaign s1", ""),
+        Instruction("wait 1", ""),
+        Instruction("status", "(c) s1, s2 and s3 have x. It is from an earlier term, so s1 must not commit it"),
+        Instruction("partition s1 | s2 s3 s4 s5", ""),
+        Instruction("campaign s5", "its last entry has the higher term"),
+        Instruction("submit z at s5", ""),
+        Instruction("wait 1", ""),
+        Instruction("status", "(d) y has replaced x, although a majority had x"),
     ),
 )
 
@@ -112,7 +112,7 @@ def raft(servers: int = 5) -> Layout:
     if servers < 2:
         raise BadCommand("Raft needs at least two peers here: use --servers 3")
     names = [f"s{number}" for number in range(1, servers + 1)]
-    opening = [Start("peer", name, {"peers": names, "disk": True}) for name in names]
+    opening = [Launch("peer", name, {"peers": names, "disk": True}) for name in names]
     return Layout(opening, [submit, campaign, timers], [FIGURE_8], RaftObserver())
 
 

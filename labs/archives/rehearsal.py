@@ -17,7 +17,7 @@ from labs.support.paths import command as lab_command
 from labs.support.paths import python_path
 
 
-def without_products(command: SubmissionCommand, code: Path) -> sources.Copy:
+def without_products(command: SubmissionCommand, code: Path) -> sources.SourceFiles:
     """Return the files to hand in, given the folder in which they were built.
 
     A path that is compiled or in `.gitignore` may still be needed, like a library. So it is left out only if the build
@@ -38,7 +38,7 @@ def without_products(command: SubmissionCommand, code: Path) -> sources.Copy:
     return copy
 
 
-def _ignored(copy: sources.Copy) -> set[Path]:
+def _ignored(copy: sources.SourceFiles) -> set[Path]:
     rules = copy.files.get(Path(".gitignore"))
     try:
         spec = GitIgnoreSpec.from_lines(rules.content.decode("utf-8-sig").splitlines() if rules else [])
@@ -49,7 +49,7 @@ def _ignored(copy: sources.Copy) -> set[Path]:
     }
 
 
-def _made_from(command: SubmissionCommand, copy: sources.Copy) -> set[Path] | None:
+def _made_from(command: SubmissionCommand, copy: sources.SourceFiles) -> set[Path] | None:
     """Build a copy. Return all files and folders that are there afterwards, or None if the build fails."""
     print("Building once more, without old build products")
     with TemporaryDirectory() as scratch:

@@ -19,7 +19,7 @@ from typing import Final
 
 import msgspec
 
-from labs.benchmark.figures import Figure, Options, command
+from labs.benchmark.figures import BenchmarkOptions, Figure, command
 from labs.linearizability import STEP_LIMIT, by_key, check
 from labs.linearizability.files.reading import read
 from labs.linearizability.keys.search import Budget, search
@@ -110,7 +110,7 @@ def executed(random: Random, clients: int, count: int, keys: int, gets: float, p
             yield Operation(str(client), "append", key, value, None, call, end)
 
 
-def measure(options: Options) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Figure]:
     """Check each history with the whole checker, and some of them also with its search alone."""
     count = 1000 if options.small else 100_000
     operations: list[Operation] = []

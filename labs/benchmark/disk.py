@@ -18,9 +18,9 @@ from common import platforms
 from common.links import DISK
 from common.main import new_event_loop
 from common.workload import RunLoad
-from labs.benchmark.figures import Figure, Options, command
+from labs.benchmark.figures import BenchmarkOptions, Figure, command
 from labs.benchmark.kvpaxos import KVPAXOS
-from labs.benchmark.load import KEYS, VALUE_SIZE, Lab, System
+from labs.benchmark.load import KEYS, VALUE_SIZE, RunningService, System
 from labs.benchmark.peers import Etcd, NotInstalled, Peer
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
@@ -41,7 +41,7 @@ Values = defaultdict[tuple[str, str], list[float]]
 """The measured values. The key is the name of the figure and its unit."""
 
 
-def measure(options: Options) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Figure]:
     """Measure everything in each round."""
     keeper = ServerStarter(KVPAXOS.package, f"benchmark-{uuid.uuid4().hex}")
     runs_folder().mkdir(exist_ok=True)
@@ -57,7 +57,7 @@ def measure(options: Options) -> list[Figure]:
     return [Figure(what, unit, each, at_most=at_most.get(what)) for (what, unit), each in values.items()]
 
 
-async def _measure(keeper: ServerStarter, folder: Path, options: Options) -> Values:
+async def _measure(keeper: ServerStarter, folder: Path, options: BenchmarkOptions) -> Values:
     values = Values(list)
     async with AsyncExitStack() as stack:
         await keeper.open()
@@ -66,7 +66,7 @@ async def _measure(keeper: ServerStarter, folder: Path, options: Options) -> Val
         for name in KVPAXOS.servers:
             _disk(cluster, name).mkdir(parents=True)
         await KVPAXOS.start(cluster)
-        kvpaxos = Lab(KVPAXOS, cluster)
+        kvpaxos = RunningService(KVPAXOS, cluster)
         systems: list[System] = [kvpaxos, *(await _etcd(stack, folder, options) if options.peers else ())]
         for number in range(options.rounds):
             options.say(f"round {number + 1} of {options.rounds}")
@@ -85,7 +85,7 @@ async def _measure(keeper: ServerStarter, folder: Path, options: Options) -> Val
     return values
 
 
-async def _etcd(stack: AsyncExitStack, folder: Path, options: Options) -> list[Peer]:
+async def _etcd(stack: AsyncExitStack, folder: Path, options: BenchmarkOptions) -> list[Peer]:
     """Start etcd. If it is not installed, say so, and return an empty list."""
     try:
         return [await stack.enter_async_context(Etcd(options.say, folder))]

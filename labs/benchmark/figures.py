@@ -64,7 +64,7 @@ class Figure:
 
 
 @dataclass(frozen=True, slots=True)
-class Options:
+class BenchmarkOptions:
     """The options of a measurement."""
 
     rounds: int
@@ -74,7 +74,7 @@ class Options:
     say: Callable[[str], None]
 
 
-def command(name: str, doc: str, measure: Callable[[Options], list[Figure]], rounds: int = 3) -> click.Command:
+def command(name: str, doc: str, measure: Callable[[BenchmarkOptions], list[Figure]], rounds: int = 3) -> click.Command:
     """Make the command for a measurement."""
 
     @click.command(name=name, help=doc, context_settings={"help_option_names": ["-h", "--help"]})
@@ -85,7 +85,7 @@ def command(name: str, doc: str, measure: Callable[[Options], list[Figure]], rou
     @click.option("--html", "html_file", type=NEW_FILE, metavar="FILE")
     def run(rounds: int, peers: bool, small: bool, json_file: Path | None, html_file: Path | None) -> None:
         facts = machine()
-        figures = measure(Options(rounds, peers, small, partial(click.echo, err=True)))
+        figures = measure(BenchmarkOptions(rounds, peers, small, partial(click.echo, err=True)))
         console = Console(width=WIDTH)
         console.print(tabulate(figures))
         console.print(", ".join(f"{key} {value}" for key, value in facts.items()))

@@ -10,14 +10,14 @@ import zipfile
 from pathlib import Path
 from typing import Final
 
-from labs.benchmark.figures import Figure, Options, command
+from labs.benchmark.figures import BenchmarkOptions, Figure, command
 from labs.support.paths import root
 
 SECONDS_PER_STUDENT: Final = 0.1
 """The target: half a minute for 300 students."""
 
 
-def measure(options: Options) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Figure]:
     """Measure the time and memory for each size of the class."""
     figures = []
     for size in (3,) if options.small else (300, 3000):

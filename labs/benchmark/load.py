@@ -78,7 +78,7 @@ class Service:
     """Other systems to compare with. The table shows the ratio to the first of them."""
 
 
-class Lab:
+class RunningService:
     """A running service of a lab."""
 
     operations = OPERATIONS
@@ -133,7 +133,7 @@ class Sample:
 
 
 @dataclass(frozen=True, slots=True)
-class Row:
+class LoadRow:
     """A line of the table. Values are medians of all rounds. `least` and `most` are the extremes of the throughput."""
 
     operation: Kind
@@ -231,9 +231,9 @@ def _memory(system: System, operations: int) -> Memory:
 # --- results ---------------------------------------------------------------------------------------------------------
 
 
-def summarise(samples: Sequence[Sample]) -> list[Row]:
+def summarise(samples: Sequence[Sample]) -> list[LoadRow]:
     """Make a row for each kind of operation, number of clerks and system."""
-    rows: list[Row] = []
+    rows: list[LoadRow] = []
     groups: dict[tuple[Kind, int, str], list[Sample]] = {}
     for sample in samples:
         groups.setdefault((sample.operation, sample.clerks, sample.system), []).append(sample)
@@ -246,7 +246,7 @@ def summarise(samples: Sequence[Sample]) -> list[Row]:
         speeds = [sample.operations_per_second for sample in group]
         counted = [sample.messages for sample in group if sample.messages is not None]
         rows.append(
-            Row(
+            LoadRow(
                 operation=operation,
                 clerks=clerks,
                 system=system,
@@ -294,7 +294,7 @@ def _processor() -> str:
     return models[0] if models else platform.processor()
 
 
-def tabulate(rows: Sequence[Row]) -> Table:
+def tabulate(rows: Sequence[LoadRow]) -> Table:
     """Make the table for the terminal."""
     table = Table(
         *("operation", "clerks", "system", "ops/s", "range", "p50 ms", "p99 ms"),
@@ -332,7 +332,7 @@ async def _measure(
         await keeper.open()
         cluster = await stack.enter_async_context(ProcessCluster(service.package, keeper))
         await service.start(cluster)
-        lab = Lab(service, cluster)
+        lab = RunningService(service, cluster)
         systems: list[System] = [lab]
         for peer in service.peers if peers else ():
             try:

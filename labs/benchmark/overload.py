@@ -14,9 +14,9 @@ import psutil
 
 from common.main import new_event_loop
 from common.workload import RunLoad
-from labs.benchmark.figures import Figure, Options, command
+from labs.benchmark.figures import BenchmarkOptions, Figure, command
 from labs.benchmark.kvpaxos import KVPAXOS
-from labs.benchmark.load import VALUE_SIZE, Lab, Sample, sample
+from labs.benchmark.load import VALUE_SIZE, RunningService, Sample, sample
 from labs.cluster.faults import Faults
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
@@ -35,7 +35,7 @@ SLOW: Final = 0.05
 """The delay of each message to the slow follower, in seconds."""
 
 
-def measure(options: Options) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Figure]:
     """In each round, measure the service before, during and after each problem."""
     keeper = ServerStarter("lab2_kvpaxos", f"benchmark-{uuid.uuid4().hex}")
     try:
@@ -45,14 +45,14 @@ def measure(options: Options) -> list[Figure]:
         keeper.close()
 
 
-async def _measure(keeper: ServerStarter, options: Options) -> list[Figure]:
+async def _measure(keeper: ServerStarter, options: BenchmarkOptions) -> list[Figure]:
     seconds = 0.1 if options.small else SECONDS
     kept: dict[str, list[float]] = {}
     grown: list[float] = []
     await keeper.open()
     async with ProcessCluster(KVPAXOS.package, keeper) as cluster:
         await KVPAXOS.start(cluster)
-        lab = Lab(KVPAXOS, cluster)
+        lab = RunningService(KVPAXOS, cluster)
 
         async def run(clerks: int) -> Sample:
             return await sample(lab, RunLoad(clerks, seconds, "put", VALUE_SIZE, KEYS), 0)

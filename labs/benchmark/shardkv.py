@@ -32,8 +32,8 @@ from labs.benchmark.load import (
     KEYS,
     VALUE_SIZE,
     WIDTH,
-    Lab,
     LoadSettings,
+    RunningService,
     Sample,
     Service,
     machine,
@@ -127,7 +127,7 @@ class MoveResult:
 
 
 @dataclass(frozen=True, slots=True)
-class Window:
+class Interval:
     """The number of operations in an interval of time."""
 
     began: float
@@ -158,14 +158,14 @@ async def measure_move(
 ) -> MoveResult:
     """Measure one move of the shard while all clients are working."""
     say(f"move: shard {shard} to group {to}")
-    windows: list[Window] = []
+    windows: list[Interval] = []
     over = asyncio.Event()
 
     async def others(name: str, place: int) -> None:
         while not over.is_set():
             began = time.perf_counter()
             done = await run(cluster, name, place, MOVE_CLERKS // 2, WINDOW)
-            windows.append(Window(began, time.perf_counter(), done.operations))
+            windows.append(Interval(began, time.perf_counter(), done.operations))
 
     async def user() -> float:
         done = await run(cluster, "user", shard, 1, SETTLING + AFTER)  # one long run, so that no operation is missed
@@ -197,7 +197,7 @@ async def run(
     return await cluster.call(name, load, timeout=None)
 
 
-def rate(windows: Sequence[Window], began: float, ended: float) -> float:
+def rate(windows: Sequence[Interval], began: float, ended: float) -> float:
     """Return the operations per second between these times.
 
     If a window is only partly between them, that part counts.
@@ -235,11 +235,11 @@ async def _throughput(plan: LoadSettings, peers: bool, say: Callable[[str], None
     if peers:
         services.insert(1, kvpaxos.KVPAXOS)
     async with AsyncExitStack() as stack:
-        systems: list[Lab] = []
+        systems: list[RunningService] = []
         for each in services:
             cluster = await stack.enter_async_context(_cluster(each.package))
             await each.start(cluster)
-            systems.append(Lab(each, cluster))
+            systems.append(RunningService(each, cluster))
         return await measure(systems, plan, say)
 
 

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 from typing import Any, Final
 
-from labs.benchmark.figures import Figure, Options, command
+from labs.benchmark.figures import BenchmarkOptions, Figure, command
 from labs.cluster import Clerk, Cluster
 from labs.course import read_course
 from labs.runner.discovery import graded_items
@@ -44,7 +44,7 @@ async def _start(cluster: Cluster) -> Clerk:
     return await cluster.clerk("ck-1", viewserver="vs")
 
 
-def measure(options: Options) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Figure]:
     """Measure the seeds, calls, operations and virtual seconds per second of processor time."""
     seeds = 5 if options.small else SEEDS
     rates: dict[str, list[float]] = {name: [] for name in BASIC}

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from common.main import new_event_loop
-from labs.benchmark.figures import Figure, Options, command
+from labs.benchmark.figures import BenchmarkOptions, Figure, command
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
 
@@ -23,7 +23,7 @@ TARGETS: Final = {RESTART: 10.0, LAB3: 150.0}
 """The targets, in milliseconds."""
 
 
-def measure(options: Options) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Figure]:
     """Measure everything in each round."""
     found: dict[str, list[float]] = {}
     for number in range(options.rounds):

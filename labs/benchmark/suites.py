@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from labs.benchmark.figures import Figure, Options, command
+from labs.benchmark.figures import BenchmarkOptions, Figure, command
 from labs.course import mistakes, read_course
 from labs.support import paths
 
@@ -27,7 +27,7 @@ TEXTBOOK_RUNS: Final = {
 }
 
 
-def measure(options: Options) -> list[Figure]:
+def measure(options: BenchmarkOptions) -> list[Figure]:
     """Run all suites in both worlds, in each round."""
     found: dict[str, list[float]] = {}
     for number in range(options.rounds):
@@ -48,7 +48,7 @@ def measure(options: Options) -> list[Figure]:
     ]
 
 
-def _start(options: Options) -> Figure:
+def _start(options: BenchmarkOptions) -> Figure:
     """Compare one short simulated test with an empty test in pytest without plugins, in turns."""
     with tempfile.TemporaryDirectory(prefix="lab-start-") as folder:
         Path(folder, "test_empty.py").write_text("def test_empty(): pass\n")
@@ -63,7 +63,7 @@ def _start(options: Options) -> Figure:
     return Figure("one simulated test, compared with an empty test in pytest", "times", ratios, at_most=2)
 
 
-def _unfinished(options: Options) -> Iterator[Figure]:
+def _unfinished(options: BenchmarkOptions) -> Iterator[Figure]:
     """Measure the unfinished solutions."""
     tables = mistakes.load_all(read_course(""))
     for mistake in (each for table in tables.values() for each in table if each.name in UNFINISHED):
@@ -78,7 +78,7 @@ def _unfinished(options: Options) -> Iterator[Figure]:
         yield Figure(f"  failed because {mistake.name}", "tests", failed, at_least=1)
 
 
-def _textbook(options: Options) -> Iterator[Figure]:
+def _textbook(options: BenchmarkOptions) -> Iterator[Figure]:
     """Measure a lab 2 with a textbook Paxos, as students have it. Only a checkout has this code."""
     folder = paths.root() / TEXTBOOK
     what = ["kvpaxos::test_basic" if options.small else "lab2", "--submission", str(folder)]

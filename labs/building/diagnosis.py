@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from labs.building.sources import Copy
+from labs.building.sources import SourceFiles
 from labs.course import given
 from labs.course.submission import SubmissionCommand
 from labs.support.paths import short
@@ -46,7 +46,7 @@ _BUILD_TOOLS: Final = ("cargo", "go", "make", "mvn", "gradle", "npm", "npx")
 _SANITIZER: Final = re.compile(rb"__(?:a|t|m|l|hwa)san_init\b")
 
 
-def with_own_paths(output: str, code: Path, copy: Copy, submission: Path) -> str:
+def with_own_paths(output: str, code: Path, copy: SourceFiles, submission: Path) -> str:
     """Return the output as plain text, in which each place in a file has a path that the student can open."""
     own = {name.as_posix(): name for name in copy.files if (submission / name).is_file()}
     endings: dict[str, list[Path]] = {}
@@ -101,7 +101,7 @@ def misfit_of_roles(output: str) -> str:
     return shortened("\n".join([first, *reasons]))
 
 
-def windows_script(copy: Copy, words: Sequence[str], output: str) -> str:
+def windows_script(copy: SourceFiles, words: Sequence[str], output: str) -> str:
     """Name a script of this failed build that has Windows line ends, or return ""."""
     mentioned = " ".join([*words, output])
     for name, content in copy.scripts(words).items():
@@ -116,7 +116,7 @@ def about_line_ends(script: Path) -> str:
     return f"{visible(str(script))} has Windows line ends (CRLF). Save it with Unix line ends (LF)."
 
 
-def about_copy(copy: Copy, output: str) -> str:
+def about_copy(copy: SourceFiles, output: str) -> str:
     """Name the files in the output that the student has but the copy lacks, or return ""."""
     missed = " ".join(line for line in output.split("\n") if re.search(r"(?i)no such|no rule|can.?t|cannot", line))
     words = set(re.findall(r"[\w.+-]+", missed))

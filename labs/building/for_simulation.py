@@ -88,13 +88,13 @@ def _does_not_fit(name: str, why: str) -> str:
     )
 
 
-def _copy(files: dict[Path, bytes], replaced: dict[Path, bytes]) -> sources.Copy:
+def _copy(files: dict[Path, bytes], replaced: dict[Path, bytes]) -> sources.SourceFiles:
     """Return a copy with these files, in which the compiler reads other content for the `replaced` ones."""
     places = {name: _CHANGED / name.relative_to(name.anchor) for name in replaced}
     listing = json.dumps({"Replace": {str(name): str(place) for name, place in places.items()}})
     files = files | {places[name]: text for name, text in replaced.items()}
     files[_CHANGED / "overlay.json"] = listing.encode()
-    return sources.Copy({name: sources.SourceFile(text) for name, text in files.items()})
+    return sources.SourceFiles({name: sources.SourceFile(text) for name, text in files.items()})
 
 
 def _check(helper: Path) -> None:

@@ -43,7 +43,7 @@ class SourceFile(NamedTuple):
 
 
 @dataclass
-class Copy:
+class SourceFiles:
     """Files and folders, by their paths in the submission."""
 
     files: dict[Path, SourceFile] = field(default_factory=dict)
@@ -56,10 +56,12 @@ class Copy:
         """The folders that have nothing in them."""
         return set(self.folders) - {name.parent for name in (*self.files, *self.folders)}
 
-    def without(self, paths: set[Path]) -> "Copy":
+    def without(self, paths: set[Path]) -> "SourceFiles":
         """Return a copy that lacks these files and folders."""
         files = {name: file for name, file in self.files.items() if paths.isdisjoint((name, *name.parents))}
-        return Copy(files, [name for name in self.folders if paths.isdisjoint((name, *name.parents))], self.left_out)
+        return SourceFiles(
+            files, [name for name in self.folders if paths.isdisjoint((name, *name.parents))], self.left_out
+        )
 
     def digest(self) -> str:
         """Return a hash of everything that `write` writes."""
@@ -97,11 +99,13 @@ class Copy:
         }
 
 
-def read(command: SubmissionCommand) -> Copy:
+def read(command: SubmissionCommand) -> SourceFiles:
     """Return the copy for the build of this command. Raises `BadUsage`."""
     if command.kit:
-        return Copy({name: SourceFile(content) for name, content in go.sources(command.kit, command.folder).items()})
-    copy = Copy()
+        return SourceFiles(
+            {name: SourceFile(content) for name, content in go.sources(command.kit, command.folder).items()}
+        )
+    copy = SourceFiles()
     try:
         _add_folder(copy, command.folder, Path())
     except OSError as error:
@@ -120,7 +124,7 @@ def is_compiled(name: Path, content: bytes) -> bool:
     return name.suffix == ".jar" or _COMPILED.match(content) is not None
 
 
-def _add_folder(copy: Copy, top: Path, folder: Path) -> None:
+def _add_folder(copy: SourceFiles, top: Path, folder: Path) -> None:
     entries = set(os.listdir(top / folder))
     if folder.parts and entries & _MARKS and "CMakeLists.txt" not in entries:
         copy.left_out.append(folder)

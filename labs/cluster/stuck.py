@@ -18,7 +18,7 @@ from itertools import islice
 from typing import Any, Final, NamedTuple
 
 from common.host import CallFailed, CallRefused
-from common.snapshot import Place, Snapshot, Task
+from common.snapshot import CodeLine, Snapshot, Task
 from common.wire import Request
 from labs.cluster import Cluster, log_warnings
 from labs.course.tracebacks import is_own_code
@@ -207,7 +207,7 @@ def _summary(
 
 def _clerks(cluster: Cluster, found: Mapping[str, Snapshot]) -> Iterator[str]:
     """Describe where clerks wait with a request of the test, the outermost line first. Equal ones share the lines."""
-    alike: dict[tuple[str, tuple[Place, ...]], list[str]] = {}
+    alike: dict[tuple[str, tuple[CodeLine, ...]], list[str]] = {}
     for name in (name for name in found if name in cluster._clerks):
         handlers = (task for task in found[name].tasks[:MOST_READ] if _is_handler(task))
         if task := next(handlers, None):
@@ -219,7 +219,7 @@ def _clerks(cluster: Cluster, found: Mapping[str, Snapshot]) -> Iterator[str]:
         yield f"  … more clerks that wait are in {FILE}"
 
 
-def _short(place: Place) -> Place:
+def _short(place: CodeLine) -> CodeLine:
     """Return a place with only the last folder of its file."""
     return place._replace(file="/".join(place.file.split("/")[-2:]))
 
@@ -403,7 +403,7 @@ def _tasks(cluster: Cluster, snapshot: Snapshot) -> list[str]:
     return lines + ([f"  … and {len(alike) - MOST_TASKS} more"] if len(alike) > MOST_TASKS else [])
 
 
-def _telling(places: list[Place]) -> tuple[Place, ...]:
+def _telling(places: list[CodeLine]) -> tuple[CodeLine, ...]:
     """Return the innermost lines of the server's own code.
 
     If there are none, return the innermost lines of all code.
@@ -411,6 +411,6 @@ def _telling(places: list[Place]) -> tuple[Place, ...]:
     return tuple((_own(places) or places)[-MOST_PLACES:])
 
 
-def _own(places: Sequence[Place]) -> list[Place]:
+def _own(places: Sequence[CodeLine]) -> list[CodeLine]:
     """Return the lines that belong to the server, and not to Python or the harness."""
     return [each for each in places if is_own_code(each.file)]

@@ -9,7 +9,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
-from common.snapshot import Place
+from common.snapshot import CodeLine
 from common.wire import encodable
 from labs.course import built_in
 
@@ -52,7 +52,7 @@ def caller() -> str:
 
 def place(file: str, line: int, function: str) -> str:
     """Describe a line of code: file, line number, function, and the text of the line."""
-    return str(Place(file, line, function).read())
+    return str(CodeLine(file, line, function).read())
 
 
 def own_traceback(error: BaseException) -> str:

@@ -10,11 +10,11 @@ from typing import BinaryIO, Final, TypeVarTuple, Unpack
 import msgspec
 
 from labs.debugger.inspection import look_into
-from labs.debugger.messages import Failed, Recording, RunOrder
+from labs.debugger.messages import Failed, RecordedRun, RunOrder
 from labs.simulation.choices import DELAY, Choice
 from labs.simulation.errors import SimulationError
 from labs.simulation.event_loop import SimHandle, SimLoop
-from labs.simulation.one_run import Outcome, Stage, run, what_may_differ
+from labs.simulation.one_run import Outcome, RunContext, run, what_may_differ
 from labs.simulation.sim_cluster import SimCluster
 from labs.simulation.worker import NotImported, load, say, serve
 from labs.traces.events import Event, Header
@@ -53,7 +53,7 @@ class DebugLoop(SimLoop):
         return handle
 
 
-class DebugStage(Stage):
+class DebugStage(RunContext):
     """Records the events of a run, and stops it at the moment that the user wants to inspect."""
 
     loop: DebugLoop
@@ -116,7 +116,7 @@ class DebugWorker:
         if order.stop is None:
             stage = DebugStage(order, lambda cluster: 0.0)
             outcome = self._run(order, stage)
-            say(self._answers, Recording(outcome, stage.events))
+            say(self._answers, RecordedRun(outcome, stage.events))
             return
         present = order  # the latest `RunOrder` for this run
 

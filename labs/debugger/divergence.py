@@ -15,12 +15,12 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from labs.debugger.messages import Recording
+from labs.debugger.messages import RecordedRun
 from labs.debugger.timeline import FAULTS, OPERATIONS, Timeline
 from labs.simulation.choices import Choice
 from labs.traces.events import HARNESS, Event
 
-Play = Callable[[Sequence[Choice], bool], Recording]
+Play = Callable[[Sequence[Choice], bool], RecordedRun]
 """Plays a run with these choices.
 
 All other choices get their simplest outcome. The second argument is true if no events are needed.

@@ -1,6 +1,6 @@
 """The messages between `lab debug` and the process that plays the run: lines of JSON.
 
-Each `RunOrder` has one answer: a `Recording`, a `StoppedRun` or a `Failed`, with its name in the field `type`. A
+Each `RunOrder` has one answer: a `RecordedRun`, a `StoppedRun` or a `Failed`, with its name in the field `type`. A
 stopped run waits for the next order. If this order asks for a later moment of the same run, the stopped run continues.
 Otherwise, a new run begins.
 """
@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from common.snapshot import Place
+from common.snapshot import CodeLine
 from labs.simulation.choices import Choice
 from labs.simulation.job import SimJob
 from labs.simulation.one_run import Outcome
@@ -29,7 +29,7 @@ class RunOrder(msgspec.Struct):
     """Whether to leave the events out of the recording."""
 
 
-class Recording(msgspec.Struct, tag=True):
+class RecordedRun(msgspec.Struct, tag=True):
     """A complete run."""
 
     outcome: Outcome
@@ -54,7 +54,7 @@ class TaskLook(NamedTuple):
     """A task and its call stack. The last line is the one that waits. Library code is left out."""
 
     name: str
-    places: list[Place]
+    places: list[CodeLine]
     kind: str = "task"
 
 
@@ -119,4 +119,4 @@ class StoppedRun(msgspec.Struct, tag=True):
     """The operations of clients that are not answered yet, in words."""
 
 
-Answer = Recording | StoppedRun | Failed
+Answer = RecordedRun | StoppedRun | Failed

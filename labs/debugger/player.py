@@ -9,13 +9,13 @@ from typing import TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from labs.debugger.messages import Answer, Failed, Recording, RunOrder, StoppedRun
+from labs.debugger.messages import Answer, Failed, RecordedRun, RunOrder, StoppedRun
 from labs.debugger.session import CommandRefused
 from labs.simulation.choices import Choice
 from labs.simulation.job import SimJob
 from labs.simulation.workers import REAL_LIMIT, Child
 
-A = TypeVar("A", Recording, StoppedRun)
+A = TypeVar("A", RecordedRun, StoppedRun)
 
 
 class WorkerPlayer:
@@ -34,18 +34,18 @@ class WorkerPlayer:
     ) -> None:
         self.stop()
 
-    def record(self, instead: Sequence[Choice]) -> Recording:
+    def record(self, instead: Sequence[Choice]) -> RecordedRun:
         """Record the whole run with these choices. Raises `CommandRefused`."""
-        return self._ask(RunOrder(self._job, list(instead)), Recording)
+        return self._ask(RunOrder(self._job, list(instead)), RecordedRun)
 
-    def record_seed(self, seed: int) -> Recording:
+    def record_seed(self, seed: int) -> RecordedRun:
         """Record the run of another seed. Raises `CommandRefused`."""
-        return self._ask(RunOrder(replace(self._job, seeds=[seed], schedule=None)), Recording)
+        return self._ask(RunOrder(replace(self._job, seeds=[seed], schedule=None)), RecordedRun)
 
-    def record_schedule(self, schedule: Sequence[Choice], outcome_only: bool) -> Recording:
+    def record_schedule(self, schedule: Sequence[Choice], outcome_only: bool) -> RecordedRun:
         """Record the run with this schedule. All other choices have their simplest outcome. Raises `CommandRefused`."""
         job = replace(self._job, schedule=list(schedule))
-        return self._ask(RunOrder(job, outcome_only=outcome_only), Recording)
+        return self._ask(RunOrder(job, outcome_only=outcome_only), RecordedRun)
 
     def look(self, instead: Sequence[Choice], time: float) -> StoppedRun:
         """Play the run with these choices, and return its state after all events of this time.

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple, Protocol
 
 from labs.debugger.divergence import Nearest, nearest
-from labs.debugger.messages import Field, MessageInFlight, Recording, ServerLook, StoppedRun
+from labs.debugger.messages import Field, MessageInFlight, RecordedRun, ServerLook, StoppedRun
 from labs.debugger.timeline import Timeline, Wanted
 from labs.prompt.grammar import BadCommand
 from labs.simulation.choices import NEVER, Choice
@@ -20,13 +20,13 @@ from labs.traces.history import Operation
 class RunPlayer(Protocol):
     """Plays runs of one test. `player.WorkerPlayer` does this in a worker process."""
 
-    def record(self, instead: Sequence[Choice]) -> Recording:
+    def record(self, instead: Sequence[Choice]) -> RecordedRun:
         """Record the whole run with these choices. Raises `CommandRefused`."""
 
-    def record_seed(self, seed: int) -> Recording:
+    def record_seed(self, seed: int) -> RecordedRun:
         """Record the run of another seed. Raises `CommandRefused`."""
 
-    def record_schedule(self, schedule: Sequence[Choice], outcome_only: bool) -> Recording:
+    def record_schedule(self, schedule: Sequence[Choice], outcome_only: bool) -> RecordedRun:
         """Record the run with this schedule. All other choices have their simplest outcome. Raises `CommandRefused`."""
 
     def look(self, instead: Sequence[Choice], time: float) -> StoppedRun:
@@ -41,7 +41,7 @@ class CommandRefused(BadCommand):
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class RunChange:
     """A change that the user made to the run."""
 
     words: str
@@ -68,7 +68,7 @@ class DebugSession:
         """All recorded runs. The key is the choices that were changed."""
         self._looks: dict[int, StoppedRun] = {}
         """For each position in the current run that was shown so far, the state of the servers."""
-        self.changes: list[Change] = []
+        self.changes: list[RunChange] = []
         self.place = 0
         self.timeline = self._play([])
 
@@ -143,17 +143,17 @@ class DebugSession:
 
     # --- choosing ----------------------------------------------------------------------------------------------------
 
-    def deliver(self, label: str) -> Change:
+    def deliver(self, label: str) -> RunChange:
         """Let a message arrive next. Raises `CommandRefused`."""
         now = self.timeline.time(self.place)
         flight = self.flight(label)
         return self._choose(flight, just_after(now) - arrival(flight), "arrives next")
 
-    def drop(self, label: str) -> Change:
+    def drop(self, label: str) -> RunChange:
         """Lose a message. The caller is not told. Raises `CommandRefused`."""
         return self._choose(self.flight(label), NEVER, "never arrives")
 
-    def delay(self, label: str, seconds: float) -> Change:
+    def delay(self, label: str, seconds: float) -> RunChange:
         """Let a message arrive this many seconds later. Raises `CommandRefused`."""
         flight = self.flight(label)
         now = self.timeline.time(self.place)
@@ -175,13 +175,13 @@ class DebugSession:
             raise CommandRefused(f"the time of this message cannot be changed: {flight.why}")
         return flight
 
-    def _choose(self, flight: MessageInFlight, later: float, words: str) -> Change:
+    def _choose(self, flight: MessageInFlight, later: float, words: str) -> RunChange:
         """Let the message arrive this much later, and record the run again from here."""
         made = flight.choice
         assert made is not None
         choice = Choice(made.of, made.number, made.time, made.value + later, made.simplest)
         said = f"{flight.method} #{flight.id} ({flight.what} {flight.src} > {flight.dst}) {words}"
-        change = Change(said, choice, self.place)
+        change = RunChange(said, choice, self.place)
         before = self.timeline
         self._take([*(each for each in self.changes if not _about(each.choice, choice)), change])
         if self.timeline.same_until(before) < self.place:
@@ -189,7 +189,7 @@ class DebugSession:
             raise CommandRefused("this would also change the run before this moment, so nothing was changed")
         return change
 
-    def undo(self) -> Change:
+    def undo(self) -> RunChange:
         """Undo the last change. Raises `CommandRefused`."""
         if not self.changes:
             raise CommandRefused("there is nothing to undo: you have not changed this run")
@@ -210,7 +210,7 @@ class DebugSession:
         """Record the run of another seed. Raises `CommandRefused`."""
         return Timeline(self._player.record_seed(seed))
 
-    def _take(self, changes: list[Change]) -> None:
+    def _take(self, changes: list[RunChange]) -> None:
         self.timeline = self._play([change.choice for change in changes])
         self.changes = changes
         self._looks = {}

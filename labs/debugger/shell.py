@@ -12,7 +12,7 @@ from labs.debugger.divergence import COARSE, Divergence, partings, simple
 from labs.debugger.messages import MessageInFlight, ServerLook, TaskLook
 from labs.debugger.schedules import describe
 from labs.debugger.session import CommandRefused, DebugSession, Difference, differences, labelled, server_in
-from labs.debugger.timeline import Moment, Timeline, is_fault, is_operation, message_to
+from labs.debugger.timeline import Instant, Timeline, is_fault, is_operation, message_to
 from labs.prompt.grammar import Arguments, BadCommand, Command, complete, explain, find
 from labs.support.text import shown, visible
 from labs.traces.events import Event
@@ -180,7 +180,7 @@ class Shell:
             for line in outcome.message.splitlines():
                 self.console.print(Text(visible(line), "red"))
 
-    def _moment(self, at: int, moment: Moment, here: bool = False, timeline: Timeline | None = None) -> None:
+    def _moment(self, at: int, moment: Instant, here: bool = False, timeline: Timeline | None = None) -> None:
         for number, event in enumerate(_without_tracebacks(moment.events)):
             head = f"{at:>6} {moment.time:10.4f} s  " if number == 0 else f"{'':>6} {'':>10}    "
             words = (timeline or self.session.timeline).words(event)

@@ -6,7 +6,7 @@ from itertools import groupby
 from typing import Final
 
 from labs.debugger.event_lines import in_words
-from labs.debugger.messages import Recording
+from labs.debugger.messages import RecordedRun
 from labs.simulation.one_run import Outcome
 from labs.traces.events import HARNESS, Event
 from labs.traces.naming import named
@@ -22,7 +22,7 @@ OPERATIONS: Final = frozenset(("call", "answer"))
 
 
 @dataclass(frozen=True, slots=True)
-class Moment:
+class Instant:
     """All events at one instant of virtual time."""
 
     time: float
@@ -36,9 +36,9 @@ Wanted = Callable[[Event], bool]
 class Timeline:
     """All moments of a run. Position (`place`) 0 is before the first moment, position 1 is after it, and so on."""
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: RecordedRun) -> None:
         self.outcome: Outcome = recording.outcome
-        self.moments: list[Moment] = []
+        self.moments: list[Instant] = []
         self._asked: dict[tuple[str, int], Event] = {}
         self._answered: dict[int, Event] = {}
         events = list(named(recording.events))
@@ -53,7 +53,7 @@ class Timeline:
             for event in events
             if event.src != HARNESS or (event.id not in dull and event.kind not in ("arrive", "return"))
         )
-        self.moments = [Moment(time, tuple(events)) for time, events in groupby(told, lambda event: event.t)]
+        self.moments = [Instant(time, tuple(events)) for time, events in groupby(told, lambda event: event.t)]
 
     def _dull(self, events: Iterable[Event]) -> Iterator[int]:
         """Yield the ids of the calls in which the test only repeated an earlier call and got the same reply.
@@ -73,7 +73,7 @@ class Timeline:
     def __len__(self) -> int:
         return len(self.moments)
 
-    def at(self, place: int) -> Moment | None:
+    def at(self, place: int) -> Instant | None:
         """Return the last moment before this position, or None at the beginning."""
         return self.moments[place - 1] if place else None
 

@@ -36,7 +36,7 @@ def adjustment(grade: Grade, text: str, reason: str, team: str = "") -> Adjustme
 
 
 def from_table(
-    file: Path, table: staff_table.Table, reason: str | None, grades: Mapping[str, Grade], names: Names
+    file: Path, table: staff_table.StaffTable, reason: str | None, grades: Mapping[str, Grade], names: Names
 ) -> list[Adjustment]:
     """Return the corrections in a table. `reason` is for the rows without one. Raises `BadUsage`."""
     found: dict[tuple[str, str], Adjustment] = {}

@@ -13,7 +13,7 @@ from labs.grade.intake.entry import StudentEntry
 from labs.grade.ledger import scale
 from labs.grade.ledger.facts import JournalHeader, Work
 from labs.grade.ledger.grades import Grade, joined
-from labs.grade.ledger.rules import Ledger, Stage, to_run
+from labs.grade.ledger.rules import GradingStage, Ledger, to_run
 from labs.grade.output.result_files import HAND_INS
 from labs.grade.output.summary import times_of
 from labs.grade.running import budget
@@ -41,7 +41,7 @@ def show(there: list[Submission], works: Iterable[Work], ledger: Ledger) -> int:
     """Print a line for each student, and return the number of runs. Problems come last, so they stay on the screen."""
     found = {each.entry.id: each for each in there}
     without_lab = {name for name, each in found.items() if each.digest and not each.packages}
-    teams = {tuple(work.id for work in run.team) for stage in Stage for run in to_run(ledger, stage)}
+    teams = {tuple(work.id for work in run.team) for stage in GradingStage for run in to_run(ledger, stage)}
     todo = {name for team in teams for name in team}
     groups: dict[str, list[str]] = {
         title: [] for title in ("Graded already", "To grade", "Nothing handed in", "Cannot be graded", "Not matched")

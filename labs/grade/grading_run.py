@@ -171,7 +171,7 @@ def _preview(request: GradeOptions, entries: list[StudentEntry], has_labels: boo
 # --- running ---------------------------------------------------------------------------------------------------------
 
 
-class _Desk:
+class _ResultSaver:
     """Saves each result at once, and keeps the files up to date."""
 
     def __init__(self, journal: Journal, request: GradeOptions) -> None:
@@ -180,7 +180,7 @@ class _Desk:
         self._request = request
         self._reported = 0.0
 
-    def progress(self, run: rules.Run, attempts: list[Attempt]) -> None:
+    def progress(self, run: rules.PlannedRun, attempts: list[Attempt]) -> None:
         """Update Gradescope's file, in case it stops us. The grade is the one that a timeout would give now."""
         name, tests = run.team[0].id, test_grades(run.tests, attempts, {}, "not run yet")
         ended = Results("timed out", "not run yet", tests, version=version(self._journal.course))
@@ -205,7 +205,7 @@ def run_missing(journal: Journal, request: GradeOptions, without_files: list[str
     """Run the tests whose results are missing, and write all files. Return the exit status."""
     _check_removed(journal.ledger, journal, request.commands)
     console, earlier = terminal(), len(journal.efforts)
-    grader = Grader(request.out, journal, request.plan.or_as_before(journal), _Desk(journal, request))
+    grader = Grader(request.out, journal, request.plan.or_as_before(journal), _ResultSaver(journal, request))
     interrupted = False
     with interruptible():
         try:
@@ -318,7 +318,9 @@ def _remember_options(journal: Journal, request: GradeOptions, sources: list[Pat
 
 
 def _check_removed(ledger: rules.Ledger, journal: Journal, commands: Commands) -> None:
-    if journal.removed and any(rules.to_run(ledger, stage) for stage in (rules.Stage.PUBLIC, rules.Stage.HIDDEN)):
+    if journal.removed and any(
+        rules.to_run(ledger, stage) for stage in (rules.GradingStage.PUBLIC, rules.GradingStage.HIDDEN)
+    ):
         raise BadUsage(
             f"{commands.out} was graded with tests that no longer exist, such as {min(journal.removed)}. "
             f"First bring the class to today's tests: {commands.regrade()}"

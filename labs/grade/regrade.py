@@ -169,7 +169,7 @@ def _date(journal: Journal, again: RegradeOptions, names: Names) -> int:
     return _with_table(table, _apply(journal, [deadline, dated], again))
 
 
-def _with_table(table: staff_table.Table | None, status: int) -> int:
+def _with_table(table: staff_table.StaffTable | None, status: int) -> int:
     """Say what was read from a table of staff, if there was one, and what was not. Return the exit status."""
     if table is None:
         return status
@@ -226,7 +226,7 @@ def _correct(journal: Journal, again: RegradeOptions, old: Mapping[str, Grade], 
 # --- running tests again ---------------------------------------------------------------------------------------------
 
 
-class _Trial:
+class _RegradeResults:
     """Collects the results of a regrade. No grade changes until all tests have finished."""
 
     def __init__(self, saved: rules.Ledger, header: JournalHeader, wanted: Mapping[str, set[str]], best: bool) -> None:
@@ -235,7 +235,7 @@ class _Trial:
         self._header = None if header is saved.header else header
         self._best = best
 
-    def progress(self, run: rules.Run, attempts: list[Attempt]) -> None:
+    def progress(self, run: rules.PlannedRun, attempts: list[Attempt]) -> None:
         pass
 
     def save(self, tested: Tested) -> list[Grade]:
@@ -264,7 +264,7 @@ def _run_again(journal: Journal, opened: JournalHeader, again: RegradeOptions, o
     if not wanted and header is opened:
         print("nothing to grade again")
         return _unchanged(journal, again)
-    trial, console = _Trial(journal.ledger, header, wanted, again.best), terminal()
+    trial, console = _RegradeResults(journal.ledger, header, wanted, again.best), terminal()
     with interruptible():
         try:
             efforts = Grader(again.out, journal, again.plan.or_as_before(journal), trial).run(console)

@@ -94,7 +94,7 @@ def has_transactions(operations: Iterable[Operation]) -> bool:
 def _check_transactions(operations: list[Operation], step_limit: float, is_thorough: bool) -> LazyVerdict:
     from labs.linearizability.transactions import serial_explain, serial_search, serial_steps
 
-    def refuted(found: serial_explain.Finding) -> Verdict:
+    def refuted(found: serial_explain.SerialAnomaly) -> Verdict:
         return Verdict(False, found.text, found.operations, found.anomaly, found.key)
 
     if misread := serial_explain.misread(operations):

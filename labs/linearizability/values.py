@@ -22,7 +22,7 @@ class Name(str):
     """A keyword (with its colon) or a symbol of EDN. As a value, it differs from the string with the same letters."""
 
 
-class Number(Name):
+class EdnNumber(Name):
     """A float or a decimal of EDN. In EDN, unlike in JSON, 1 and 1.0 are different values."""
 
 
@@ -76,7 +76,7 @@ def pair(key: str, value: str) -> str:
 def plain(value: object) -> Any:
     """Convert a value of EDN to types that JSON has."""
     match value:
-        case Number():
+        case EdnNumber():
             return float(value.removesuffix("M"))
         case Members():
             return [*map(plain, value.values())]

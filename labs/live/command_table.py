@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from labs.live.layouts import Layout, Start, requests_of
+from labs.live.layouts import Launch, Layout, requests_of
 from labs.live.live_session import GivenCommand, LiveSession, Trouble, Unexpected
 from labs.processes.process_cluster import ProcessCluster
 from labs.prompt import grammar
@@ -114,7 +114,7 @@ async def carry_out(session: CommandSession, line: str) -> str:
 async def open_session(session: CommandSession) -> None:
     """Start the servers and clerks of the cluster's layout, and carry out the commands that the layout contains."""
     for step in session.shape.opening:
-        if isinstance(step, Start):
+        if isinstance(step, Launch):
             await session.start(step)
         else:
             found = find(session.commands, step)

@@ -22,7 +22,7 @@ from typing import Any, Final
 import msgspec
 
 from common import links, platforms
-from labs.live.layouts import Layout, Start
+from labs.live.layouts import Launch, Layout
 from labs.processes import leftovers
 from labs.support.paths import short
 from labs.support.usage import BadUsage
@@ -65,7 +65,7 @@ class DataFolder:
         Raises `BadUsage` if it cannot be used for this cluster. Then nothing in it has changed.
         """
         self.path = folder.absolute()
-        names = [step.name for step in layout.opening if isinstance(step, Start) and not step.is_clerk]
+        names = [step.name for step in layout.opening if isinstance(step, Launch) and not step.is_clerk]
         self._description = Description(command, layout.suite.package, names, layout.clerk or {})
         self._peers = layout.peers
         try:

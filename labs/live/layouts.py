@@ -22,7 +22,7 @@ FIRST_CLERKS: Final = ("ck-1", "ck-2")
 
 
 @dataclass(frozen=True, slots=True)
-class Start:
+class Launch:
     """A server or clerk to start."""
 
     role: str
@@ -36,7 +36,7 @@ class Start:
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class Instruction:
     """A line to type, and what to look for afterwards."""
 
     line: str
@@ -49,14 +49,14 @@ class Experiment:
 
     name: str
     question: str
-    steps: tuple[Step, ...]
+    steps: tuple[Instruction, ...]
 
 
 @dataclass(slots=True)
 class Layout:
     """The servers, clerks and commands of a live cluster."""
 
-    opening: Sequence[Start | str]
+    opening: Sequence[Launch | str]
     """What to do at the start, in order: start a server, or carry out a command."""
     commands: Sequence[Command] = ()
     """The lab's own commands, made with `command`. Each also gets a form in the panel."""
@@ -80,9 +80,9 @@ class Layout:
     """Whether the cluster's data is in a folder that the user chose. Then other programs use it, too."""
 
 
-def clerks(arguments: dict[str, Any]) -> list[Start]:
+def clerks(arguments: dict[str, Any]) -> list[Launch]:
     """Return the clerks that are started with the cluster."""
-    return [Start("clerk", name, arguments) for name in FIRST_CLERKS]
+    return [Launch("clerk", name, arguments) for name in FIRST_CLERKS]
 
 
 def shape(
@@ -122,8 +122,8 @@ def shape(
     return layout
 
 
-def _with_disk(step: Start | str) -> Start | str:
-    if isinstance(step, Start) and not step.is_clerk:
+def _with_disk(step: Launch | str) -> Launch | str:
+    if isinstance(step, Launch) and not step.is_clerk:
         return replace(step, arguments=step.arguments | {"disk": True})
     return step
 

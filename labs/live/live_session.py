@@ -13,7 +13,7 @@ from labs.cluster import Clerk, NotInTime, ServerStopped
 from labs.cluster.actors import Stream
 from labs.linearizability.phrases import describe
 from labs.live.cluster_state import ClusterPicture, Observed, ServerView, picture
-from labs.live.layouts import FIRST_CLERKS, Layout, Start
+from labs.live.layouts import FIRST_CLERKS, Launch, Layout
 from labs.live.leaders import Leadership
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import KeeperFailed, PackageNotImported
@@ -88,7 +88,7 @@ class LiveSession:
         """These functions are called with a text when something happens without a command, such as a late answer."""
         self.followers: list[Callable[[GivenCommand], None]] = []
         """These functions are called after every command, whether it came from the terminal, the panel or a script."""
-        self.starts: dict[str, Start] = {}
+        self.starts: dict[str, Launch] = {}
         """All servers and clerks, in the order in which they were started."""
         self.clerks: dict[str, Clerk] = {}
         self.pending: dict[str, Operation] = {}
@@ -118,7 +118,7 @@ class LiveSession:
 
     # --- start and end------------------------------------------------------------------------------------------------
 
-    async def start(self, start: Start) -> None:
+    async def start(self, start: Launch) -> None:
         """Start a server or a clerk."""
         await self.cluster.start(start.role, start.name, **start.arguments)
         self.starts[start.name] = start
@@ -249,7 +249,7 @@ class LiveSession:
         if name in self.starts and name not in self.clerks:
             raise BadCommand(f"{name} is a server. Name a clerk, such as {FIRST_CLERKS[0]}")
         if name not in self.clerks:
-            await self.start(Start("clerk", name, self.shape.clerk))
+            await self.start(Launch("clerk", name, self.shape.clerk))
         return self.clerks[name]
 
     async def free_clerk(self, name: str) -> Clerk:

@@ -10,7 +10,7 @@ from typing import Any, Final
 from labs import testing
 from labs.live.code import literal, variable
 from labs.live.command_table import SESSION, CommandSession, TypedCommand, carry_out, command
-from labs.live.layouts import FIRST_CLERKS, Layout, Start, messages_of
+from labs.live.layouts import FIRST_CLERKS, Launch, Layout, messages_of
 from labs.live.live_session import GivenCommand, Trouble
 from labs.prompt.grammar import Arguments, BadCommand, find, joined, split
 from labs.traces.history import Operation
@@ -93,7 +93,7 @@ class _Test:
     def add(self, code: str) -> None:
         self.body += code.splitlines()
 
-    def start(self, start: Start) -> None:
+    def start(self, start: Launch) -> None:
         """Add the start of a server."""
         self.add(f"await cluster.start({literal(start.role)}, {literal(start.name)}{_keywords(start.arguments)})")
 
@@ -206,9 +206,9 @@ def as_test(session: CommandSession) -> str:
     """Write the session as a file with a graded test."""
     test = _Test(session)
     for step in session.shape.opening:
-        if isinstance(step, Start) and step.name in session.clerks:
+        if isinstance(step, Launch) and step.name in session.clerks:
             test.clerk(step.name)
-        elif isinstance(step, Start):
+        elif isinstance(step, Launch):
             test.start(step)
         else:
             test.line(ScriptLine(split(step)))

@@ -19,7 +19,7 @@ from labs.course.submission import check_offered, commands, module_path
 from labs.live import key_value, network_commands, scripts, server_commands
 from labs.live.command_table import CommandSession, LiveCommand, open_session
 from labs.live.data_folder import DataFolder
-from labs.live.layouts import FIRST_CLERKS, Layout, Start, shape
+from labs.live.layouts import FIRST_CLERKS, Launch, Layout, shape
 from labs.live.live_session import Trouble
 from labs.live.message_commands import messages, send
 from labs.live.scripts import ScriptFailed
@@ -81,7 +81,7 @@ def run(options: UpOptions) -> int:
     data = _open_data(options, found, run)
     if data is not None:
         # The layout's commands run only once, because their effect is part of the data.
-        found.opening = [step for step in found.opening if data.is_new or isinstance(step, Start)]
+        found.opening = [step for step in found.opening if data.is_new or isinstance(step, Launch)]
         found.keeps_data = True
     run.make_folder()
     keepers = Keepers(run.id)
@@ -118,7 +118,7 @@ def commands_of(course: Course, layout: Layout) -> list[LiveCommand]:
 
 def _with_names(meant: LiveCommand, layout: Layout) -> LiveCommand:
     """Replace $A and $B in a command's example by the last two servers of this cluster, or else by clerks."""
-    starts = sorted((step for step in reversed(layout.opening) if isinstance(step, Start)), key=attrgetter("is_clerk"))
+    starts = sorted((step for step in reversed(layout.opening) if isinstance(step, Launch)), key=attrgetter("is_clerk"))
     names = dict(zip("AB", cycle(start.name for start in starts)))
     return replace(meant, example=Template(meant.example).safe_substitute(names))
 

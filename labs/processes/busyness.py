@@ -119,7 +119,7 @@ class Traffic(NamedTuple):
 NO_TRAFFIC: Final = Traffic(0, 0)
 
 
-class Watch:
+class BusynessMeter:
     """Measures how busy the machine is, from `start` until `stop`."""
 
     def __init__(

@@ -7,7 +7,7 @@ from pathlib import Path
 from labs.building import Announce, built
 from labs.course import Course, given
 from labs.course.submission import SubmissionCommand, lent_labs
-from labs.processes.busyness import Watch
+from labs.processes.busyness import BusynessMeter
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import Keepers, ServerStarter
 
@@ -41,11 +41,11 @@ class Launcher:
 
         self.keepers = Keepers(run, starter)
 
-    def watch(self, cluster: ProcessCluster) -> Watch:
+    def watch(self, cluster: ProcessCluster) -> BusynessMeter:
         """Return a watch that measures how busy the machine is during the test of this cluster."""
         ignores_disk = not self.is_trusted and self.shares_disk
         has_own_network = not self.is_trusted and not self.shares_ports
-        return Watch(cluster.processors.seconds, lambda: cluster.traffic, ignores_disk, has_own_network)
+        return BusynessMeter(cluster.processors.seconds, lambda: cluster.traffic, ignores_disk, has_own_network)
 
     def recover(self) -> None:
         """Before a test is repeated, wait for resources that another submission may still hold."""

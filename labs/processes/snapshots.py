@@ -27,7 +27,7 @@ TRACE_WITHIN: Final = 0.5
 """Seconds within which a blocked server writes a traceback."""
 
 
-class _Written(Snapshot):
+class _RawSnapshot(Snapshot):
     """A snapshot as a server writes it."""
 
     stacks: str = ""
@@ -73,14 +73,14 @@ async def take_if_offered(
     return written
 
 
-async def _written(send: Callable[[signal.Signals], None], folder: Path, patience: float) -> _Written | None:
+async def _written(send: Callable[[signal.Signals], None], folder: Path, patience: float) -> _RawSnapshot | None:
     """Ask a server to write its snapshot. Return None if it does not."""
     file = folder / snapshot.FILE
     files.remove(file)
     send(signal.SIGUSR1)
     if await _soon(file.exists, SNAPSHOT_WITHIN * patience):
         with contextlib.suppress(ValueError, RecursionError):  # a submission can write anything into this file
-            return msgspec.json.decode(files.read(file, MAX_SNAPSHOT), type=_Written)
+            return msgspec.json.decode(files.read(file, MAX_SNAPSHOT), type=_RawSnapshot)
     return None
 
 

@@ -85,7 +85,7 @@ class Tap:
         self.file = net / FOLDER / src / dst
         """This tap's own socket file, which contains its address."""
         self.random = random
-        self.callers: set[Caller] = set()
+        self.callers: set[CallerConnection] = set()
         self.waiting = 0
         """The memory for the requests that the tap is keeping, in bytes."""
         self._src = src
@@ -100,9 +100,11 @@ class Tap:
         self.endpoint = links.Endpoint(*listener.getsockname())
         links.publish(net / FOLDER, src, dst, self.endpoint)
         self._loop = asyncio.get_running_loop()
-        self._listening = self._loop.create_task(self._loop.create_server(lambda: Caller(self), sock=listener))
+        self._listening = self._loop.create_task(
+            self._loop.create_server(lambda: CallerConnection(self), sock=listener)
+        )
 
-    def arrived(self, caller: "Caller", frame: RequestFrame) -> None:
+    def arrived(self, caller: "CallerConnection", frame: RequestFrame) -> None:
         """Handle a request or notification from src."""
         if self.counts and not self.is_cut:
             self.seen += 1
@@ -181,7 +183,7 @@ class Tap:
 class TappedCall:
     """One request that passes through a tap."""
 
-    def __init__(self, tap: Tap, caller: "Caller", frame: RequestFrame) -> None:
+    def __init__(self, tap: Tap, caller: "CallerConnection", frame: RequestFrame) -> None:
         self.frame = frame
         self.method = cut_text(frame.method, MOST)
         self.fate: Fate
@@ -309,7 +311,7 @@ class TapConnections(PacedChannel):
         self.tap = tap
 
 
-class Caller(TapConnections):
+class CallerConnection(TapConnections):
     """A connection from src to the tap."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:

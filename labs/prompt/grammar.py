@@ -39,7 +39,7 @@ class Arguments(dict[str, list[str]]):
 
 
 @dataclass(frozen=True, slots=True)
-class Part:
+class UsageWord:
     """One word of a usage."""
 
     word: str
@@ -57,7 +57,7 @@ class Part:
         return not self.is_literal or word == self.word
 
 
-Form = tuple[Part, ...]
+Form = tuple[UsageWord, ...]
 """One form of a usage: each optional part is either there or left out."""
 
 
@@ -161,7 +161,7 @@ def forms(usage: str) -> list[Form]:
     """Return all forms of a usage, without the command's name. Forms with more words come first."""
     bracket = _BRACKET.search(usage)
     if bracket is None:
-        return [tuple(Part(word.removesuffix("..."), word.endswith("...")) for word in usage.split()[1:])]
+        return [tuple(UsageWord(word.removesuffix("..."), word.endswith("...")) for word in usage.split()[1:])]
     before, after = usage[: bracket.start()], usage[bracket.end() :]
     return forms(before + bracket[1] + after) + forms(before + after)
 

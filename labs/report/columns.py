@@ -13,7 +13,7 @@ SCALE: Final = 1_000_000
 KINDS: Final[tuple[str, ...]] = get_args(Kind)
 
 
-class _Table:
+class _DistinctValues:
     """A list of distinct values. Events refer to a value by its index."""
 
     def __init__(self) -> None:
@@ -30,7 +30,7 @@ class _Table:
 
 def meanings(events: Sequence[Event]) -> dict[str, Any]:
     """Return more columns, for events that have names: each message in words, and its layer."""
-    words = _Table()
+    words = _DistinctValues()
     words.place("", "")
 
     def place(event: Event) -> int:
@@ -48,7 +48,7 @@ def meanings(events: Sequence[Event]) -> dict[str, Any]:
 
 def columns(events: Iterable[Event]) -> dict[str, Any]:
     """Return the events as columns. `Trace.append` in static/model.js reads them."""
-    names, methods, bodies, texts = _Table(), _Table(), _Table(), _Table()
+    names, methods, bodies, texts = _DistinctValues(), _DistinctValues(), _DistinctValues(), _DistinctValues()
     kinds = {kind: code for code, kind in enumerate(KINDS)}
     t: list[int] = []
     rows: list[tuple[int, ...]] = []

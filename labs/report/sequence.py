@@ -56,7 +56,7 @@ class Arrow(NamedTuple):
     """The end of a loop, if a receiver is on the sender's lane: the sender itself, or another server of its group."""
 
 
-class Row(NamedTuple):
+class DiagramRow(NamedTuple):
     """A line of the story in the diagram."""
 
     line: Line
@@ -69,11 +69,11 @@ class Row(NamedTuple):
     """The positions of the lanes whose servers are all dead, above and below the row's sign."""
 
 
-class Figure(NamedTuple):
+class Diagram(NamedTuple):
     """The sequence diagram of a story."""
 
     lanes: list[Lane]
-    rows: list[Row]
+    rows: list[DiagramRow]
 
     @property
     def width(self) -> int:
@@ -81,7 +81,7 @@ class Figure(NamedTuple):
         return sum(lane.width for lane in self.lanes)
 
 
-def figure_of(lines: Sequence[Line], events: Sequence[Event]) -> Figure:
+def figure_of(lines: Sequence[Line], events: Sequence[Event]) -> Diagram:
     """Return the diagram of a story. `events` are those of its trace."""
     roles = {event.src: event.text for event in events if event.kind == "start"}
     lanes = _lanes(_groups(lines, roles), roles)
@@ -89,15 +89,15 @@ def figure_of(lines: Sequence[Line], events: Sequence[Event]) -> Figure:
     lives = [(index, event) for index, event in enumerate(events) if event.kind in ("start", "kill", "crash")]
     calls = {call for line in lines for call in line.calls}
     journeys = [event for event in events if event.id in calls and event.kind in _JOURNEY]
-    rows: list[Row] = []
+    rows: list[DiagramRow] = []
     for line in lines:
         dead = _dead_servers(lives, line)
         dead_after = {lane.x for lane in lanes if dead.issuperset(lane.members)}
         dead_before = rows[-1].dead_after if rows else set()
         arrow = _arrow(line, lane_of, _fates(line, lines, journeys)) if line.src and line.dst else None
         marked = [] if arrow else sorted({lane_of[name].x for name in _names(line)})
-        rows.append(Row(line, _text(line, lane_of), arrow, marked, dead_before, dead_after))
-    return Figure(lanes, rows)
+        rows.append(DiagramRow(line, _text(line, lane_of), arrow, marked, dead_before, dead_after))
+    return Diagram(lanes, rows)
 
 
 def _names(line: Line) -> tuple[str, ...]:

@@ -10,7 +10,7 @@ PROGRESS_EVERY: Final = 0.2
 """Seconds between two updates of a progress file."""
 
 
-class _Progress:
+class _ProgressFile:
     """The progress file of a test. It has three numbers: the finished runs, all runs, and the failed runs."""
 
     def __init__(self, file: Path, total: int) -> None:
@@ -28,10 +28,10 @@ class _Progress:
 
 
 @contextmanager
-def noting(file: Path, total: int) -> Iterator[_Progress]:
+def noting(file: Path, total: int) -> Iterator[_ProgressFile]:
     """Create a progress file, and delete it when the test is over."""
     file.parent.mkdir(parents=True, exist_ok=True)
     try:
-        yield _Progress(file, total)
+        yield _ProgressFile(file, total)
     finally:
         file.unlink(missing_ok=True)

@@ -41,8 +41,8 @@ from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
 from labs.runner.order import long_first
 from labs.runner.pytest_options import add_options, asked_for
-from labs.runner.pytest_selection import Selection, graded_item, is_graded
-from labs.runner.variants import Variant, blank_attempt, variants
+from labs.runner.pytest_selection import SelectionHooks, graded_item, is_graded
+from labs.runner.variants import RunVariant, blank_attempt, variants
 from labs.scoring.results import Attempt, folder_name
 from labs.support.runfolders import Run, RunLock
 from labs.support.usage import BadUsage, discard
@@ -72,7 +72,7 @@ def pytest_configure(config: pytest.Config) -> None:
     try:
         options = asked_for(config)
         load_course(options.course)
-        config.pluginmanager.register(Selection(config, options))
+        config.pluginmanager.register(SelectionHooks(config, options))
         handed: dict[str, Any] | None = getattr(config, "workerinput", None)
         if handed:
             run = Run(handed["lab_run"], Path(handed["lab_folder"]), handed["lab_prunable"])
@@ -304,11 +304,11 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     return True
 
 
-def _variant(item: pytest.Function) -> Variant:
+def _variant(item: pytest.Function) -> RunVariant:
     chosen = (
-        item.callspec.params["cluster"] if hasattr(item, "callspec") else Variant(item.config.stash[ASKED].worlds[0])
+        item.callspec.params["cluster"] if hasattr(item, "callspec") else RunVariant(item.config.stash[ASKED].worlds[0])
     )
-    return cast(Variant, chosen)
+    return cast(RunVariant, chosen)
 
 
 @pytest.hookimpl(wrapper=True)

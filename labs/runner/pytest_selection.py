@@ -24,7 +24,7 @@ class _Target(NamedTuple):
     """The name after `::`, without its world. It is empty for a whole file or folder."""
 
 
-class Selection:
+class SelectionHooks:
     """The hooks that apply the course to pytest's collection.
 
     The arguments are checked at once, because an error in a worker of pytest-xdist would look like a crash.

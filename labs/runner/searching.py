@@ -35,7 +35,7 @@ def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
     """Look for a failure for this many seconds, and explain it. Return the exit status. Raises `BadUsage`."""
     _check(options)
     console = Console(highlight=False, soft_wrap=True)
-    found = _Search(options)
+    found = _SeedSearch(options)
     try:
         with interruptible(), console.status("") as progress:
             found.run(time.monotonic() + seconds, progress.update)
@@ -94,7 +94,7 @@ def not_reached(items: Sequence[GradedItem], reached: Collection[str]) -> str:
     return f"{len(left)} of the {len(items)} tests had no turn, so give them more time: {' '.join(names)}"
 
 
-class _Search:
+class _SeedSearch:
     """The runs of a search, and their results so far."""
 
     def __init__(self, options: TestOptions) -> None:

@@ -9,25 +9,25 @@ from labs.runner.options import TestOptions
 from labs.scoring.results import Attempt
 
 
-class Variant(NamedTuple):
+class RunVariant(NamedTuple):
     """One way to run a test: its world, and the number of the repeat."""
 
     world: World
     repeat: int = 0
 
 
-def variants(options: TestOptions) -> dict[str, Variant]:
+def variants(options: TestOptions) -> dict[str, RunVariant]:
     """Return the variants by name. If there is only one, its name is empty."""
     found = {}
     for world in options.worlds:
         repeats = (options.repeat or 1) if world == "process" else 1
         for repeat in range(repeats):
             name = [world] * (len(options.worlds) > 1) + [str(repeat + 1)] * (repeats > 1)
-            found["-".join(name)] = Variant(world, repeat)
+            found["-".join(name)] = RunVariant(world, repeat)
     return found
 
 
-def blank_attempt(options: TestOptions, item: GradedItem, variant: Variant) -> Attempt:
+def blank_attempt(options: TestOptions, item: GradedItem, variant: RunVariant) -> Attempt:
     """Return the result that a variant has until it finishes. If it never finishes, it keeps this result."""
     attempt = course_tests(options.course).blank(item)
     attempt.world = variant.world

@@ -17,7 +17,7 @@ from labs.course.loading import load_module
 from labs.processes.leftovers import cell_prefix, group_of
 from labs.sandbox import confine, users
 from labs.sandbox.compiled import CompiledModules
-from labs.sandbox.confine import Place, SandboxSettings, Started
+from labs.sandbox.confine import FilesAndUser, SandboxSettings, Started
 from labs.sandbox.users import User
 from labs.support.files import remove_tree
 
@@ -31,7 +31,7 @@ LEFT_OUT: Final = shutil.ignore_patterns(".git", ".venv", "__pycache__", "runs")
 """Files that are not copied with the code."""
 
 
-class Cell:
+class SandboxCell:
     """The common environment of one submission's servers. It copies their code before any of it can be imported."""
 
     def __init__(self, plan: SandboxSettings, folders: list[str], packages: Iterable[str] = ()) -> None:
@@ -90,7 +90,7 @@ class Cell:
 
         owner = folder.stat()
         user = User(owner.st_uid, owner.st_gid) if self._has_users else None
-        return confine.start(self.plan, Place(folder, log, self._root, user), with_their_modules)
+        return confine.start(self.plan, FilesAndUser(folder, log, self._root, user), with_their_modules)
 
     def remove(self) -> None:
         """Delete all files of the cell."""

@@ -76,7 +76,7 @@ class Started(NamedTuple):
     """With the layer "links", the calls of the process that we have to answer arrive here (seccomp.py). Else None."""
 
 
-class Place(NamedTuple):
+class FilesAndUser(NamedTuple):
     """The files and the user of a confined process."""
 
     folder: Path
@@ -89,7 +89,7 @@ class Place(NamedTuple):
     """The process runs as this user. None without the layer "user"."""
 
 
-def start(plan: SandboxSettings, place: Place, body: Callable[[], NoReturn]) -> Started:
+def start(plan: SandboxSettings, place: FilesAndUser, body: Callable[[], NoReturn]) -> Started:
     """Fork a child, confine it, and let it run `body`.
 
     The child has its own session, and dies with this process. Raises `Unconfined`.
@@ -129,7 +129,7 @@ def _accompany(pid: int, ours: socket.socket) -> Started:
 
 
 def _live(
-    plan: SandboxSettings, place: Place, body: Callable[[], NoReturn], keeper: socket.socket, parent: int
+    plan: SandboxSettings, place: FilesAndUser, body: Callable[[], NoReturn], keeper: socket.socket, parent: int
 ) -> NoReturn:
     """Confine this new child process, and run `body`.
 

@@ -26,7 +26,7 @@ from labs.building import through_shell
 from labs.processes import system
 from labs.processes.forkserver import execute
 from labs.sandbox import namespaces
-from labs.sandbox.cell import Cell
+from labs.sandbox.cell import SandboxCell
 from labs.sandbox.confine import SandboxSettings, Unconfined
 from labs.sandbox.limits import Limits, show_size
 from labs.sandbox.toolchains import VARIABLE, Toolchains, is_of_system
@@ -79,7 +79,7 @@ def main() -> None:
     os.nice(10)  # the tests of other submissions come first
     with suppress(OSError, ValueError):  # there are fewer
         os.sched_setaffinity(0, random.sample(sorted(os.sched_getaffinity(0)), CORES))
-    cell = Cell(order.settings, [])
+    cell = SandboxCell(order.settings, [])
     try:
         try:
             result = _build(cell, order)
@@ -91,7 +91,7 @@ def main() -> None:
         cell.remove()
 
 
-def _build(cell: Cell, order: BuildOrder) -> BuildResult:
+def _build(cell: SandboxCell, order: BuildOrder) -> BuildResult:
     if "network" in cell.plan.layers:
         namespaces.enter()  # tests may be running in the harness's network
     tools = _offer(cell, order.toolchains)
@@ -113,7 +113,7 @@ def _build(cell: Cell, order: BuildOrder) -> BuildResult:
 # --- toolchains ------------------------------------------------------------------------------------------------------
 
 
-def _offer(cell: Cell, toolchains: Toolchains) -> Path:
+def _offer(cell: SandboxCell, toolchains: Toolchains) -> Path:
     """Give the build a PATH that has only programs which it may run. Return a new folder with links to them."""
     tools = cell.home / "tools"
     (tools / "bin").mkdir(parents=True)
@@ -138,7 +138,7 @@ def _copy(source: Path, target: Path) -> None:
         subprocess.call(["cp", "-anT", source, target], stderr=subprocess.DEVNULL)
 
 
-def _try_compiler(cell: Cell, code: Path, order: BuildOrder) -> None:
+def _try_compiler(cell: SandboxCell, code: Path, order: BuildOrder) -> None:
     """Raise `OSError` if the build's program is installed in such a way that it cannot even print its version here."""
     name = order.words[0]
     if (file := order.toolchains.programs.get(name)) and not is_of_system(Path(file)):
@@ -151,7 +151,7 @@ def _try_compiler(cell: Cell, code: Path, order: BuildOrder) -> None:
 # --- running ---------------------------------------------------------------------------------------------------------
 
 
-def _run(cell: Cell, code: Path, words: list[str]) -> tuple[int, str]:
+def _run(cell: SandboxCell, code: Path, words: list[str]) -> tuple[int, str]:
     """Run a confined command, and return its exit status and its output. None of its processes stays."""
     os.environ["PWD"] = str(code)
     tmp = code.parent / "tmp"

@@ -27,7 +27,7 @@ import msgspec
 
 from labs.processes import system
 from labs.processes.forkserver import ForkServer, execute, import_lab
-from labs.sandbox.cell import Cell
+from labs.sandbox.cell import SandboxCell
 from labs.sandbox.confine import SandboxSettings, Unconfined
 from labs.sandbox.limits import UNCHECKED
 
@@ -43,7 +43,7 @@ MOST_PAUSES: Final = 8
 class ConfinedForkServer(ForkServer):
     """Forks confined servers, and pauses them while nobody checks their resources."""
 
-    def __init__(self, package: str, control: socket.socket, cell: Cell) -> None:
+    def __init__(self, package: str, control: socket.socket, cell: SandboxCell) -> None:
         super().__init__(package, control)
         self._cell = cell
         self._pause_at = 0.0
@@ -110,7 +110,7 @@ def main() -> None:
     settings, package, descriptor, _, *folders = sys.argv[1:]
     system.become_subreaper()
     plan = msgspec.json.decode(settings, type=SandboxSettings)
-    cell = Cell(plan, folders, [package, *plan.builds_on] if package else [])
+    cell = SandboxCell(plan, folders, [package, *plan.builds_on] if package else [])
     with socket.socket(fileno=int(descriptor)) as control:
         ConfinedForkServer(package, control, cell).run()
 

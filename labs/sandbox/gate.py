@@ -104,7 +104,7 @@ class Gate:
         elif events:
             self.close()
 
-    def _perform(self, listener: int, attempt: seccomp.Attempt) -> None:
+    def _perform(self, listener: int, attempt: seccomp.PendingSystemCall) -> None:
         try:
             seccomp.perform(listener, self._process, attempt, self._connection, self.epolls)
         finally:

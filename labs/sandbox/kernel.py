@@ -85,7 +85,7 @@ def make_read_only(point: str) -> None:
     syscall(MOUNT_SETATTR, AT_FDCWD, os.fsencode(point), AT_RECURSIVE, change, len(change))
 
 
-class _Header(ctypes.Structure):
+class _CapabilityHeader(ctypes.Structure):
     _fields_ = [("version", ctypes.c_uint32), ("pid", ctypes.c_int)]
 
 
@@ -106,11 +106,11 @@ def bar_capabilities() -> None:
 def drop_capabilities() -> None:
     """Give up all capabilities of this process."""
     none = (_Capabilities * 2)()
-    syscall(system_calls.number_of("capset"), ctypes.byref(_Header(CAPABILITY_VERSION, 0)), none)
+    syscall(system_calls.number_of("capset"), ctypes.byref(_CapabilityHeader(CAPABILITY_VERSION, 0)), none)
 
 
 def has_capabilities() -> bool:
     """Whether this process has any special privileges."""
     held = (_Capabilities * 2)()
-    syscall(system_calls.number_of("capget"), ctypes.byref(_Header(CAPABILITY_VERSION, 0)), held)
+    syscall(system_calls.number_of("capget"), ctypes.byref(_CapabilityHeader(CAPABILITY_VERSION, 0)), held)
     return any(each.permitted for each in held)

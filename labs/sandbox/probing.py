@@ -25,7 +25,7 @@ import msgspec
 
 from labs.processes import files, system
 from labs.sandbox import gate, kernel, landlock, namespaces, seccomp
-from labs.sandbox.cell import Cell
+from labs.sandbox.cell import SandboxCell
 from labs.sandbox.confine import SandboxSettings, Started, Unconfined
 from labs.sandbox.layers import Findings, Layer, Name
 from labs.sandbox.limits import Limits
@@ -152,7 +152,7 @@ def _confined(names: list[Name], checks: list[Callable[[Outside], str]], outside
     """Return the result of the last check in a process with these layers. Raises `Missing` and `OSError`."""
     if "user" in names and os.geteuid() != 0:
         raise Missing("only root can run servers as other users")
-    cell = Cell(SandboxSettings(names, LIMITS, [*map(str, outside.readable)], []), [])
+    cell = SandboxCell(SandboxSettings(names, LIMITS, [*map(str, outside.readable)], []), [])
     try:
         folder, log = cell.make_folder(cell.home / "server"), cell.home / "log"
         started = cell.start(folder, log, partial(_act, checks, outside))

@@ -128,7 +128,7 @@ Connect = Callable[[str, int], AbstractContextManager[socket.socket]]
 """A function that connects to a host and a port. It raises `OSError` if the server may not do that."""
 
 
-class _Program(ctypes.Structure):
+class _FilterProgram(ctypes.Structure):
     _fields_ = [("length", ctypes.c_ushort), ("code", ctypes.c_char_p)]
 
 
@@ -273,7 +273,7 @@ def load(code: bytes, flags: int = 0) -> int:
 
     The process must have `PR_SET_NO_NEW_PRIVS` or root's privileges.
     """
-    filter_ = ctypes.byref(_Program(len(code) // 8, code))
+    filter_ = ctypes.byref(_FilterProgram(len(code) // 8, code))
     return kernel.syscall(system_calls.number_of("seccomp"), SET_MODE_FILTER, flags, filter_)
 
 
@@ -287,7 +287,7 @@ def install(ask: bool = False) -> int | None:
     return listener if ask else None
 
 
-class Attempt(NamedTuple):
+class PendingSystemCall(NamedTuple):
     """A system call of a server. The server waits for the harness to answer it."""
 
     number: int
@@ -298,7 +298,7 @@ class Attempt(NamedTuple):
     arguments: tuple[int, ...]
 
 
-def receive(listener: int) -> Attempt | None:
+def receive(listener: int) -> PendingSystemCall | None:
     """Return the next attempt, or None if the process has ended."""
     buffer = bytearray(NOTICE.size)
     try:
@@ -306,10 +306,12 @@ def receive(listener: int) -> Attempt | None:
     except OSError:
         return None
     number, task, _, call, _, _, *arguments = NOTICE.unpack(buffer)
-    return Attempt(number, task, call, tuple(arguments))
+    return PendingSystemCall(number, task, call, tuple(arguments))
 
 
-def perform(listener: int, process: int, attempt: Attempt, connect: Connect, epolls: "list[select.epoll]") -> None:
+def perform(
+    listener: int, process: int, attempt: PendingSystemCall, connect: Connect, epolls: "list[select.epoll]"
+) -> None:
     """Make the connection, the pair of sockets or the epoll that the server wants. Answer the attempt.
 
     `process` is the server's only process. `epolls` are the epolls that it has got so far.
@@ -329,7 +331,7 @@ def perform(listener: int, process: int, attempt: Attempt, connect: Connect, epo
         answer(listener, attempt, getattr(reason, "errno", None) or errno.EACCES)
 
 
-def _connect(listener: int, process: int, attempt: Attempt, connect: Connect) -> None:
+def _connect(listener: int, process: int, attempt: PendingSystemCall, connect: Connect) -> None:
     """Replace the server's socket by a connection to the address that the server wants."""
     descriptor, position, length, *_ = attempt.arguments
     with _memory_of(listener, attempt) as memory:
@@ -346,7 +348,7 @@ def _connect(listener: int, process: int, attempt: Attempt, connect: Connect) ->
         _give(listener, attempt, ours.fileno(), in_place_of=descriptor)
 
 
-def _make_pair(listener: int, attempt: Attempt) -> None:
+def _make_pair(listener: int, attempt: PendingSystemCall) -> None:
     """Give the server two sockets that are connected to each other, and write their descriptors to its memory."""
     _, kind, _, position, *_ = attempt.arguments
     with _memory_of(listener, attempt) as memory, socket.create_server(("127.0.0.1", 0)) as server:
@@ -361,7 +363,7 @@ def _make_pair(listener: int, attempt: Attempt) -> None:
         memory.write(struct.pack("=2i", *descriptors))
 
 
-def _make_epoll(listener: int, attempt: Attempt, epolls: "list[select.epoll]") -> int:
+def _make_epoll(listener: int, attempt: PendingSystemCall, epolls: "list[select.epoll]") -> int:
     """Give the server a new epoll, and add it to `epolls`. Return its descriptor in the server."""
     if len(epolls) >= MOST_EPOLLS:
         raise OSError(errno.EMFILE, "too many epolls")
@@ -370,7 +372,7 @@ def _make_epoll(listener: int, attempt: Attempt, epolls: "list[select.epoll]") -
 
 
 @contextlib.contextmanager
-def _memory_of(listener: int, attempt: Attempt) -> Iterator[BinaryIO]:
+def _memory_of(listener: int, attempt: PendingSystemCall) -> Iterator[BinaryIO]:
     """Open the memory of the thread that makes a call. Raises `OSError` if this thread has ended.
 
     Its id could then belong to any other process, even to the harness. So we first open the file, and then check that
@@ -381,11 +383,11 @@ def _memory_of(listener: int, attempt: Attempt) -> Iterator[BinaryIO]:
         yield memory
 
 
-def _check_waiting(listener: int, attempt: Attempt) -> None:
+def _check_waiting(listener: int, attempt: PendingSystemCall) -> None:
     fcntl.ioctl(listener, IS_VALID, struct.pack("=Q", attempt.number))  # fails if the thread has ended
 
 
-def _give(listener: int, attempt: Attempt, ours: int, in_place_of: int | None = None) -> int:
+def _give(listener: int, attempt: PendingSystemCall, ours: int, in_place_of: int | None = None) -> int:
     """Give the server one of our open files, perhaps in the place of another one. Return its descriptor there."""
     there = (0, 0) if in_place_of is None else (REPLACE, in_place_of)
     request = ADDED.pack(attempt.number, there[0], ours, there[1], os.O_CLOEXEC)
@@ -393,7 +395,7 @@ def _give(listener: int, attempt: Attempt, ours: int, in_place_of: int | None = 
     return descriptor
 
 
-def answer(listener: int, attempt: Attempt, error: int, result: int = 0) -> None:
+def answer(listener: int, attempt: PendingSystemCall, error: int, result: int = 0) -> None:
     """Let the server's call fail with this error. If `error` is 0, the call returns `result`."""
     with contextlib.suppress(OSError):  # the process may have ended
         fcntl.ioctl(listener, ANSWER, struct.pack("=QqiI", attempt.number, result, -error, 0))

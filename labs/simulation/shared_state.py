@@ -36,7 +36,7 @@ class _Space:
         return len(now) == len(self.values) and all(map(is_, now.values(), self.values)) and list(now) == self.names
 
 
-class State(msgspec.Struct):
+class VariableValues(msgspec.Struct):
     """The variables at one moment, and the contents of those that are containers."""
 
     spaces: list[_Space]
@@ -47,16 +47,18 @@ _known: dict[str, tuple[int, list[_Space]]] = {}
 """For each package, the result of the last search for variables, and how many modules were imported at that time."""
 
 
-def snapshot(package: str) -> State:
+def snapshot(package: str) -> VariableValues:
     """Return the variables of a package: those of its modules, their classes, and objects in the modules."""
     modules, spaces = _known.get(package, (0, []))
     if modules != len(sys.modules) or not all(space.is_as_it_was() for space in spaces):
         spaces = list(_spaces(package))
         _known[package] = len(sys.modules), spaces
-    return State(spaces, {name: _content(value) for space in spaces for name, value in space.containers.items()})
+    return VariableValues(
+        spaces, {name: _content(value) for space in spaces for name, value in space.containers.items()}
+    )
 
 
-def changes(before: State, after: State) -> list[str]:
+def changes(before: VariableValues, after: VariableValues) -> list[str]:
     """Return the names of the variables that have changed. Modules that were imported in the meantime do not count."""
     changed = [name for name, content in after.contents.items() if before.contents.get(name, content) != content]
     if before.spaces is not after.spaces:

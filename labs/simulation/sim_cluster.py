@@ -15,7 +15,7 @@ from typing import Any, Final, Literal, TypeVar
 import msgspec
 
 from common.links import check_name
-from common.snapshot import Snapshot, Task, Waiting, places_of
+from common.snapshot import Snapshot, Task, UnansweredCall, places_of
 from common.wire import Request
 from labs.cluster import Cluster, ServerStopped
 from labs.cluster.disks import MemoryDisk
@@ -254,7 +254,7 @@ class SimCluster(Cluster):
         return Snapshot(
             "paused" if name in self._paused else "running",
             [
-                Waiting(call.dst_name, call.request.__name__, self.now() - since)
+                UnansweredCall(call.dst_name, call.request.__name__, self.now() - since)
                 for call, since in process.waiting.items()
             ],
             self._places_of(process),

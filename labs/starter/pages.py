@@ -123,16 +123,18 @@ def _adapt(course: Course, lab: Lab, name: Path, page: Path, command: str) -> No
             remark(f"The assignment of {lab.name} still mentions rule {rule}, which your course does not have.")
 
 
-def _changes(text: str, chosen: list[Passage], dropped: list[str], course: Course, lab: Lab) -> list[passages.Change]:
+def _changes(
+    text: str, chosen: list[Passage], dropped: list[str], course: Course, lab: Lab
+) -> list[passages.Replacement]:
     """Return the changes for the chosen passages and the dropped rules."""
-    changes: list[passages.Change] = []
+    changes: list[passages.Replacement] = []
     instead: dict[str, str] = {}
     for passage in chosen:
         new = _filled(passage.new, course.parameters(lab.package))
         if passage.rule and f"**{passage.rule}.**" in text:
             instead.setdefault(passage.rule, new.strip())
         elif not passage.rule and (found := passages.find(text, passage.old or passage.after)):
-            changes.append(found._replace(new=new) if passage.old else passages.Change(found.end, found.end, new))
+            changes.append(found._replace(new=new) if passage.old else passages.Replacement(found.end, found.end, new))
         else:  # staff may have edited the assignment, and must still be able to hand it out
             remark(
                 f"The assignment of {lab.name} may not fit your course: {short(lab.folder / PASSAGES)} expects these"

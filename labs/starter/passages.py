@@ -18,7 +18,7 @@ _PARAGRAPH: Final = re.compile(rf"^({_BULLET}| *)(\S.*(?:\n(?!{_BULLET}| *[|#]) 
 _CODE: Final = re.compile(r"(^ *```.*?^ *```)", re.MULTILINE | re.DOTALL)
 
 
-class Change(NamedTuple):
+class Replacement(NamedTuple):
     """New text for the characters from `start` to `end`."""
 
     start: int
@@ -26,7 +26,7 @@ class Change(NamedTuple):
     new: str
 
 
-def find(text: str, words: str) -> Change | None:
+def find(text: str, words: str) -> Replacement | None:
     """Return the removal of these words, or None unless they occur exactly once.
 
     Line breaks count as spaces, and " … " stands for any text.
@@ -35,10 +35,10 @@ def find(text: str, words: str) -> Change | None:
     found = re.search(".*?".join([first, *others]), text, re.DOTALL)
     if found is None or len(re.findall(first, text)) > 1:
         return None
-    return Change(found.start(), found.end(), "")
+    return Replacement(found.start(), found.end(), "")
 
 
-def without_rule(text: str, rule: str, instead: str = "") -> list[Change]:
+def without_rule(text: str, rule: str, instead: str = "") -> list[Replacement]:
     """Remove the item `- **B12.** …` with all that is indented below it, and each "(rule B12)".
 
     If `instead` is given, it takes the item's place, without a number.
@@ -46,19 +46,19 @@ def without_rule(text: str, rule: str, instead: str = "") -> list[Change]:
     items = re.finditer(rf"^[-*] \*\*{rule}\.\*\*.*(?:\n+ +\S.*)*", text, re.MULTILINE)
     references = re.finditer(rf"\s\(rule\s{rule}\)", text)
     return [
-        *(Change(item.start(), item.end(), f"- {instead}" if instead else "") for item in items),
-        *(Change(reference.start(), reference.end(), "") for reference in references),
+        *(Replacement(item.start(), item.end(), f"- {instead}" if instead else "") for item in items),
+        *(Replacement(reference.start(), reference.end(), "") for reference in references),
     ]
 
 
-def without_tests(text: str, titles: Collection[str]) -> list[Change]:
+def without_tests(text: str, titles: Collection[str]) -> list[Replacement]:
     """Remove each row of a table that begins with one of these titles, and each item of a list that only names one."""
     rows = re.finditer(r"^\| *(.+?) *\|.*$", text, re.MULTILINE)
     items = re.finditer(r"""^- (?:Part \w+: )?[*"]?(.+?)[*"]?$""", text, re.MULTILINE)
-    return [Change(line.start(), line.end(), "") for line in (*rows, *items) if line[1] in titles]
+    return [Replacement(line.start(), line.end(), "") for line in (*rows, *items) if line[1] in titles]
 
 
-def apply(text: str, changes: Iterable[Change]) -> str:
+def apply(text: str, changes: Iterable[Replacement]) -> str:
     """Return the text with these changes. Of two changes of the same place, the first one counts."""
     parts, position = [], 0
     for change in sorted(changes, key=lambda change: (change.start, -change.end)):

@@ -135,7 +135,7 @@ def _late_locks(events: Sequence[Event]) -> Iterator[Fault]:
         yield Fault([Line(event.t, event.text, kind="fault", event=index, dst=(event.src,))], is_in_force=False)
 
 
-class _State(NamedTuple):
+class _FaultsInForce(NamedTuple):
     """The faults of links from one event on. A fault is "cut", "hold", or the text of a tap."""
 
     event: int
@@ -179,16 +179,16 @@ class LinkFaults:
             if {*taps[at].faults.values()} != {*taps[before].faults.values()}:  # and not only for a new clerk
                 yield self._line(taps[at], _random_faults(taps[at].faults) or "the links are reliable again")
 
-    def _line(self, state: _State, text: str) -> Line:
+    def _line(self, state: _FaultsInForce, text: str) -> Line:
         return Line(self._events[state.event].t, text, kind="fault", event=state.event)
 
 
-def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[str]) -> list[_State]:
+def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[str]) -> list[_FaultsInForce]:
     """Return the states of the links. Real links change one after the other, so such changes count as one.
 
     They do not if a link is used between them.
     """
-    states = [_State(-1, {}, set())]
+    states = [_FaultsInForce(-1, {}, set())]
     is_open, latest = False, -math.inf
     for index, event in enumerate(events):
         link = event.src, event.dst
@@ -201,7 +201,7 @@ def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[
         if fault == states[-1].faults.get(link, ""):
             continue
         if not is_open or event.t > latest + TOGETHER:
-            states.append(_State(index, dict(states[-1].faults), set()))
+            states.append(_FaultsInForce(index, dict(states[-1].faults), set()))
         is_open, latest = True, event.t
         if fault:
             states[-1].faults[link] = fault
@@ -211,25 +211,25 @@ def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[
     return states
 
 
-def _seen_by(cast: frozenset[str], states: Sequence[_State]) -> list[_State]:
+def _seen_by(cast: frozenset[str], states: Sequence[_FaultsInForce]) -> list[_FaultsInForce]:
     """Keep only the links from or to the `cast`, if there is one. A state then lasts until one of these changes."""
-    found: list[_State] = []
+    found: list[_FaultsInForce] = []
     for state in states:
         faults = {link: fault for link, fault in state.faults.items() if not cast or not cast.isdisjoint(link)}
         if found and found[-1].faults == faults:
             found[-1].tried.update(state.tried)
         else:
-            found.append(_State(state.event, faults, set(state.tried)))
+            found.append(_FaultsInForce(state.event, faults, set(state.tried)))
     return found
 
 
-def _in_force(states: Sequence[_State], moments: Iterable[int]) -> list[int]:
+def _in_force(states: Sequence[_FaultsInForce], moments: Iterable[int]) -> list[int]:
     """Return the positions of the first state, and of those at these events."""
     beginnings = [state.event for state in states]
     return sorted({0, *(bisect_right(beginnings, moment) - 1 for moment in moments)})
 
 
-def _cuts(state: _State) -> str:
+def _cuts(state: _FaultsInForce) -> str:
     """List the cut links. If that takes many words, list only those that somebody has tried."""
     text = _pairs([*state.faults])
     tried = [link for link in state.faults if link in state.tried]

@@ -20,7 +20,7 @@ class Setback(NamedTuple):
     before: int
 
 
-class _Arrival(NamedTuple):
+class _SeenRecord(NamedTuple):
     time: float
     field: str
     record: dict[Any, Any]
@@ -32,7 +32,7 @@ def setbacks(exchanges: Sequence[Exchange]) -> dict[Exchange, Setback]:
 
     In the layer below, only the payload of new instances counts, because old ones are repeated for slow servers.
     """
-    series: dict[tuple[object, ...], list[_Arrival]] = {}
+    series: dict[tuple[object, ...], list[_SeenRecord]] = {}
     newest: dict[tuple[str, str], list[int]] = {}
     for each in (each for each in exchanges if each.request.src != HARNESS):
         inside = [*_numbered(content(each.request), ())]
@@ -47,7 +47,7 @@ def setbacks(exchanges: Sequence[Exchange]) -> dict[Exchange, Setback]:
                     else (len(path) > 1 or len(instance) == 1)
                 ):
                     sender = each.request.src if len(path) == 1 else ""
-                    arrival = _Arrival(call.arrived[0], field, record, each)
+                    arrival = _SeenRecord(call.arrived[0], field, record, each)
                     series.setdefault((sender, way, path, field), []).append(arrival)
     falls = ([*_falls(sorted(found, key=lambda arrival: arrival.time))] for found in series.values())
     rare = sorted(
@@ -57,9 +57,9 @@ def setbacks(exchanges: Sequence[Exchange]) -> dict[Exchange, Setback]:
     return {exchange: setback for setback, exchange in last.items()}
 
 
-def _falls(arrivals: Sequence[_Arrival]) -> Iterator[tuple[Exchange, Setback]]:
+def _falls(arrivals: Sequence[_SeenRecord]) -> Iterator[tuple[Exchange, Setback]]:
     """Yield each fall to a record that came before. One that was still current a moment ago is no surprise."""
-    seen: dict[int, _Arrival] = {}
+    seen: dict[int, _SeenRecord] = {}
     before = 0
     for each in arrivals:
         number = each.record[each.field]

@@ -48,7 +48,7 @@ class TraceFilter:
 
 
 @dataclass(slots=True)
-class Selection:
+class EventSelector:
     """Selects events. First call `learn` with every event, because only some events of a call contain its message.
 
     `learn` remembers the calls and operations whose content meets the conditions. Then `fits` selects all their events.

@@ -19,7 +19,7 @@ from labs.support.usage import PASSED, BadUsage, discard
 from labs.traces import perfetto, shiviz
 from labs.traces.causality import future, past
 from labs.traces.events import FILE, Event, Header, Kind, Unreadable, read, read_lines
-from labs.traces.filters import KINDS, Selection, TraceFilter
+from labs.traces.filters import KINDS, EventSelector, TraceFilter
 from labs.traces.naming import named
 from labs.traces.wording import BACK, what
 
@@ -79,7 +79,7 @@ def _run(options: TraceOptions) -> int:
         return PASSED
     header, events = _read(files[0])
     chosen = _related(options, list(named(events, options.course)))
-    selected = list(Selection(options.wish).of(chosen))
+    selected = list(EventSelector(options.wish).of(chosen))
     for export, file in ((options.shiviz, "shiviz"), (options.perfetto, "perfetto")):
         if export is not None:
             _export(file, header, selected, export)
@@ -186,7 +186,7 @@ def _number(event: Event) -> str:
 
 def _followed(file: Path, options: TraceOptions) -> Iterator[Event]:
     """Yield the events of a trace as they are written, until its verdict."""
-    selection = Selection(options.wish)
+    selection = EventSelector(options.wish)
     with file.open("rb") as lines:
         _ = next(_grown(lines))
         for each in named(read_lines(file, _grown(lines)), options.course):

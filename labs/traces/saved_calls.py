@@ -24,7 +24,7 @@ class _Head(msgspec.Struct):
     """False if the calls were left out, because they are longer than `LONGEST`."""
 
 
-class _Call(msgspec.Struct, rename={"return_": "return"}):
+class _SavedCall(msgspec.Struct, rename={"return_": "return"}):
     address: str
     method: str
     params: bytes
@@ -36,7 +36,7 @@ class _Call(msgspec.Struct, rename={"return_": "return"}):
 def as_text(package: str, history: History) -> str:
     """Return the content of the file."""
     lines = msgspec.json.Encoder().encode_lines(
-        _Call(
+        _SavedCall(
             each.address, type(each.request).__name__, encode(each.request), each.call, encode(each.reply), each.return_
         )
         for each in history.calls
@@ -59,7 +59,7 @@ def check_again(course: Course, history_file: Path) -> str:
         history = History.read(history_file)
         modules = [protocol, *(lab.load(lab.messages) for lab in reversed(course.used_labs(head.package)))]
         known = {name: each for module in modules for name, each in vars(module).items()}
-        history.calls = [_typed(each, known) for each in msgspec.json.Decoder(_Call).decode_lines(rest)]
+        history.calls = [_typed(each, known) for each in msgspec.json.Decoder(_SavedCall).decode_lines(rest)]
     except BadUsage:
         raise
     except (OSError, ValueError, msgspec.MsgspecError) as error:
@@ -73,7 +73,7 @@ def check_again(course: Course, history_file: Path) -> str:
     return ""
 
 
-def _typed(call: _Call, known: dict[str, object]) -> HarnessCall:
+def _typed(call: _SavedCall, known: dict[str, object]) -> HarnessCall:
     kind = known.get(call.method)
     if not (isinstance(kind, type) and issubclass(kind, Request)):
         stand_in = msgspec.defstruct(call.method, [])()  # a test has defined this request, so its fields are unknown

@@ -37,7 +37,7 @@ REMEMBERED: Final = 10_000
 _STATES: Final = {"kill": "dead", "crash": "dead", "pause": "paused", "resume": None, "start": None}
 
 
-class Change(NamedTuple):
+class CellChange(NamedTuple):
     """A cell has a new content. `event` is the index of the event that has shown this."""
 
     event: int
@@ -204,11 +204,11 @@ class TableFeed:
             method = answer.request["class"]
             self.table.answered(SeenCall(HARNESS, answer.server, method, lambda: answer.request, lambda: answer.reply))
 
-    def take_changes(self, event: int) -> list[Change]:
+    def take_changes(self, event: int) -> list[CellChange]:
         """Return the cells that have changed since the last call."""
         before, self.table._before = self.table._before, {}
         cells = ((row, column, self.table.row(row).get(column)) for row, column in before)
-        return [Change(event, row, at, printable(cell)) for row, at, cell in cells if cell != before[row, at]]
+        return [CellChange(event, row, at, printable(cell)) for row, at, cell in cells if cell != before[row, at]]
 
     def take_roles(self, event: int) -> list[Role]:
         """Return the labels that have changed since the last call."""
@@ -299,12 +299,12 @@ class TableHistory:
     """A table through the time of a run. `feed` has its state at the end."""
 
     feed: TableFeed
-    changes: list[Change] = field(default_factory=list)
+    changes: list[CellChange] = field(default_factory=list)
     roles: list[Role] = field(default_factory=list)
 
-    def changed_by(self) -> dict[int, list[Change]]:
+    def changed_by(self) -> dict[int, list[CellChange]]:
         """Return the changes by the index of their event."""
-        found: dict[int, list[Change]] = {}
+        found: dict[int, list[CellChange]] = {}
         for change in self.changes:
             found.setdefault(change.event, []).append(change)
         return found
@@ -324,7 +324,7 @@ class TableHistory:
         words = {"title": feed.table.title, "legend": legend}
         return {**words, "rows": rows, "columns": columns, "changes": changes, "roles": self.roles}
 
-    def _about_the_subject(self, story: Collection[str]) -> list[Change]:
+    def _about_the_subject(self, story: Collection[str]) -> list[CellChange]:
         rows = self.feed.involved({each.row for each in self.changes}, story)
         changes = [each for each in self.changes if each.row in rows]
         if self.feed.subject_column is None:

@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from labs.debugger.divergence import nearest, owner, partings
-from labs.debugger.messages import Recording
+from labs.debugger.messages import RecordedRun
 from labs.debugger.timeline import Timeline, is_fault, is_operation, message_to
 from labs.simulation.choices import Choice
 from labs.simulation.one_run import Outcome
@@ -33,7 +33,7 @@ RUN = [
 
 
 def timeline(events: Sequence[Event], status: str = "passed") -> Timeline:
-    return Timeline(Recording(Outcome(1, status), list(events)))  # type: ignore[arg-type]
+    return Timeline(RecordedRun(Outcome(1, status), list(events)))  # type: ignore[arg-type]
 
 
 def test_events_with_the_same_time_are_one_moment() -> None:
@@ -107,9 +107,11 @@ def test_the_first_difference_of_each_process_is_found() -> None:
 def test_the_nearest_run_that_passes_lacks_one_choice(needed: int) -> None:
     choices = [Choice("delay of a > b", number, number / 10, 0.01, 0.0002) for number in range(100)]
 
-    def play(kept: Sequence[Choice], outcome_only: bool) -> Recording:
+    def play(kept: Sequence[Choice], outcome_only: bool) -> RecordedRun:
         failed = choices[needed] in kept
-        return Recording(Outcome(1, "failed" if failed else "passed", choices=list(kept)), [] if outcome_only else RUN)
+        return RecordedRun(
+            Outcome(1, "failed" if failed else "passed", choices=list(kept)), [] if outcome_only else RUN
+        )
 
     found = nearest(choices, play)
     assert found is not None
@@ -123,8 +125,8 @@ def test_the_nearest_run_that_passes_lacks_one_choice(needed: int) -> None:
 def test_sometimes_all_later_choices_must_be_left_out_as_well() -> None:
     choices = [Choice("storm", number, 1.0, ["cut", "a", "b"], []) for number in range(9)]
 
-    def play(kept: Sequence[Choice], outcome_only: bool) -> Recording:
-        return Recording(Outcome(1, "failed" if len(kept) > 4 else "passed", choices=list(kept)))
+    def play(kept: Sequence[Choice], outcome_only: bool) -> RecordedRun:
+        return RecordedRun(Outcome(1, "failed" if len(kept) > 4 else "passed", choices=list(kept)))
 
     found = nearest(choices, play)
     assert found is not None
@@ -133,7 +135,7 @@ def test_sometimes_all_later_choices_must_be_left_out_as_well() -> None:
 
 
 def test_a_run_that_fails_without_any_choice_has_no_nearest_run() -> None:
-    assert nearest([], lambda kept, outcome_only: Recording(Outcome(1, "failed"))) is None
+    assert nearest([], lambda kept, outcome_only: RecordedRun(Outcome(1, "failed"))) is None
 
 
 def test_a_search_finds_what_is_encoded_in_a_message_even_if_the_line_is_cut() -> None:

@@ -351,11 +351,14 @@ last: goto last
 @pytest.mark.parametrize(
     ("edit", "why"),
     [
-        (overlay.Edit("runtime/proc.go", "no such line", ""), "its runtime/proc.go has changed"),
-        (overlay.Edit("runtime/gone.go", "", ""), "its runtime/gone.go cannot be read"),
-        (overlay.Edit("go/ast/walk.go", r"\Z", "var _ = gone"), "does not compile with our changes"),
-        (overlay.Edit("go/ast/walk.go", r"\Z", "func init() { panic(1) }"), "a small test program does not run"),
-        (overlay.Edit("hash/fnv/fnv.go", r"Sum64\(\) uint64 +\{", r"\g<0> return 7;"), "the seed does not decide"),
+        (overlay.LibraryEdit("runtime/proc.go", "no such line", ""), "its runtime/proc.go has changed"),
+        (overlay.LibraryEdit("runtime/gone.go", "", ""), "its runtime/gone.go cannot be read"),
+        (overlay.LibraryEdit("go/ast/walk.go", r"\Z", "var _ = gone"), "does not compile with our changes"),
+        (overlay.LibraryEdit("go/ast/walk.go", r"\Z", "func init() { panic(1) }"), "a small test program does not run"),
+        (
+            overlay.LibraryEdit("hash/fnv/fnv.go", r"Sum64\(\) uint64 +\{", r"\g<0> return 7;"),
+            "the seed does not decide",
+        ),
     ],
 )
 def test_a_go_that_does_not_fit_is_refused(monkeypatch, builds, edit, why):
@@ -372,7 +375,7 @@ def test_the_doctor_tries_the_simulation_and_shows_progress(monkeypatch, version
     assert finding.found.startswith(f"works with go1.{version}")
     assert lines[0].startswith(f"Preparing go1.{version}")
     assert re.fullmatch(r"  \d+ packages? so far", lines[1])
-    monkeypatch.setattr(overlay, "EDITS", [overlay.Edit("runtime/proc.go", "no such line", "")])
+    monkeypatch.setattr(overlay, "EDITS", [overlay.LibraryEdit("runtime/proc.go", "no such line", "")])
     (finding,) = doctor._go_simulation(str)
     assert not finding.good
     assert "Use --world process" in finding.follows

@@ -1,6 +1,6 @@
 """Read the stacks of goroutines. No compiler is needed."""
 
-from common.snapshot import Place, Task
+from common.snapshot import CodeLine, Task
 from labs.course.go import stacks
 
 TEXT = """goroutine 1 [select (no cases)]:
@@ -23,7 +23,7 @@ created by labs/src/paxos.Make in goroutine 1
 
 
 def test_only_the_lines_of_the_solution_are_kept():
-    places = [Place("src/paxos/paxos.go", 9, "first[...]"), Place("src/paxos/my paxos.go", 52, "propose.func1")]
+    places = [CodeLine("src/paxos/paxos.go", 9, "first[...]"), CodeLine("src/paxos/my paxos.go", 52, "propose.func1")]
     assert stacks.goroutines(TEXT) == [Task("first[...]", places, True, "waits for a mutex")]
 
 

@@ -19,7 +19,7 @@ from labs.grade.ledger.facts import (
 )
 from labs.grade.ledger.facts import Tested as Ran  # pytest would take this name for a class of tests
 from labs.grade.ledger.grades import Correction, Grade
-from labs.grade.ledger.rules import Ledger, Stage
+from labs.grade.ledger.rules import GradingStage, Ledger
 from labs.scoring.results import Attempt, assume
 
 WORK = Work("x", "x", "x", "class/x", "digest")
@@ -76,14 +76,18 @@ def points(came):
 
 
 def due(facts):
-    return {stage: [test.test for run in rules.to_run(facts, stage) for test in run.tests] for stage in Stage}
+    return {stage: [test.test for run in rules.to_run(facts, stage) for test in run.tests] for stage in GradingStage}
 
 
 def test_there_is_no_grade_until_all_stages_have_run():
     facts = ledger(["a", HIDDEN])
-    assert due(facts) == {Stage.PUBLIC: ["a"], Stage.HIDDEN: [HIDDEN], Stage.UNCLEAR: []}
+    assert due(facts) == {GradingStage.PUBLIC: ["a"], GradingStage.HIDDEN: [HIDDEN], GradingStage.UNCLEAR: []}
     facts.note(ran(entry("a", 2)))
-    assert (rules.grades(facts), due(facts)[Stage.PUBLIC], rules.to_run(facts, Stage.HIDDEN)[0].spent) == ({}, [], 5.0)
+    assert (
+        rules.grades(facts),
+        due(facts)[GradingStage.PUBLIC],
+        rules.to_run(facts, GradingStage.HIDDEN)[0].spent,
+    ) == ({}, [], 5.0)
     facts.note(ran(entry(HIDDEN, 2)))
     assert (rules.grade(facts, "x").points, rules.grade(facts, "x").seconds) == (4, 10.0)
     assert not any(due(facts).values())
@@ -93,7 +97,7 @@ def test_hidden_tests_do_not_run_after_a_timeout_and_all_run_again_after_a_failu
     facts = ledger(["a", HIDDEN], ran(entry("a", 2), outcome="timed out"))
     assert (any(due(facts).values()), rules.grade(facts, "x").points) == (False, 2)
     facts = ledger(["a", HIDDEN], ran(entry("a", 2)), ran(entry(HIDDEN, 0, ran=False), outcome="broken"))
-    assert (due(facts)[Stage.PUBLIC], rules.grade(facts, "x").needs_attention) == (["a"], True)
+    assert (due(facts)[GradingStage.PUBLIC], rules.grade(facts, "x").needs_attention) == (["a"], True)
 
 
 def test_a_timeout_before_an_essential_test_gains_nothing():
@@ -106,7 +110,7 @@ def test_a_timeout_before_an_essential_test_gains_nothing():
 
 def test_a_test_without_a_verdict_gets_one_second_chance_which_is_no_regrade():
     first = ran(entry("a", 0, status="inconclusive"), entry("b", 2))
-    (run,) = rules.to_run(ledger("ab", first), Stage.UNCLEAR)
+    (run,) = rules.to_run(ledger("ab", first), GradingStage.UNCLEAR)
     assert ([test.test for test in run.tests], run.must_prove) == (["a"], True)
     came = graded("ab", first, ran(entry("a", 2), repeated=True))
     assert (points(came), came.before, came.seconds) == ([(2, None), (2, None)], None, 10.0)

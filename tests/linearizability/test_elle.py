@@ -116,7 +116,7 @@ def test_the_result_shows_the_steps_of_the_file_and_names_the_model(tmp_path, ca
     found = json.loads(capsys.readouterr().out)
     assert found["notes"] == [STRICT]
     assert found["witness"][0]["value"] == [[":append", 1, 3], [":r", 1, [3]], [":r", 2, None]]
-    judging.judge_files([tmp_path / "0"], judging.Options(html=tmp_path / "page.html"))
+    judging.judge_files([tmp_path / "0"], judging.LinearizableOptions(html=tmp_path / "page.html"))
     page = (tmp_path / "page.html").read_text()
     assert STRICT in page
     assert 'class="write marked" id="answer"' in page

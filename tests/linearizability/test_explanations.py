@@ -11,7 +11,7 @@ from labs.linearizability.files.picture import page
 from labs.linearizability.keys.explain import unanswered, until
 from labs.linearizability.micro_operations import MicroOperation, transaction
 from labs.linearizability.transactions import serial_explain, serial_proof
-from labs.linearizability.transactions.serial_excerpts import Part
+from labs.linearizability.transactions.serial_excerpts import ValuePart
 from labs.linearizability.transactions.serial_explain import NO_PROOF
 from labs.traces.history import Operation
 from tests.linearizability.all_orders import any_order_fits, execute
@@ -193,7 +193,9 @@ def test_looking_at_the_writers_of_repeated_items_counts_as_work(monkeypatch):
         history.append(transaction("a", [MicroOperation("append", "k", items[-1])], 4 * now, 4 * now + 1, "k"))
         seen = items[: len(items) // 2] if now == 250 else items
         history.append(transaction("b", [MicroOperation("read", "k", seen)], 4 * now + 2, 4 * now + 3, "k"))
-    looks, before = [], Part.before
-    monkeypatch.setattr(Part, "before", lambda part, reader: looks.append(len(part.writers)) or before(part, reader))
+    looks, before = [], ValuePart.before
+    monkeypatch.setattr(
+        ValuePart, "before", lambda part, reader: looks.append(len(part.writers)) or before(part, reader)
+    )
     assert check(history).operations[0] is history[501]
     assert sum(looks) < 100 * serial_explain.SPARE_WORK * 2

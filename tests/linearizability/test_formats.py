@@ -267,7 +267,7 @@ def judge(folder, *texts, json=False):
     files = [folder / str(number) for number in range(len(texts))]
     for file, text in zip(files, texts, strict=True):
         file.write_text(text)
-    return judging.judge_files(files, judging.Options(json))
+    return judging.judge_files(files, judging.LinearizableOptions(json))
 
 
 @pytest.mark.parametrize(("module", "limit"), [(judging, "LARGEST"), (reading, "LARGEST_PARSED")])

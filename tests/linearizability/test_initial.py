@@ -13,7 +13,9 @@ from tests.linearizability.test_formats import READS, as_edn, get, in_turn, put
 def run(tmp_path, capsys):
     def run(text, **options):
         (tmp_path / "history").write_text(text)
-        return judging.judge_files([tmp_path / "history"], judging.Options(**options)), capsys.readouterr().out
+        return judging.judge_files(
+            [tmp_path / "history"], judging.LinearizableOptions(**options)
+        ), capsys.readouterr().out
 
     return run
 

@@ -10,7 +10,7 @@ from labs.cluster import Held, Link
 from labs.cluster.faults import UNRELIABLE, Faults
 from labs.course import inherited_course
 from labs.live.cluster_state import ClusterPicture, Observed, ServerView, State, odds_text, picture
-from labs.live.layouts import Start, shape
+from labs.live.layouts import Launch, shape
 from labs.live.leaders import Leadership
 from labs.traces.events import Event
 from labs.traces.history import History
@@ -23,7 +23,7 @@ def look(
 ) -> ClusterPicture:
     """Return the picture of a suite's cluster whose servers give these answers."""
     found = shape(inherited_course(), name)
-    roles = {step.name: step.role for step in found.opening if isinstance(step, Start)}
+    roles = {step.name: step.role for step in found.opening if isinstance(step, Launch)}
     names: dict[Any, str] = {Number: "Min", View: "GetView", Applied: "GetApplied", Shards: "GetShards"}
     observed = {
         each: Observed((states or {}).get(each, "running"), {names[type(a)]: a for a in answers.get(each, [])})

@@ -16,7 +16,7 @@ import pytest
 
 from common import platforms
 from labs.processes import busyness, tcp_table
-from labs.processes.busyness import MOST_LAG, MOST_READ, MOST_TRAFFIC, Counters, Traffic, Watch
+from labs.processes.busyness import MOST_LAG, MOST_READ, MOST_TRAFFIC, BusynessMeter, Counters, Traffic
 from labs.processes.quota import cores
 from tests.commands import ROOT
 
@@ -48,7 +48,7 @@ def test_a_pause_of_the_whole_harness_is_a_delay() -> None:
 
 def test_a_blocked_event_loop_is_no_delay() -> None:
     """A server can block the loop, by keeping its folder locked when the harness wants to write a link there."""
-    seen = Watch()
+    seen = BusynessMeter()
     seen.start()
     time.sleep(3)
     seen.stop()
@@ -56,7 +56,7 @@ def test_a_blocked_event_loop_is_no_delay() -> None:
 
 
 def test_a_busy_disk_is_reported() -> None:
-    seen = Watch()
+    seen = BusynessMeter()
     seen._counted(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
     assert "programs waited for the disk 90% of the time" in seen.complaint()
 
@@ -66,7 +66,7 @@ def test_a_process_that_was_killed_for_lack_of_memory_is_reported(monkeypatch: p
     """The servers then often read from the disk, because their files were dropped from memory."""
     counters = {"/proc/vmstat": b"pgfault 99\noom_kill 7\nnuma_hit 5\n"}
     monkeypatch.setattr(busyness, "_read", lambda path: counters.get(path, b""))
-    seen = Watch(traffic=lambda: Traffic(2 * MOST_TRAFFIC, 0))
+    seen = BusynessMeter(traffic=lambda: Traffic(2 * MOST_TRAFFIC, 0))
     seen.start()
     counters["/proc/vmstat"] = b"pgfault 99\noom_kill %d\nnuma_hit 5\n" % after
     seen.stop()
@@ -77,7 +77,7 @@ def test_a_process_that_was_killed_for_lack_of_memory_is_reported(monkeypatch: p
 def test_a_lack_of_memory_for_tcp_is_reported(monkeypatch: pytest.MonkeyPatch, pressure: bytes) -> None:
     table = b"protocol size sockets memory press\nTCPv6 2640 0 9 no 192\nTCP       2496 1 9 %s 192 yes\n" % pressure
     monkeypatch.setattr(busyness, "_read", lambda path: table if path == "/proc/net/protocols" else b"")
-    seen = Watch()
+    seen = BusynessMeter()
     seen.start()
     time.sleep(2 * busyness.TICK)
     seen.stop()
@@ -94,7 +94,7 @@ def test_a_lack_of_memory_for_tcp_is_no_excuse_if_the_own_connections_hold_it(
     tables = [[full]]  # a server frees the memory again before the test is over
     monkeypatch.setattr(busyness, "has_tcp_memory", lambda: False)
     monkeypatch.setattr(tcp_table, "read", lambda: tables.pop() if tables else [])
-    seen = Watch(has_own_network=has_own_network)
+    seen = BusynessMeter(has_own_network=has_own_network)
     for _ in range(2):
         seen._check_tcp_memory()
     assert ("memory for TCP" in seen.complaint()) == is_excused
@@ -102,7 +102,7 @@ def test_a_lack_of_memory_for_tcp_is_no_excuse_if_the_own_connections_hold_it(
 
 
 def test_a_long_delay_is_reported() -> None:
-    seen = Watch()
+    seen = BusynessMeter()
     seen._ticked(took=3 * MOST_LAG, ours=0.0, own=0.0)
     assert re.search(r"had to wait \d+\.\d\d s", seen.complaint())
 
@@ -121,7 +121,7 @@ def test_a_long_delay_is_reported() -> None:
 @pytest.mark.parametrize("is_linux", [True, False])
 def test_many_short_delays_before_a_failure_are_reported(monkeypatch, is_linux, delays, own, is_excused):
     monkeypatch.setattr(platforms, "LINUX", is_linux)
-    seen = Watch()
+    seen = BusynessMeter()
     for took in (busyness.TICK + delay for delay in delays):
         seen._ticked(took, ours=0.0, own=own * took * cores())
     assert seen.complaint().startswith("on average, the harness had to wait") == (is_excused and is_linux)
@@ -129,7 +129,7 @@ def test_many_short_delays_before_a_failure_are_reported(monkeypatch, is_linux, 
 
 def test_processor_time_of_other_virtual_machines_counts(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 2)
-    seen = Watch()
+    seen = BusynessMeter()
     seen._counted(Counters(10.0, 5.0, 3.0, 0.0, 0.0), Counters(11.0, 5.3, 3.9, 0.0, 0.0))
     assert seen.steal == pytest.approx(0.15)
     assert seen.pressure == pytest.approx(0.9)
@@ -149,7 +149,7 @@ def test_missing_counters_are_zero(answer, monkeypatch):
 
 def test_delays_caused_by_the_servers_themselves_are_no_excuse() -> None:
     """If the servers themselves keep the machine busy, even for a moment, the machine is not to blame."""
-    seen = Watch()
+    seen = BusynessMeter()
     seen._ticked(took=2 * MOST_LAG, ours=0.0, own=0.9 * 2 * MOST_LAG * cores())
     assert not seen.complaint()
     assert "These servers themselves kept the machine busy" in seen.blame()
@@ -158,7 +158,7 @@ def test_delays_caused_by_the_servers_themselves_are_no_excuse() -> None:
 
 
 def test_a_disk_that_the_servers_themselves_keep_busy_is_no_excuse() -> None:
-    seen = Watch()
+    seen = BusynessMeter()
     seen._counted(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 8.0))
     seen.traffic = lambda: Traffic(0, MOST_TRAFFIC)
     assert seen.complaint()
@@ -170,7 +170,7 @@ def test_a_disk_that_the_servers_themselves_keep_busy_is_no_excuse() -> None:
 
 def test_long_work_of_the_harness_does_not_hide_what_the_servers_use() -> None:
     """A server can send a long reply, and keep the processors busy while the harness reads it."""
-    seen = Watch()
+    seen = BusynessMeter()
     seen._ticked(took=3.0, ours=2.0, own=0.9 * (3.0 * cores() - 2.0))
     assert not seen.complaint()
     assert seen.blame()
@@ -178,7 +178,7 @@ def test_long_work_of_the_harness_does_not_hide_what_the_servers_use() -> None:
 
 def test_work_of_the_harness_s_other_threads_is_no_excuse() -> None:
     """A server can make these threads work, for example with many calls of `connect`."""
-    seen = Watch()
+    seen = BusynessMeter()
     seen._ticked(took=2 * MOST_LAG, ours=MOST_LAG, own=0.0)
     assert not seen.complaint()
     seen._ticked(took=2 * MOST_LAG, ours=0.01, own=0.0)
@@ -212,7 +212,7 @@ def test_a_few_free_ports_are_not_enough(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 def test_servers_cannot_make_the_disk_seem_busy_with_small_reads() -> None:
-    seen = Watch(traffic=lambda: Traffic(MOST_READ, 0))
+    seen = BusynessMeter(traffic=lambda: Traffic(MOST_READ, 0))
     seen.stall = 0.9
     assert "waited for the disk" in seen.complaint()
     seen.traffic = lambda: Traffic(2**20, 0)
@@ -223,13 +223,13 @@ def test_servers_cannot_make_the_disk_seem_busy_with_small_reads() -> None:
 
 def test_tasks_that_wait_while_the_disks_are_idle_are_no_excuse() -> None:
     """A server can let its threads wait for each other at one page, and Linux counts this as waiting for the disk."""
-    seen = Watch()
+    seen = BusynessMeter()
     seen._counted(Counters(10.0, 0.0, 0.0, 3.0, 7.0), Counters(11.0, 0.0, 0.0, 3.9, 7.01))
     assert not seen.complaint()
 
 
 def test_a_busy_disk_excuses_nothing_if_servers_in_the_sandbox_have_their_folders_there() -> None:
-    seen = Watch(ignores_disk=True)
+    seen = BusynessMeter(ignores_disk=True)
     seen.stall = 0.9
     assert not seen.complaint()
     seen.lag = 2 * MOST_LAG

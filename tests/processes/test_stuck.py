@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from toy_lab.messages import Add, Crash, Echo, Lend, Numbers, Send, Spin
 
-from common.snapshot import Place, Snapshot, Task
+from common.snapshot import CodeLine, Snapshot, Task
 from labs.cluster import stuck
 from labs.course.submission import SubmissionCommand
 from labs.processes import snapshots
@@ -119,7 +119,7 @@ async def test_the_report_contains_no_line_of_a_file_that_only_a_server_has_name
 
     monkeypatch.setattr(cluster._running("a"), "signal", write_trace)
     busy = await cluster.snapshot("a")
-    waiting = Snapshot(tasks=[Task("Add", [Place("tcp.py", 1, "_wait"), Place(str(secret), 1, "handle")])])
+    waiting = Snapshot(tasks=[Task("Add", [CodeLine("tcp.py", 1, "_wait"), CodeLine(str(secret), 1, "handle")])])
     for snapshot in (busy, waiting):
         said = stuck.report(cluster, {"a": snapshot}, {}, now=1.0)
         assert "/secret.py:1 in " in stuck.summary(said)

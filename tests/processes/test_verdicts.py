@@ -18,7 +18,7 @@ from labs.cluster.grading import GradingInfo, Inconclusive
 from labs.course import inherited_course
 from labs.course.manifest import Suite
 from labs.processes import busyness, process_cluster, snapshots
-from labs.processes.busyness import Watch
+from labs.processes.busyness import BusynessMeter
 from labs.processes.crowding import WaitingRoom
 from labs.processes.launcher import Launcher
 from labs.runner import in_processes, options, process_run
@@ -69,7 +69,7 @@ def bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Bench:
     monkeypatch.setattr(WaitingRoom, "wait", lambda _: None)
     monkeypatch.setattr(snapshots, "SNAPSHOT_WITHIN", 60.0)
     monkeypatch.setattr(
-        Watch, "complaint", lambda _: "somebody else is busy" if bench.busy and bench.busy.pop(0) else ""
+        BusynessMeter, "complaint", lambda _: "somebody else is busy" if bench.busy and bench.busy.pop(0) else ""
     )
     return bench
 
@@ -135,7 +135,7 @@ def test_the_time_to_save_the_history_does_not_make_the_machine_busy(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     done: list[str] = []
-    monkeypatch.setattr(Watch, "complaint", lambda _: done.append("judged"))
+    monkeypatch.setattr(BusynessMeter, "complaint", lambda _: done.append("judged"))
     monkeypatch.setattr(History, "write", lambda *_: done.append("saved"))
 
     async def reads_and_fails(cluster: Cluster) -> None:
@@ -149,9 +149,9 @@ def test_the_time_to_save_the_history_does_not_make_the_machine_busy(
 def test_delays_after_a_failure_do_not_make_the_machine_busy(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     """A server notices when the harness asks it why it is stuck, and could then keep the processors busy."""
     done: list[str] = []
-    stop = Watch.stop
+    stop = BusynessMeter.stop
 
-    def stop_measuring(watch: Watch) -> None:
+    def stop_measuring(watch: BusynessMeter) -> None:
         stop(watch)
         done.append("stopped")
 
@@ -159,7 +159,7 @@ def test_delays_after_a_failure_do_not_make_the_machine_busy(bench: Bench, monke
         done.append("described")
         return ""
 
-    monkeypatch.setattr(Watch, "stop", stop_measuring)
+    monkeypatch.setattr(BusynessMeter, "stop", stop_measuring)
     monkeypatch.setattr(process_run, "_stuck", describe)
 
     async def gets_no_answer(cluster: Cluster) -> None:
@@ -455,7 +455,7 @@ def test_in_the_sandbox_a_repetition_waits_for_memory_for_tcp(bench: Bench, monk
     """The closed connections of an earlier submission can hold this memory for minutes."""
     answers = [False, False, True]
     monkeypatch.setattr(busyness, "has_tcp_memory", lambda: answers.pop(0) if answers else True)
-    monkeypatch.setattr(Watch, "_watch", lambda _: None)
+    monkeypatch.setattr(BusynessMeter, "_watch", lambda _: None)
 
     async def needs_memory(cluster: Cluster) -> None:
         assert not answers

@@ -34,16 +34,16 @@ def test_a_missing_or_broken_runtime_is_reported(tmp_path: Path, monkeypatch: py
 
 def test_what_to_install_is_shown_with_its_brackets(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        doctor, "examine", lambda _: [doctor.Finding("uvloop", "none", False, "pip install -e '.[fast]'")]
+        doctor, "examine", lambda _: [doctor.MachineFact("uvloop", "none", False, "pip install -e '.[fast]'")]
     )
     shown = CliRunner().invoke(cli.lab, ["doctor"]).output
     assert "pip install -e '.[fast]'" in shown
 
 
 def test_the_last_line_says_whether_everything_is_there() -> None:
-    python = doctor.Finding("Python", "3.12", True)
-    assert doctor.conclusion([python, doctor.Finding("Sandbox: user", "no", False)]).startswith("Everything")
-    assert doctor.conclusion([python, doctor.Finding("Memory", "0.1 GiB", False)]).endswith("has: Memory")
+    python = doctor.MachineFact("Python", "3.12", True)
+    assert doctor.conclusion([python, doctor.MachineFact("Sandbox: user", "no", False)]).startswith("Everything")
+    assert doctor.conclusion([python, doctor.MachineFact("Memory", "0.1 GiB", False)]).endswith("has: Memory")
 
 
 @pytest.mark.parametrize(("missing", "warnings"), [({"landlock"}, 0), ({"landlock", "processes", "network"}, 2)])

@@ -134,7 +134,7 @@ async def test_a_server_starts_although_the_harness_is_slow(
     """A server gets a signal four times a second. If `listen` waited for the harness, that would make it fail."""
     receive = seccomp.receive
 
-    def slowly(listener: int) -> seccomp.Attempt | None:
+    def slowly(listener: int) -> seccomp.PendingSystemCall | None:
         time.sleep(0.3)
         return receive(listener)
 
@@ -150,7 +150,9 @@ async def test_the_harness_writes_to_no_memory_if_the_call_is_over(cluster: Conf
     assert process is not None
     assert process.listener is not None
     pair = (ctypes.c_int * 2)()
-    attempt = seccomp.Attempt(1, os.getpid(), 0, (socket.AF_UNIX, socket.SOCK_STREAM, 0, ctypes.addressof(pair)))
+    attempt = seccomp.PendingSystemCall(
+        1, os.getpid(), 0, (socket.AF_UNIX, socket.SOCK_STREAM, 0, ctypes.addressof(pair))
+    )
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(seccomp, "_give", lambda *_: 7)  # the thread ends after it has got the sockets
         with suppress(OSError):

@@ -1,6 +1,6 @@
 """Changes of an assignment's text."""
 
-from labs.starter.passages import Change, apply, find, without_rule, without_tests
+from labs.starter.passages import Replacement, apply, find, without_rule, without_tests
 
 RULES = """Rules:
 
@@ -32,7 +32,10 @@ def test_words_are_found_across_lines_and_only_if_they_are_unique():
 
 
 def test_an_outer_change_wins_and_then_the_first():
-    assert apply("one two three", [Change(4, 7, "2"), Change(4, 13, "rest"), Change(4, 13, "other")]) == "one rest"
+    assert (
+        apply("one two three", [Replacement(4, 7, "2"), Replacement(4, 13, "rest"), Replacement(4, 13, "other")])
+        == "one rest"
+    )
 
 
 def test_only_a_changed_paragraph_is_wrapped_again():

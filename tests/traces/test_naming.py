@@ -11,7 +11,7 @@ from common.wire import Record, Request, encode
 from labs.course import inherited_course
 from labs.traces.bodies import body_of
 from labs.traces.events import Event
-from labs.traces.filters import Selection, TraceFilter
+from labs.traces.filters import EventSelector, TraceFilter
 from labs.traces.naming import named
 from labs.traces.shapes import MOST, Shape, shapes_in
 from labs.traces.wording import content, is_below, said
@@ -91,7 +91,7 @@ def test_messagepack_inside_bytes_is_decoded_as_far_as_it_was_kept(entry: bytes,
 )
 def test_a_search_uses_the_named_field_or_else_all_fields(wish: TraceFilter, found: bool) -> None:
     events = named([Event(0.0, "start", "a", body=SHAPES), *call(Agree(1, encode(Change("k", "v", 7))))])
-    assert bool(list(Selection(wish).of(events))) == found
+    assert bool(list(EventSelector(wish).of(events))) == found
 
 
 def test_a_body_that_does_not_fit_its_class_gets_no_names() -> None:

@@ -30,7 +30,7 @@ from pathlib import Path
 from typing import Final
 
 from labs.course.go.imports import rewrite
-from labs.course.go.variants import Variant, without_comments
+from labs.course.go.variants import GoVariant, without_comments
 from labs.course.manifest import Lab
 from labs.support.usage import BadUsage
 
@@ -138,7 +138,7 @@ def offers(lab: Lab, folder: Path) -> bool:
     return _base(lab, folder) is not None and not any(each.lines("absent") for each in variants_of(lab, folder))
 
 
-def variants_of(lab: Lab, folder: Path) -> list[Variant]:
+def variants_of(lab: Lab, folder: Path) -> list[GoVariant]:
     """Return the variants of a lab that fit the submission."""
     if (base := _base(lab, folder)) is None:
         return []
@@ -152,17 +152,17 @@ def variants_of(lab: Lab, folder: Path) -> list[Variant]:
                 room -= len(pieces[-1])
         return b"\n".join(map(without_comments, pieces))
 
-    return [each for each in map(Variant, sorted(lab.folder.glob("go/variants/*.go"))) if each.fits(code_of)]
+    return [each for each in map(GoVariant, sorted(lab.folder.glob("go/variants/*.go"))) if each.fits(code_of)]
 
 
 def own_files(labs: Sequence[Lab], folder: Path) -> list[Path]:
     """Return the submission's files that `labs[0]` needs, relative to `folder`. It builds on the other labs."""
-    return sorted(_Copy(labs, folder).own)
+    return sorted(_GoSources(labs, folder).own)
 
 
 def sources(labs: Sequence[Lab], folder: Path) -> dict[Path, bytes]:
     """Return all files of the copy that is built for `labs[0]`. Raises `BadUsage`."""
-    return _Copy(labs, folder).files
+    return _GoSources(labs, folder).files
 
 
 def skeleton(labs: Sequence[Lab]) -> dict[Path, Path]:
@@ -184,7 +184,7 @@ def _kit(top: Path) -> dict[Path, bytes]:
     return {path: rewrite(path, file.read_bytes(), str) for path, file in files.items()}
 
 
-class _Copy:
+class _GoSources:
     """The kit, the lab's roles, and the packages of a submission that these import, directly or not."""
 
     def __init__(self, labs: Sequence[Lab], folder: Path) -> None:

@@ -16,7 +16,7 @@ class DoesNotFit(Exception):
     """This version of Go lacks a place that must be changed."""
 
 
-class Edit(NamedTuple):
+class LibraryEdit(NamedTuple):
     """A change to one file. No line moves."""
 
     file: str
@@ -34,33 +34,35 @@ _SINCE_22: Final = range(22, 1000)
 
 EDITS: Final = (
     # There is only one thread. Even an idle one would change the addresses in the heap from run to run.
-    Edit("runtime/proc.go", r"newm\(sysmon, nil, -1\)", ""),
-    Edit("runtime/proc.go", r"^func newm\(.*\{", r'\g<0> throw("the simulation allows no second thread");'),
-    Edit("runtime/proc.go", r"^func (Lock|Unlock|lock|unlock)OSThread\(\) \{", r"\g<0> return;"),
-    Edit("runtime/debug.go", r"^func GOMAXPROCS\((\w+) int\) int \{", r"\g<0> \1 = 0;"),
-    Edit("runtime/mgc.go", r"notetsleepg\(&(work.bgMarkReady), -1\)", r"for \1.key == 0 { Gosched() }", range(23)),
-    Edit("os/signal/signal.go", r"^func Notify\(.*\{", r"\g<0> return;"),
+    LibraryEdit("runtime/proc.go", r"newm\(sysmon, nil, -1\)", ""),
+    LibraryEdit("runtime/proc.go", r"^func newm\(.*\{", r'\g<0> throw("the simulation allows no second thread");'),
+    LibraryEdit("runtime/proc.go", r"^func (Lock|Unlock|lock|unlock)OSThread\(\) \{", r"\g<0> return;"),
+    LibraryEdit("runtime/debug.go", r"^func GOMAXPROCS\((\w+) int\) int \{", r"\g<0> \1 = 0;"),
+    LibraryEdit(
+        "runtime/mgc.go", r"notetsleepg\(&(work.bgMarkReady), -1\)", r"for \1.key == 0 { Gosched() }", range(23)
+    ),
+    LibraryEdit("os/signal/signal.go", r"^func Notify\(.*\{", r"\g<0> return;"),
     # A step ends when the scheduler has nothing to run. Go has this hook for WebAssembly.
-    Edit("runtime/proc.go", r"\bbeforeIdle\(now, pollUntil\)", "labIdle(now, pollUntil)"),
+    LibraryEdit("runtime/proc.go", r"\bbeforeIdle\(now, pollUntil\)", "labIdle(now, pollUntil)"),
     # The seed decides all that is random. It also shuffles the goroutines, as the race detector does.
-    Edit("runtime/proc.go", r"randomizeScheduler = raceenabled", "randomizeScheduler = true"),
-    Edit("runtime/stubs.go", _RANDOM, _SEEDED, _BEFORE_22),
-    Edit("runtime/alg.go", r"getRandomData\(", "labFill(", _BEFORE_22),
-    Edit("runtime/rand.go", _RANDOM, _SEEDED, _SINCE_22),
-    Edit("runtime/symtab.go", r"\bcheaprandn\(", "labVictim(", _SINCE_22),
-    Edit("math/rand/rand.go", r"^(//go:linkname \w+) runtime\.rand$", r"\1 runtime.LabRand", _SINCE_22),
-    Edit("math/rand/v2/rand.go", r"^(//go:linkname \w+) runtime\.rand$", r"\1 runtime.LabRand", _SINCE_22),
-    Edit("runtime/time_fake.go", r"return faketime / 1e9, .*", "return labNow()"),
-    Edit("os/exec.go", r"syscall\.Getpid\(\)", "runtime.LabPid()"),
+    LibraryEdit("runtime/proc.go", r"randomizeScheduler = raceenabled", "randomizeScheduler = true"),
+    LibraryEdit("runtime/stubs.go", _RANDOM, _SEEDED, _BEFORE_22),
+    LibraryEdit("runtime/alg.go", r"getRandomData\(", "labFill(", _BEFORE_22),
+    LibraryEdit("runtime/rand.go", _RANDOM, _SEEDED, _SINCE_22),
+    LibraryEdit("runtime/symtab.go", r"\bcheaprandn\(", "labVictim(", _SINCE_22),
+    LibraryEdit("math/rand/rand.go", r"^(//go:linkname \w+) runtime\.rand$", r"\1 runtime.LabRand", _SINCE_22),
+    LibraryEdit("math/rand/v2/rand.go", r"^(//go:linkname \w+) runtime\.rand$", r"\1 runtime.LabRand", _SINCE_22),
+    LibraryEdit("runtime/time_fake.go", r"return faketime / 1e9, .*", "return labNow()"),
+    LibraryEdit("os/exec.go", r"syscall\.Getpid\(\)", "runtime.LabPid()"),
     # Output is counted. Its lock would block the handler of the signal with which the watchdog asks for the stacks.
-    Edit("runtime/time_fake.go", r"\block\(&faketimeState\.lock\)", "LabPrints++"),
-    Edit("runtime/time_fake.go", r"\bunlock\(&faketimeState\.lock\)", ""),
+    LibraryEdit("runtime/time_fake.go", r"\block\(&faketimeState\.lock\)", "LabPrints++"),
+    LibraryEdit("runtime/time_fake.go", r"\bunlock\(&faketimeState\.lock\)", ""),
     # The harness learns when the program reaches for the real world, or exits.
-    Edit("os/file.go", r"testlog\.Open\(name\)", r'\g<0>; runtime.LabBefore("file", name, 0)'),
-    Edit("os/file.go", r"^func (?:Mkdir|Rename)\((\w+).*\{", r'\g<0> runtime.LabBefore("file", \1, 0);'),
-    Edit("os/exec.go", r"testlog\.Open\(name\)", r'\g<0>; runtime.LabBefore("program", name, 0)'),
-    Edit("syscall/syscall_unix.go", r"^func Socket\(.*\{", r'\g<0> runtime.LabBefore("socket", "", 0);'),
-    Edit("os/proc.go", r"^func Exit\((\w+) int\) \{", r'\g<0> runtime.LabBefore("exit", "", \1);'),
+    LibraryEdit("os/file.go", r"testlog\.Open\(name\)", r'\g<0>; runtime.LabBefore("file", name, 0)'),
+    LibraryEdit("os/file.go", r"^func (?:Mkdir|Rename)\((\w+).*\{", r'\g<0> runtime.LabBefore("file", \1, 0);'),
+    LibraryEdit("os/exec.go", r"testlog\.Open\(name\)", r'\g<0>; runtime.LabBefore("program", name, 0)'),
+    LibraryEdit("syscall/syscall_unix.go", r"^func Socket\(.*\{", r'\g<0> runtime.LabBefore("socket", "", 0);'),
+    LibraryEdit("os/proc.go", r"^func Exit\((\w+) int\) \{", r'\g<0> runtime.LabBefore("exit", "", \1);'),
 )
 
 

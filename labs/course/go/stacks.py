@@ -15,7 +15,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
-from common.snapshot import Place, Task
+from common.snapshot import CodeLine, Task
 
 BEGINNING: Final = re.compile(r"^goroutine \d+ [^\[\n]{0,200}\[", re.MULTILINE)
 """Matches the first line of a stack."""
@@ -82,14 +82,14 @@ def _goroutine(stack: str) -> Task:
     return Task(name, places[::-1], "node.Dispatcher.run(" in stack, activities[0] if activities else "waits")
 
 
-def _own_places(lines: list[str]) -> tuple[list[Place], str]:
+def _own_places(lines: list[str]) -> tuple[list[CodeLine], str]:
     """Return the solution's lines in a stack, the innermost first, and the function that this one has called."""
-    places: list[Place] = []
+    places: list[CodeLine] = []
     callee = ""
     for function, line in pairwise(lines):
         place = _PLACE.match(line[:1000])
         if place and not place[1].startswith(("/", "kit/")):
-            places.append(Place(place[1], int(place[2]), _name(function)))
+            places.append(CodeLine(place[1], int(place[2]), _name(function)))
         elif place and not places:
             callee = function
     return places, callee

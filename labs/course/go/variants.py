@@ -23,7 +23,7 @@ from typing import Any, Final
 _STRING_OR_COMMENT: Final = re.compile(rb"""("[^"\n]*"|'.'|`[^`]*`)|//[^\n]*|/\*.*?(?:\*/|\Z)""", re.DOTALL)
 
 
-class Variant:
+class GoVariant:
     """One file of `go/variants/`."""
 
     def __init__(self, file: Path) -> None:
@@ -52,7 +52,7 @@ class Variant:
         return source
 
 
-def parameters(variants: Iterable[Variant]) -> dict[str, Any]:
+def parameters(variants: Iterable[GoVariant]) -> dict[str, Any]:
     """Return the parameters that these variants set."""
     pairs = (line.split(maxsplit=1) for variant in variants for line in variant.lines("sets"))
     return {name: json.loads(value) for name, value in pairs}

@@ -13,7 +13,7 @@ from labs.grade.intake.spreadsheet import Row, number
 from labs.grade.ledger.grades import ClassResult, Grade
 from labs.support.usage import BadUsage
 
-__all__ = ["Change", "Column", "Plan", "column", "plan"]
+__all__ = ["CellUpdate", "Column", "Plan", "column", "plan"]
 
 _CANVAS: Final = (
     *("student", "last name", "first name", "id", "sis user id", "sis login id", "integration id", "root account"),
@@ -23,7 +23,7 @@ _CANVAS: Final = (
 _BLACKBOARD_GRADES: Final = re.compile(r"\|\d+$")
 
 
-class Change(NamedTuple):
+class CellUpdate(NamedTuple):
     """A cell that gets a new grade."""
 
     line: int
@@ -40,7 +40,7 @@ class Plan(NamedTuple):
     """The CSV file."""
     workbook: bytes
     """Empty unless the class list is a workbook."""
-    changes: list[Change]
+    changes: list[CellUpdate]
     lines: list[str]
     """Plain text for the terminal."""
     needs_attention: bool
@@ -149,7 +149,7 @@ def _named(grade: Grade) -> str:
     return grade.id if grade.name in ("", grade.id) else f"{grade.name} ({grade.id})"
 
 
-def _summary(target: Column, result: ClassResult, changes: list[Change]) -> str:
+def _summary(target: Column, result: ClassResult, changes: list[CellUpdate]) -> str:
     scale = f"out of {result.max_points:g}"
     if target.maximum not in (None, result.max_points):
         scale = f"scaled from {result.max_points:g} to {target.maximum:g} points"
@@ -177,7 +177,7 @@ def _by_line(table: Roster, grades: list[Grade]) -> tuple[dict[int, Grade], list
 
 def _changes(
     table: Roster, target: Column, maximum: float, grades: dict[int, Grade], has_strays: bool
-) -> tuple[list[Change], dict[Kept, list[str]]]:
+) -> tuple[list[CellUpdate], dict[Kept, list[str]]]:
     """Return the cells that change, and the students whose points are not written."""
     changes = []
     kept = defaultdict(list)
@@ -192,7 +192,7 @@ def _changes(
         if why := _why_kept(grade, old, new, table.may_have_work(row, target.name), has_strays):
             kept[why].append(_named(grade) + ("" if is_blank(old) else f" keeps {old}"))
         elif number(old) != number(new):
-            changes.append(Change(row.line, _named(grade), old, new))
+            changes.append(CellUpdate(row.line, _named(grade), old, new))
     return changes, kept
 
 

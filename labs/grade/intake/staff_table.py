@@ -47,7 +47,7 @@ class Entry(NamedTuple):
     """The cells that are not empty, by the meaning of their column."""
 
 
-class Table(NamedTuple):
+class StaffTable(NamedTuple):
     """The content of a file, and what staff must know about the rest."""
 
     entries: list[Entry]
@@ -56,7 +56,7 @@ class Table(NamedTuple):
     """About columns that look meant for us. These need attention."""
 
 
-def read(file: Path, values: Sequence[str], optional: Sequence[str] = ()) -> Table:
+def read(file: Path, values: Sequence[str], optional: Sequence[str] = ()) -> StaffTable:
     """Read the rows that have one of `values`. These and `optional` are keys of `HEADINGS`. Raises `BadUsage`."""
     sheet = _sheet(file, [_PEOPLE, [name for value in values for name in HEADINGS[value]]])
     if not sheet.rows:
@@ -70,7 +70,7 @@ def read(file: Path, values: Sequence[str], optional: Sequence[str] = ()) -> Tab
     rows = roster.Roster(sheet).rows
     entries = [entry for row in rows if (entry := _entry(sheet, row, columns)) and entry.values.keys() & set(values)]
     where = f"the sheet {sheet.title!r} of {file}" if sheet.workbook else str(file)
-    table = Table(entries, [f"Rows with a value in {where}: {len(entries)}"], [])
+    table = StaffTable(entries, [f"Rows with a value in {where}: {len(entries)}"], [])
     for title in sheet.other_titles:
         table.doubts.append(f"The sheet {title!r} is not read. To use it, save the workbook while it is open")
     for position, name in enumerate(head):
@@ -159,7 +159,7 @@ def _entry(sheet: Sheet, row: Row, columns: Mapping[str, int]) -> Entry | None:
     return Entry(row.line, ids, others, team, values)
 
 
-def _report(table: Table, heading: str, meanings: Sequence[str]) -> None:
+def _report(table: StaffTable, heading: str, meanings: Sequence[str]) -> None:
     """Add a line about a column that is not read."""
     words = " ".join(re.findall(r"[^\W_]+", heading.casefold()))
     like = [

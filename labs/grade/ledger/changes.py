@@ -13,7 +13,7 @@ from labs.grade.ledger.rules import Ledger
 from labs.support.text import counted
 
 
-class Change(NamedTuple):
+class GradeChange(NamedTuple):
     """A grade before and after a command."""
 
     old: Grade
@@ -45,11 +45,11 @@ def earlier_grades(ledger: Ledger) -> dict[str, Grade]:
     return {name: grade for name, grade in grades.items() if grade}
 
 
-def changes(old: dict[str, Grade], new: dict[str, Grade]) -> list[Change]:
+def changes(old: dict[str, Grade], new: dict[str, Grade]) -> list[GradeChange]:
     """Return each earlier grade that is different now."""
     had, has = _partners(old), _partners(new)
     return [
-        Change(old[name], grade, had[name] != has[name] and old[name].digest not in ("", grade.digest))
+        GradeChange(old[name], grade, had[name] != has[name] and old[name].digest not in ("", grade.digest))
         for name, grade in new.items()
         if name in old and not is_same(old[name], grade)
     ]

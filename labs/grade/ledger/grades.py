@@ -91,7 +91,7 @@ class HandIn(msgspec.Struct):
     counts: bool
     note: str
     source: str = ""
-    """As in `Timing`."""
+    """As in `LateReason`."""
 
     def __str__(self) -> str:
         late = f"{counted(self.days_late, 'day')} late" if self.days_late else ""
@@ -100,7 +100,7 @@ class HandIn(msgspec.Struct):
         return ", ".join(filter(None, (self.label, time, late, earned, self.note))) + " (counts)" * self.counts
 
 
-class Timing(msgspec.Struct, frozen=True):
+class LateReason(msgspec.Struct, frozen=True):
     """Why a student's work is as late as it is. All times are in the zone of the due date."""
 
     due: str = ""
@@ -190,7 +190,7 @@ class Grade(msgspec.Struct, kw_only=True):
     """None if there is no due date or no work, or if the time is unknown."""
     penalty: Correction | None = None
     """What the days late cost."""
-    timing: Timing = Timing()
+    timing: LateReason = LateReason()
     is_awaited: bool = False
     """Whether there is no work, and we have seen no download of the class since the student's due date."""
     dropped: bool = False

@@ -49,8 +49,8 @@ from labs.grade.ledger.grades import (
     Correction,
     Grade,
     HandIn,
+    LateReason,
     TestGrade,
-    Timing,
     catalogue_points,
     is_hidden,
     joined,
@@ -310,7 +310,7 @@ class Ledger:
 # --- what has to run -------------------------------------------------------------------------------------------------
 
 
-class Stage(Enum):
+class GradingStage(Enum):
     """The stages of grading, in their order."""
 
     PUBLIC = auto()
@@ -320,7 +320,7 @@ class Stage(Enum):
     """Tests without a verdict run once more, while nothing else runs."""
 
 
-class Run(NamedTuple):
+class PlannedRun(NamedTuple):
     """Tests that have to run on the work of a student or a team."""
 
     team: list[Work]
@@ -331,22 +331,24 @@ class Run(NamedTuple):
     """Whether the tests had no verdict before, and so must pass several times."""
 
 
-def to_run(ledger: Ledger, stage: Stage) -> list[Run]:
+def to_run(ledger: Ledger, stage: GradingStage) -> list[PlannedRun]:
     """Return the runs of a stage whose results are missing. Work that could not be judged begins again."""
     runs = []
     for team in _teams(ledger.students.values()):
         first, results = team[0], team[0].results
-        if results and results.outcome in UNJUDGED and stage is Stage.PUBLIC:
+        if results and results.outcome in UNJUDGED and stage is GradingStage.PUBLIC:
             first, results = Student(first.work, wanted=first.wanted, must_prove=first.must_prove), None
-        if stage is Stage.UNCLEAR:
+        if stage is GradingStage.UNCLEAR:
             unclear = {test.id for test in _tests(results) if test.status == "inconclusive"}
             is_due = results is not None and not results.repeated and results.outcome not in UNJUDGED
             tests = [test for test in _chosen(ledger, first) if is_due and test.test in unclear]
         else:
-            tests = [test for test in lacking(ledger, first) if is_hidden(test.test) == (stage is Stage.HIDDEN)]
+            tests = [test for test in lacking(ledger, first) if is_hidden(test.test) == (stage is GradingStage.HIDDEN)]
         if tests and first.work.digest:
-            must_prove = first.must_prove or stage is Stage.UNCLEAR
-            runs.append(Run([each.work for each in team], tests, results.seconds if results else 0.0, must_prove))
+            must_prove = first.must_prove or stage is GradingStage.UNCLEAR
+            runs.append(
+                PlannedRun([each.work for each in team], tests, results.seconds if results else 0.0, must_prove)
+            )
     return runs
 
 
@@ -438,12 +440,12 @@ def arrival(ledger: Ledger, student: Student, number: int) -> arrivals.Arrival:
     return arrivals.arrival(evidence, ledger.deadline, student.extension)
 
 
-def timing(ledger: Ledger, student: Student) -> Timing:
+def timing(ledger: Ledger, student: Student) -> LateReason:
     """Return the times from which a student's days late follow."""
     deadline, came = ledger.deadline, arrival(ledger, student, student.number)
     if not deadline.due:
-        return Timing(handed_in=came.time, source=came.source)
-    return Timing(
+        return LateReason(handed_in=came.time, source=came.source)
+    return LateReason(
         due=deadline.due_with_zone,
         extension=deadlines.extension_text(student.extension, deadline),
         own_due=deadlines.own_due(deadline, student.extension).isoformat(" ", "minutes"),

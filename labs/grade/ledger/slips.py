@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from labs.grade.ledger import deadlines
-from labs.grade.ledger.changes import Change
+from labs.grade.ledger.changes import GradeChange
 from labs.grade.ledger.decisions import option
 from labs.grade.ledger.facts import by_team
 from labs.grade.ledger.rules import Ledger
@@ -24,7 +24,7 @@ class Sign(NamedTuple):
     """The options of `lab regrade` that say all is right. Without them, only the command that causes it shows it."""
 
 
-def signs(before: Ledger, after: Ledger, changed: list[Change]) -> Iterator[Sign]:
+def signs(before: Ledger, after: Ledger, changed: list[GradeChange]) -> Iterator[Sign]:
     """Yield the signs after a command."""
     awaited = [change.new.id for change in changed if change.new.is_awaited]
     if awaited and not before.last_collected:

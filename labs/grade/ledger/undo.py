@@ -29,7 +29,7 @@ class Undo(NamedTuple):
     """The students who do not get their earlier grade from these commands."""
 
 
-class _Trial:
+class _CommandTester:
     """Tries commands on the members of one team."""
 
     def __init__(self, ledger: Ledger) -> None:
@@ -56,7 +56,7 @@ def undo(before: Ledger, after: Ledger, old: dict[str, Grade], new: dict[str, Gr
     if before.deadline != after.deadline:
         found.commands.append(decisions.deadline_options(before.deadline))
     for members in by_team(new.values(), lambda grade: grade):
-        trial = _Trial(after.of(grade.id for grade in members).after(before.deadline))
+        trial = _CommandTester(after.of(grade.id for grade in members).after(before.deadline))
         if differing := trial.differing(old):
             _take_back(trial, before, old, [new[name] for name in differing])
             if trial.differing(old):
@@ -66,7 +66,7 @@ def undo(before: Ledger, after: Ledger, old: dict[str, Grade], new: dict[str, Gr
     return found
 
 
-def _take_back(trial: _Trial, before: Ledger, earlier: dict[str, Grade], grades: list[Grade]) -> None:
+def _take_back(trial: _CommandTester, before: Ledger, earlier: dict[str, Grade], grades: list[Grade]) -> None:
     """Try to give the members with these grades their earlier hand-in, decisions and points."""
     first = earlier[grades[0].id]
     # A choice is for the whole team, so all members must have had this work.
@@ -87,7 +87,7 @@ def _take_back(trial: _Trial, before: Ledger, earlier: dict[str, Grade], grades:
             trial.correct(Adjustment(old.id, GIVEN_BACK, missing, now.max_points), now)
 
 
-def _choose(trial: _Trial, old: Grade) -> None:
+def _choose(trial: _CommandTester, old: Grade) -> None:
     student = trial.ledger.students[old.id]
     work = student.history[old.number - 1]
     if work.platform is None:  # an earlier release may not have kept its files

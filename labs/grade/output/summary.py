@@ -173,7 +173,7 @@ def _show_questions(
     return has_questions
 
 
-def _from_to(change: changes.Change) -> str:
+def _from_to(change: changes.GradeChange) -> str:
     old, new = change.old, change.new
     had = "no grade" if old.is_pending else f"{old.points:g}"
     if old.max_points != new.max_points and not old.is_pending:

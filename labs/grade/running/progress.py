@@ -34,7 +34,7 @@ COLOURS: Final = {
 
 
 @dataclass(slots=True)
-class _Row:
+class _RunningSubmission:
     """A submission that is being graded."""
 
     tests: int
@@ -52,7 +52,7 @@ class ProgressTable:
         self._todo = todo
         self._tests = tests
         self._total = max(sum(tests.values()), 1)
-        self._running: dict[str, _Row] = {}
+        self._running: dict[str, _RunningSubmission] = {}
         self._interrupted: dict[str, int] = {}
         """The number of finished tests of each submission that waits for its remaining tests."""
         self._done: dict[str, Grade] = {}
@@ -70,7 +70,7 @@ class ProgressTable:
 
     def begin(self, entry: Work, tests: int) -> None:
         """Record that a submission was started."""
-        self._running[entry.id] = _Row(tests, time.monotonic())
+        self._running[entry.id] = _RunningSubmission(tests, time.monotonic())
 
     def progress(self, entry: Work, attempts: list[Attempt]) -> None:
         """Save the results of a submission so far."""
@@ -126,7 +126,7 @@ class ProgressTable:
         return sum(tests if name in self._done else begun[name] for name, tests in self._tests.items())
 
 
-def _running(name: str, row: _Row) -> Iterator[RenderableType]:
+def _running(name: str, row: _RunningSubmission) -> Iterator[RenderableType]:
     ran = len({attempt.test for attempt in row.attempts})
     failed = len({attempt.test for attempt in row.attempts if attempt.status in ("failed", "error")})
     yield Text(name)

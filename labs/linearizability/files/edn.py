@@ -11,7 +11,7 @@ from decimal import MAX_EMAX, MIN_EMIN, Context, Decimal
 from typing import Any, Final
 
 from labs.linearizability.files.recording import DEEPEST, TOO_DEEP, BadLine
-from labs.linearizability.values import Members, Name, Number, literal
+from labs.linearizability.values import EdnNumber, Members, Name, literal
 
 COMMENT: Final = r";[^\0-\x08\n-\x1f\x85\udc85\u2028\u2029]*"
 """A comment ends at anything that some program takes for the end of a line. Otherwise it could swallow events."""
@@ -109,9 +109,9 @@ class Reader:
         return BadLine(f"line {self._line} cannot be read as EDN: {reason}")
 
 
-def _number(token: str) -> Number:
+def _number(token: str) -> EdnNumber:
     """Spell a float or a decimal so that equal numbers, such as 1.5M and 1.50M, have the same text."""
     if not token.endswith("M"):
-        return Number(float(token))
+        return EdnNumber(float(token))
     exact = Context(prec=len(token), Emax=MAX_EMAX, Emin=MIN_EMIN)
-    return Number(f"{Decimal(token[:-1]).normalize(exact)}M")
+    return EdnNumber(f"{Decimal(token[:-1]).normalize(exact)}M")

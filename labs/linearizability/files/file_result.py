@@ -9,7 +9,7 @@ import msgspec
 
 from labs.linearizability import Verdict, has_transactions
 from labs.linearizability.files.initial import Guess
-from labs.linearizability.files.recording import Recording
+from labs.linearizability.files.recording import RecordedHistory
 from labs.linearizability.phrases import describe
 from labs.linearizability.transactions.serial_steps import reads_of
 from labs.linearizability.values import bare, is_list, plain, shown
@@ -29,7 +29,7 @@ class FileResult:
     """What is known about one file so far."""
 
     file: Path
-    recording: Recording
+    recording: RecordedHistory
     verdict: Verdict
     seconds: float
     prefix: Sequence[Operation] | None = ()

@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, Final, NamedTuple
 
 from labs.linearizability import micro_operations
-from labs.linearizability.files.recording import BadLine, Recording
+from labs.linearizability.files.recording import BadLine, RecordedHistory
 from labs.linearizability.values import Name, encoded, marked, shown
 from labs.support.text import shown_part
 from labs.traces.history import Operation, OperationKind
@@ -44,7 +44,7 @@ REGISTER: Final = "register"
 """The name of the only key in a history without keys."""
 
 
-class Event(NamedTuple):
+class JepsenEvent(NamedTuple):
     """The invocation or the completion of an operation."""
 
     line: int
@@ -85,10 +85,10 @@ def _keyword(word: str) -> Name:
     return Name(":" + word.removeprefix(":"))
 
 
-def read(entries: Iterable[tuple[int, Any]]) -> Recording:
+def read(entries: Iterable[tuple[int, Any]]) -> RecordedHistory:
     """Return the operations of these events. Raises `BadLine`."""
     events = list(_events(entries))
-    found = Recording(ignored={str(name) for name in set().union(*(event.fields for event in events)) - FIELDS})
+    found = RecordedHistory(ignored={str(name) for name in set().union(*(event.fields for event in events)) - FIELDS})
     pairs = _paired(events)
     is_independent = _has_independent_keys([call for call, _ in pairs if call.f != TXN])
     asked = {call.time: _steps(call) for call, _ in pairs if call.f == TXN}
@@ -110,7 +110,7 @@ def read(entries: Iterable[tuple[int, Any]]) -> Recording:
     return found
 
 
-def _events(entries: Iterable[tuple[int, Any]]) -> Iterator[Event]:
+def _events(entries: Iterable[tuple[int, Any]]) -> Iterator[JepsenEvent]:
     time = 0
     for line, fields in entries:
         if type(fields) is dict and fields.get(":process") == ":nemesis":
@@ -121,7 +121,7 @@ def _events(entries: Iterable[tuple[int, Any]]) -> Iterator[Event]:
             raise BadLine(f"line {line}: expected a map with :process, :type, :f and :value")
         time = max(time + 1, line)
         process = str(fields.get(":process", "the client"))
-        event = Event(line, time, process, fields[":type"], fields.get(":f", TXN), fields)
+        event = JepsenEvent(line, time, process, fields[":type"], fields.get(":f", TXN), fields)
         if event.type not in TYPES:
             raise event.bad(f"expected :type to be one of {', '.join(TYPES)}, got {_text(event.type)}")
         if event.f != TXN and str(event.f) not in KINDS:
@@ -133,10 +133,10 @@ def _events(entries: Iterable[tuple[int, Any]]) -> Iterator[Event]:
         yield event
 
 
-def _paired(events: list[Event]) -> list[tuple[Event, Event | None]]:
+def _paired(events: list[JepsenEvent]) -> list[tuple[JepsenEvent, JepsenEvent | None]]:
     """Return each invocation with its completion, if it has one."""
-    pairs: dict[int, tuple[Event, Event | None]] = {}
-    waiting: dict[str, Event] = {}
+    pairs: dict[int, tuple[JepsenEvent, JepsenEvent | None]] = {}
+    waiting: dict[str, JepsenEvent] = {}
     for event in events:
         call = waiting.pop(event.process, None)
         if event.type == ":invoke":
@@ -157,7 +157,7 @@ def _paired(events: list[Event]) -> list[tuple[Event, Event | None]]:
     ]
 
 
-def _has_independent_keys(calls: list[Event]) -> bool:
+def _has_independent_keys(calls: list[JepsenEvent]) -> bool:
     """Whether each :value is [key value]. A register may hold pairs too, but then its reads are invoked with nil."""
     if any(":key" in call.fields for call in calls):
         return False
@@ -172,7 +172,7 @@ def _has_independent_keys(calls: list[Event]) -> bool:
     return True
 
 
-def _operation(call: Event, answer: Event | None, is_independent: bool) -> tuple[Operation, dict[str, Any]]:
+def _operation(call: JepsenEvent, answer: JepsenEvent | None, is_independent: bool) -> tuple[Operation, dict[str, Any]]:
     """Return the operation, and its fields in our JSON format. `answer` is None if the outcome is unknown."""
     key, value = _key_and_value(call, is_independent)
     kind = KINDS[call.f]
@@ -204,7 +204,7 @@ def _operation(call: Event, answer: Event | None, is_independent: bool) -> tuple
 
 
 def _transaction(
-    call: Event, steps: list[micro_operations.MicroOperation], answer: Event | None, lists: set[str]
+    call: JepsenEvent, steps: list[micro_operations.MicroOperation], answer: JepsenEvent | None, lists: set[str]
 ) -> tuple[Operation, dict[str, Any]]:
     """Like `_operation`, for a txn that was invoked with these steps."""
     if answer is not None:
@@ -218,7 +218,7 @@ def _transaction(
     return operation, {"client": operation.client, "op": "txn", "value": (answer or call).value}
 
 
-def _steps(event: Event) -> list[micro_operations.MicroOperation]:
+def _steps(event: JepsenEvent) -> list[micro_operations.MicroOperation]:
     if ":key" in event.fields:
         raise event.bad("a txn has its keys in its micro-operations. Remove :key, or split the history by it")
     try:
@@ -227,7 +227,7 @@ def _steps(event: Event) -> list[micro_operations.MicroOperation]:
         raise event.bad(str(error)) from None
 
 
-def _key_and_value(event: Event, is_independent: bool, key: Any = REGISTER) -> tuple[Any, Any]:
+def _key_and_value(event: JepsenEvent, is_independent: bool, key: Any = REGISTER) -> tuple[Any, Any]:
     if not is_independent:
         return event.fields.get(":key", key), event.value
     if not _is_pair(event.value):

@@ -18,7 +18,7 @@ from typing import Any, Final
 import msgspec
 
 from labs.linearizability.files import extras, jepsen
-from labs.linearizability.files.recording import DEEPEST, TOO_DEEP, BadLine, Recording
+from labs.linearizability.files.recording import DEEPEST, TOO_DEEP, BadLine, RecordedHistory
 from labs.linearizability.keys.epochs import end
 from labs.linearizability.values import encoded
 from labs.traces.history import Operation, OperationKind
@@ -30,7 +30,7 @@ TO_SHOW: Final = 60
 """Longer values are cut after this many characters in an error message."""
 
 
-class _Line(Operation, kw_only=True, gc=False, forbid_unknown_fields=True, rename={"return_": "return"}):
+class _UsualLine(Operation, kw_only=True, gc=False, forbid_unknown_fields=True, rename={"return_": "return"}):
     """An operation in the usual form. `read_lines` handles all other lines."""
 
     client: str | int  # type: ignore[assignment]  # `read_usual` makes a string of a number
@@ -38,11 +38,11 @@ class _Line(Operation, kw_only=True, gc=False, forbid_unknown_fields=True, renam
     return_: int | float | None = None
 
 
-def read_usual(data: bytes) -> Recording | None:
+def read_usual(data: bytes) -> RecordedHistory | None:
     """Quickly read a history as the harness writes it. Return None if any line needs a closer look."""
     _reserve(data, 400)
     try:
-        operations: list[_Line] = msgspec.json.Decoder(_Line).decode_lines(data)
+        operations: list[_UsualLine] = msgspec.json.Decoder(_UsualLine).decode_lines(data)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None
     if not data.count(b"\n") - data.endswith(b"\n") == data.count(b"}\n{") == len(operations) - 1:
@@ -58,10 +58,10 @@ def read_usual(data: bytes) -> Recording | None:
             return None
         if each.client.__class__ is int:
             each.client = str(each.client)
-    return Recording(list(operations), list(range(1, len(operations) + 1)), text=data)
+    return RecordedHistory(list(operations), list(range(1, len(operations) + 1)), text=data)
 
 
-def read_lines(data: bytes) -> Recording:
+def read_lines(data: bytes) -> RecordedHistory:
     """Read one operation from each line. Raises `BadLine`."""
     _reserve(data, 900)
     records: list[tuple[int, Any]] = []
@@ -77,7 +77,7 @@ def read_lines(data: bytes) -> Recording:
     return _recording(records, bad)
 
 
-def read_array(data: bytes) -> Recording:
+def read_array(data: bytes) -> RecordedHistory:
     """Read an array of operations. Raises `BadLine`."""
     _reserve(data, 900)
     records: list[tuple[int, Any]] = []
@@ -116,12 +116,12 @@ def _decoded(text: bytes) -> Any:
     raise RecursionError
 
 
-def _recording(records: list[tuple[int, Any]], bad: list[tuple[int, str]]) -> Recording:
+def _recording(records: list[tuple[int, Any]], bad: list[tuple[int, str]]) -> RecordedHistory:
     """Convert decoded lines to operations. `bad` has the errors of the lines that could not be decoded."""
     if records and jepsen.is_json_event(records[0][1]):
         _refuse(bad)
         return jepsen.read((number, jepsen.from_json(fields)) for number, fields in records)
-    found = Recording()
+    found = RecordedHistory()
     not_times = extras.beside_return(fields for _, fields in records)
     for number, fields in records:
         try:
@@ -141,7 +141,7 @@ def _refuse(bad: list[tuple[int, str]]) -> None:
         raise BadLine(min(bad)[1] + f" ({len(bad):,} lines are bad)" * (len(bad) > 1))
 
 
-def _check_false_reads(found: Recording) -> None:
+def _check_false_reads(found: RecordedHistory) -> None:
     """Refuse a get with the result false, unless false is written somewhere. It probably means that the get failed."""
     false = encoded(False)
     line = next((line for line, each in zip(found.lines, found.operations, strict=True) if each.result == false), None)

@@ -17,7 +17,7 @@ from labs.linearizability import Verdict, check, check_lazily, legal_prefix
 from labs.linearizability.files import initial
 from labs.linearizability.files.file_result import VERSION, FileResult, facts
 from labs.linearizability.files.reading import load
-from labs.linearizability.files.recording import LARGEST, BadLine, Recording
+from labs.linearizability.files.recording import LARGEST, BadLine, RecordedHistory
 from labs.linearizability.values import bare
 from labs.support.garbage import no_collection
 from labs.support.paths import short
@@ -38,7 +38,7 @@ HISTORY: Final = "history.jsonl"
 
 
 @dataclass(frozen=True, slots=True)
-class Options:
+class LinearizableOptions:
     """The options of `lab linearizable`."""
 
     json: bool = False
@@ -48,7 +48,7 @@ class Options:
     verdict_only: bool = False
 
 
-def judge_files(files: Sequence[Path], options: Options) -> int:
+def judge_files(files: Sequence[Path], options: LinearizableOptions) -> int:
     """Check histories and print the results. Return the exit status. Raises `BadUsage`."""
     _check_options(files, options)
     verdicts: list[Verdict] = []
@@ -78,7 +78,7 @@ def judge_files(files: Sequence[Path], options: Options) -> int:
     return _status(verdicts)
 
 
-def _check_options(files: Sequence[Path], options: Options) -> None:
+def _check_options(files: Sequence[Path], options: LinearizableOptions) -> None:
     if options.html is None:
         return
     if options.verdict_only:
@@ -89,7 +89,7 @@ def _check_options(files: Sequence[Path], options: Options) -> None:
         raise BadUsage(f"--html {options.html} would overwrite the history itself. Choose another file")
 
 
-def _within_memory(file: Path, options: Options) -> FileResult:
+def _within_memory(file: Path, options: LinearizableOptions) -> FileResult:
     """Like `_judge_file`, but raise `BadUsage` if the memory is not enough."""
     with contextlib.suppress(MemoryError), no_collection():
         return _judge_file(file, options)
@@ -98,7 +98,7 @@ def _within_memory(file: Path, options: Options) -> FileResult:
     raise BadUsage(f"{file}: out of memory. {advice}")
 
 
-def _judge_file(file: Path, options: Options) -> FileResult:
+def _judge_file(file: Path, options: LinearizableOptions) -> FileResult:
     """Check one history. Print the result, unless it is wanted as JSON."""
 
     def tell(lines: Iterable[str]) -> None:
@@ -205,7 +205,7 @@ def _status(verdicts: Sequence[Verdict]) -> int:
     return PASSED if all(verdict.ok for verdict in verdicts) else INCONCLUSIVE
 
 
-def _load(file: Path) -> Recording:
+def _load(file: Path) -> RecordedHistory:
     try:
         if file.stat().st_size > LARGEST:
             raise BadUsage(f"{file} is too large: the limit is {LARGEST >> 30} GiB. Split the history by key")

@@ -5,7 +5,7 @@ import re
 from typing import Final
 
 from labs.linearizability.files import edn, jepsen, jepsen_log, json_history
-from labs.linearizability.files.recording import LARGEST_PARSED, BadLine, Recording
+from labs.linearizability.files.recording import LARGEST_PARSED, BadLine, RecordedHistory
 from labs.linearizability.micro_operations import Transaction
 from labs.linearizability.values import OPEN, is_list, shown
 from labs.traces.history import Operation
@@ -20,7 +20,7 @@ def read(data: bytes) -> list[Operation]:
     return load(data).operations
 
 
-def load(data: bytes) -> Recording:
+def load(data: bytes) -> RecordedHistory:
     """Read a history. Raises `BadLine`."""
     data = _tidy(data)
     if EDN.match(data):
@@ -60,7 +60,7 @@ def _text(data: bytes) -> str:
     return _limited(data).decode(errors="surrogateescape")
 
 
-def _check_appends(recording: Recording) -> None:
+def _check_appends(recording: RecordedHistory) -> None:
     """Refuse values that do not go with the appends to their key: a string for an operation, a list for a txn."""
     strings = {each.key for each in recording.operations if each.op == "append"}
     lists = {key for each in recording.operations if isinstance(each, Transaction) for key in each.appends}

@@ -19,7 +19,7 @@ class BadLine(ValueError):
 
 
 @dataclass(slots=True)
-class Recording:
+class RecordedHistory:
     """The operations of a file. Those that certainly had no effect are left out."""
 
     operations: list[Operation] = field(default_factory=list)

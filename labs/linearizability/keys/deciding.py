@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from labs.linearizability.keys.epochs import Ambiguous, find_flaw
 from labs.linearizability.keys.glance import is_plain
-from labs.linearizability.keys.search import Budget, LimitExceeded, Progress, Search
+from labs.linearizability.keys.search import Budget, LimitExceeded, Search, SearchProgress
 from labs.traces.history import Operation
 
 
@@ -13,7 +13,7 @@ class Refuted(NamedTuple):
     """A key whose history is not linearizable."""
 
     key: str
-    progress: Progress | None = None
+    progress: SearchProgress | None = None
     """None if no search was needed."""
 
 

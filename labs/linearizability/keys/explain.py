@@ -22,7 +22,7 @@ from msgspec.structs import replace
 from labs.linearizability.keys.epochs import Ambiguous, Anomaly, Flaw, end, find_flaw, legal_order
 from labs.linearizability.keys.glance import is_plain
 from labs.linearizability.keys.ranks import original, ranked
-from labs.linearizability.keys.search import Budget, LimitExceeded, Progress, search
+from labs.linearizability.keys.search import Budget, LimitExceeded, SearchProgress, search
 from labs.linearizability.phrases import answer_of, describe
 from labs.linearizability.values import contrast, shown
 from labs.traces.history import Operation
@@ -64,7 +64,9 @@ class Expected(NamedTuple):
     """Whether this was the only possible value. False if that is not known."""
 
 
-def explain(history: Iterable[Operation], progress: Progress | None = None, is_quick: bool = False) -> Explanation:
+def explain(
+    history: Iterable[Operation], progress: SearchProgress | None = None, is_quick: bool = False
+) -> Explanation:
     """Explain why this history of one key is not linearizable.
 
     The `progress` of the search that refuted it leads to the first wrong answer. With `is_quick`, the rest of the work

@@ -24,7 +24,7 @@ from labs.linearizability.keys.epochs import end
 from labs.traces.history import Operation
 
 
-class Epoch(msgspec.Struct, eq=False, gc=False):
+class SeenEpoch(msgspec.Struct, eq=False, gc=False):
     """A put, with those of its appends that the gets so far have seen. The first epoch begins with the empty string."""
 
     value: str
@@ -39,7 +39,7 @@ class Epoch(msgspec.Struct, eq=False, gc=False):
 
 def is_plain(history: Iterable[Operation]) -> bool:
     """Whether the most likely order explains this history of one key. If it does not, another order may explain it."""
-    epochs = {"": Epoch("", -math.inf, -math.inf, -math.inf)}
+    epochs = {"": SeenEpoch("", -math.inf, -math.inf, -math.inf)}
     gets: list[Operation] = []
     appends: list[Operation] = []
     for each in history:
@@ -52,7 +52,7 @@ def is_plain(history: Iterable[Operation]) -> bool:
         elif each.op == "cas" or not each.value or each.value in epochs:
             return False
         else:
-            epochs[each.value] = Epoch(each.value, end(each), each.call, each.call)
+            epochs[each.value] = SeenEpoch(each.value, end(each), each.call, each.call)
     unseen = _Appends(appends)
     beginnings = sorted(set(map(len, epochs)), reverse=True)
     gets.sort(key=lambda get: len(get.result or ""))
@@ -94,7 +94,7 @@ class _Appends:
             return iter(self.by_value.values())
         return chain.from_iterable(self.rivals.values())
 
-    def extend(self, epoch: Epoch, value: str) -> bool:
+    def extend(self, epoch: SeenEpoch, value: str) -> bool:
         """Add appends to an epoch until its value is `value`. Return whether that was possible."""
         first_return, last_call = epoch.first_return, epoch.last_call
         position = len(epoch.value)

@@ -50,7 +50,7 @@ class Budget:
         self.left = steps
 
 
-class Progress(NamedTuple):
+class SearchProgress(NamedTuple):
     """How far a search came."""
 
     steps: int
@@ -58,21 +58,21 @@ class Progress(NamedTuple):
     """The search found an order for all answers before this time."""
 
 
-class Value(NamedTuple):
+class HashedValue(NamedTuple):
     """The value of the key, and its hash."""
 
     text: str
     hash: int
 
 
-EMPTY: Final = Value("", 0)
+EMPTY: Final = HashedValue("", 0)
 
 
 class PlacedOperation(NamedTuple):
     """A placed operation, and what is needed to take it back."""
 
     placed: int
-    before: Value | None
+    before: HashedValue | None
     """The value before this operation. None for an append, which can be undone by cutting off its argument.
 
     This saves much memory.
@@ -135,9 +135,9 @@ class Search:
         """All operations that were taken from `left` so far have lower numbers than this."""
         self._furthest = self._steps = 0
 
-    def progress(self) -> Progress:
+    def progress(self) -> SearchProgress:
         """Return how far `run` came."""
-        return Progress(self._steps, self.calls[self._furthest - 1] if self._furthest else -math.inf)
+        return SearchProgress(self._steps, self.calls[self._furthest - 1] if self._furthest else -math.inf)
 
     def run(self, budget: Budget) -> list[Operation] | None:
         """Return an order, or None if there is none."""
@@ -168,7 +168,7 @@ class Search:
                 choice = choices.pop()
                 self._take_back(choice)
                 cut = len(value.text) - len(self.arguments[choice.placed])
-                value = choice.before or Value(value.text[:cut], choice.hash_before)
+                value = choice.before or HashedValue(value.text[:cut], choice.hash_before)
                 candidates = choice.others
         rest = [*self.left, *self.unseen[self.unseen_placed :]]
         answered = [number for number in rest if self.returns[number] < math.inf]
@@ -182,7 +182,7 @@ class Search:
             yield from self.unseen[choice.unseen_before : after]
             yield choice.placed
 
-    def _candidates(self, value: Value) -> list[int]:
+    def _candidates(self, value: HashedValue) -> list[int]:
         """Return the operations that may be placed next, the most likely one last."""
         found: list[int] = []
         needed: set[str | None] = set()
@@ -213,16 +213,18 @@ class Search:
         found.sort(key=self.returns.__getitem__, reverse=True)  # most operations take effect shortly before they return
         return found
 
-    def _apply(self, number: int, value: Value) -> Value:
+    def _apply(self, number: int, value: HashedValue) -> HashedValue:
         argument = self.arguments[number]
         operation = self.operations[number]
         if operation.op == "append":
-            return Value(value.text + argument, (value.hash * self.shifts[number] + self.hashes[number]) % self.prime)
+            return HashedValue(
+                value.text + argument, (value.hash * self.shifts[number] + self.hashes[number]) % self.prime
+            )
         if operation.op == "get" or operation.result == "no":
             return value
-        return Value(argument, self.hashes[number])
+        return HashedValue(argument, self.hashes[number])
 
-    def _is_hopeless(self, value: Value) -> bool:
+    def _is_hopeless(self, value: HashedValue) -> bool:
         """Whether the next get can no longer return its result, because only appends can come before it."""
         get, reset = self.gets_left.first, self.resets_left.first
         if get < 0 or (reset >= 0 and self.calls[reset] <= self.returns[get]):
@@ -239,7 +241,7 @@ class Search:
             holes.append(number)
         return tuple(holes)
 
-    def _place(self, number: int, value: Value, others: list[int]) -> tuple[PlacedOperation, Value]:
+    def _place(self, number: int, value: HashedValue, others: list[int]) -> tuple[PlacedOperation, HashedValue]:
         """Place an operation. Return a record for taking it back, and the value after the operation."""
         operation = self.operations[number]
         before = None if operation.op == "append" else value

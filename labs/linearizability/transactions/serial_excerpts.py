@@ -35,7 +35,7 @@ class Writes:
         return sorted(set(map(len, self.writers)) - {0})
 
 
-class Part(NamedTuple):
+class ValuePart(NamedTuple):
     """A part of a value that was read, and all operations that may have written it, in the order of their calls."""
 
     text: str
@@ -49,9 +49,9 @@ class Part(NamedTuple):
 class Origin(NamedTuple):
     """How a value was made: of a put or the empty string, and then of appends."""
 
-    head: Part
+    head: ValuePart
     """If the value can be made in several ways, this is all of it, with all writes that may have a part in it."""
-    tails: list[Part]
+    tails: list[ValuePart]
     rest: str = ""
     """If the value cannot be made at all, its end, from where no write fits."""
     is_ambiguous: bool = False
@@ -97,11 +97,11 @@ def _origin(value: str, puts: Writes, appends: Writes) -> Origin:
     except Ambiguous:
         writers = [each for size in (0, *puts.lengths) for each in puts.writers.get(value[:size], ())]
         writers += [each for text, same in appends.writers.items() if text in value for each in same]
-        return Origin(Part(value, sorted(writers, key=called)), [], is_ambiguous=True)
+        return Origin(ValuePart(value, sorted(writers, key=called)), [], is_ambiguous=True)
     if ends[-1] < len(value):
-        return Origin(Part(value, ()), [], value[ends[-1] :])
-    tails = [Part(value[begin:finish], appends.writers[value[begin:finish]]) for begin, finish in pairwise(ends)]
-    return Origin(Part(value[: ends[0]], puts.writers.get(value[: ends[0]], ())), tails)
+        return Origin(ValuePart(value, ()), [], value[ends[-1] :])
+    tails = [ValuePart(value[begin:finish], appends.writers[value[begin:finish]]) for begin, finish in pairwise(ends)]
+    return Origin(ValuePart(value[: ends[0]], puts.writers.get(value[: ends[0]], ())), tails)
 
 
 def needs_of(operation: Operation) -> dict[str, str]:

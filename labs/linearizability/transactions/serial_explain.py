@@ -24,7 +24,7 @@ SPARE_WORK: Final = 20_000
 NO_PROOF: Final = "No small proof was found"
 
 
-class Finding(NamedTuple):
+class SerialAnomaly(NamedTuple):
     """An anomaly. The first of the operations has the wrong answer."""
 
     anomaly: str
@@ -39,16 +39,16 @@ class Finding(NamedTuple):
         return f"{self.anomaly}: {answer}{self.reason}"
 
 
-def misread(history: Sequence[Operation]) -> Finding | None:
+def misread(history: Sequence[Operation]) -> SerialAnomaly | None:
     """Find a transaction that contradicts itself."""
     for each in history:
         if isinstance(each, Transaction) and each.misread is not None:
             reason = f"its read of key {shown(each.misread)} contradicts its own earlier steps"
-            return Finding("inconsistent transaction", each.misread, (each,), reason)
+            return SerialAnomaly("inconsistent transaction", each.misread, (each,), reason)
     return None
 
 
-def explain(history: Sequence[Operation], near: float, work: float) -> Finding:
+def explain(history: Sequence[Operation], near: float, work: float) -> SerialAnomaly:
     """Explain a history that is not strictly serializable. `near` comes from `NoOrder`, and `work` from the verdict."""
     sources, for_proof = Sources(history), SPARE_WORK + FOR_PROOF * work
     if proof := small_proof(sources, history, near, Budget(for_proof)):
@@ -56,12 +56,12 @@ def explain(history: Sequence[Operation], near: float, work: float) -> Finding:
     answer = first_wrong_answer(history, near, Budget(SPARE_WORK + FOR_ANSWER * work))
     if answer is None:
         reason = f"no order explains all answers. {NO_PROOF}, and no single wrong answer"
-        return Finding("order broken", None, (), reason)
+        return SerialAnomaly("order broken", None, (), reason)
     is_elsewhere = not answer.call <= near <= end(answer)
     if is_elsewhere and (proof := small_proof(sources, history, end(answer), Budget(for_proof))):
         return _named(proof)
     reason = f"no order explains that with the other answers so far. They agree without it. {NO_PROOF}"
-    return Finding("order broken", answer.key, (answer,), reason)
+    return SerialAnomaly("order broken", answer.key, (answer,), reason)
 
 
 class Read(NamedTuple):
@@ -115,7 +115,7 @@ def _others(reads: list[Read]) -> list[Operation]:
     return [each for each in reads[0].proof.operations if each is not reads[0].reader]
 
 
-def _named(proof: Excerpt) -> Finding:
+def _named(proof: Excerpt) -> SerialAnomaly:
     """Name the anomaly. The finding has all operations of the proof, whether its reason mentions them or not."""
     readers = [*filter(has_found_something, proof.operations)]
     readers.sort(key=lambda each: (id(each) in proof.readers, end(each)), reverse=True)
@@ -132,18 +132,18 @@ def _named(proof: Excerpt) -> Finding:
     if more := len(proof.swaps) - len(swaps):
         texts.append(f"This leaves out {counted(more, 'earlier swap')}. {NO_PROOF}")
     reason = f"no order of these operations explains that: {'. '.join(texts)}" if texts else "no write explains that"
-    return Finding("order broken", readers[0].key, (readers[0], *named), reason)
+    return SerialAnomaly("order broken", readers[0].key, (readers[0], *named), reason)
 
 
-def _impossible_values(reads: list[Read]) -> Iterator[Finding]:
+def _impossible_values(reads: list[Read]) -> Iterator[SerialAnomaly]:
     for proof, reader, key, _, origin in reads:
         if is_list(origin.rest):
             item = origin.rest[: origin.rest.index(END_OF_ITEM) + 1]
             for tail, (write, *_) in proof.sources.appends[proof.sources.pools[key]].writers.items():
                 if item in tail and write is not reader:
                     reason = f"{describe(write)} appended {shown(tail)} to key {shown(key)} in one piece"
-                    yield Finding("fractured read", key, (reader, write), reason)
-            yield Finding(
+                    yield SerialAnomaly("fractured read", key, (reader, write), reason)
+            yield SerialAnomaly(
                 "value from nowhere", key, (reader,), f"nobody had committed {shown(item)} to key {shown(key)}"
             )
         times = Counter(part.text for part in origin.tails)
@@ -151,23 +151,23 @@ def _impossible_values(reads: list[Read]) -> Iterator[Finding]:
             writers = [each for each in part.before(reader) if each is not reader]
             if part.text and not writers:
                 reason = f"nobody had committed {shown(part.text)} to key {shown(key)}"
-                yield Finding("value from nowhere", key, (reader,), reason)
+                yield SerialAnomaly("value from nowhere", key, (reader,), reason)
             if part is not origin.head and len(writers) == 1 < times[part.text]:
                 reason = f"only {describe(writers[0])} wrote {shown(part.text)}"
-                yield Finding("applied twice", key, (reader, writers[0]), reason)
+                yield SerialAnomaly("applied twice", key, (reader, writers[0]), reason)
 
 
-def _fractured_reads(reads: list[Read]) -> Iterator[Finding]:
+def _fractured_reads(reads: list[Read]) -> Iterator[SerialAnomaly]:
     for write in _others(reads):
         new = next((read for read in reads if read.saw(write)), None)
         old = next((read for read in reads if read is not new and read.missed(write)), None)
         if new and old:
             parts = f"{shown(new.key)} is new, and {shown(old.key)} is still old"
             reason = f"that is only a part of {describe(write)}: {parts}"
-            yield Finding("fractured read", old.key, (new.reader, write), reason)
+            yield SerialAnomaly("fractured read", old.key, (new.reader, write), reason)
 
 
-def _copied_values(reads: list[Read]) -> Iterator[Finding]:
+def _copied_values(reads: list[Read]) -> Iterator[SerialAnomaly]:
     for write in _others(reads):
         times = Counter(writes_of(write).values())
         first: dict[str, Read] = {}
@@ -175,10 +175,10 @@ def _copied_values(reads: list[Read]) -> Iterator[Finding]:
             if (twin := first.setdefault(read.value, read)) is not read:
                 swaps = [each for each in read.proof.swaps if {*each.all_keys} == {read.key, twin.key}]
                 reason = f"{describe(write)} wrote {shown(read.value)} only once, and a swap never copies a value"
-                yield Finding("fractured read", read.key, (read.reader, write, *swaps[-1:]), reason)
+                yield SerialAnomaly("fractured read", read.key, (read.reader, write, *swaps[-1:]), reason)
 
 
-def _mixed_writes(reads: list[Read]) -> Iterator[Finding]:
+def _mixed_writes(reads: list[Read]) -> Iterator[SerialAnomaly]:
     def kept(write: Operation, rival: Operation) -> list[str]:
         keys = writes_of(rival)
         return [read.key for read in reads if read.only_put is write and read.key in keys and not read.may_be_moved]
@@ -186,10 +186,10 @@ def _mixed_writes(reads: list[Read]) -> Iterator[Finding]:
     for write, rival in combinations(_others(reads), 2):
         if kept(write, rival) and (keys := kept(rival, write)):
             reason = f"that mixes {describe(write)} with {describe(rival)}. The later one overwrites both keys"
-            yield Finding("fractured read", keys[0], (reads[0].reader, write, rival), reason)
+            yield SerialAnomaly("fractured read", keys[0], (reads[0].reader, write, rival), reason)
 
 
-def _missed_updates(reads: list[Read]) -> Iterator[Finding]:
+def _missed_updates(reads: list[Read]) -> Iterator[SerialAnomaly]:
     proof, reader = reads[0].proof, reads[0].reader
     for other in _others(reads):
         mine = [read.key for read in reads if read.missed(other)]
@@ -197,14 +197,14 @@ def _missed_updates(reads: list[Read]) -> Iterator[Finding]:
         if mine and theirs:
             both = [key for key in mine if key in theirs]
             reason = f"{told(other)}. One of them came second, and should have seen the write of the first"
-            yield Finding("lost update" if both else "write skew", (both or mine)[0], (reader, other), reason)
+            yield SerialAnomaly("lost update" if both else "write skew", (both or mine)[0], (reader, other), reason)
 
 
-def _stale_reads(reads: list[Read]) -> Iterator[Finding]:
+def _stale_reads(reads: list[Read]) -> Iterator[SerialAnomaly]:
     for read in reads:
         for write in read.proof.operations:
             if end(write) < read.reader.call and read.missed(write):
                 reason = f"{describe(write)} had already changed key {shown(read.key)}"
                 if read.origin.head.text and read.was_put_before(write):
                     reason += f", after the last write of {shown(read.origin.head.text)}"
-                yield Finding("stale read", read.key, (read.reader, write), reason)
+                yield SerialAnomaly("stale read", read.key, (read.reader, write), reason)

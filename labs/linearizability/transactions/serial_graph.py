@@ -14,23 +14,23 @@ from collections.abc import Iterable, Iterator, Sequence
 from graphlib import CycleError, TopologicalSorter
 from typing import Final, NamedTuple
 
-from labs.linearizability.transactions.serial_steps import NoOrder, Pool, Step
+from labs.linearizability.transactions.serial_steps import NoOrder, Pool, SerialStep
 
 ROUNDS: Final = 6
 """How often rule 3 is applied at most. Each round finds fewer edges, and the search is right without them."""
 
-Ancestors = dict[Step, set[Step]]
+Ancestors = dict[SerialStep, set[SerialStep]]
 
 
 class Write(NamedTuple):
     """A write of one key."""
 
-    writer: Step
-    steps: list[Step]
+    writer: SerialStep
+    steps: list[SerialStep]
     """The writer, and the steps that certainly read its value."""
 
 
-def constrain(steps: Sequence[Step], pools: Iterable[Pool]) -> None:
+def constrain(steps: Sequence[SerialStep], pools: Iterable[Pool]) -> None:
     """Fill in `follows`, and narrow the times of the steps. Raises `NoOrder`."""
     traced = [pool for pool in dict.fromkeys(pools) if pool.is_traced]
     for pool in traced:
@@ -50,7 +50,7 @@ def constrain(steps: Sequence[Step], pools: Iterable[Pool]) -> None:
         ancestors = _propagate(steps)
 
 
-def _propagate(steps: Sequence[Step]) -> Ancestors:
+def _propagate(steps: Sequence[SerialStep]) -> Ancestors:
     """Narrow the times along the edges. Return, for each step, the earlier steps that still overlap it."""
     try:
         order = list(TopologicalSorter({step: step.follows for step in steps}).static_order())

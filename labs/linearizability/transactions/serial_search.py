@@ -17,20 +17,20 @@ from typing import Final, NamedTuple
 
 from labs.linearizability.keys.search import Budget, LimitExceeded
 from labs.linearizability.transactions.serial_graph import constrain
-from labs.linearizability.transactions.serial_steps import NoOrder, Pool, Step, Version, steps_of
+from labs.linearizability.transactions.serial_steps import NoOrder, Pool, SerialStep, Version, steps_of
 from labs.traces.history import Operation
 
 LOOKS_A_STEP: Final = 50
 """Looking at this many steps of the window takes about as long as placing one."""
 
 
-class Store:
+class KeyValues:
     """The values of all keys after the steps that are placed. None is a value that nobody will read."""
 
     def __init__(self, pools: dict[str, Pool]) -> None:
         self.pools = pools
         self.values: dict[str, str | None] = dict.fromkeys(pools)
-        self.placed: dict[Step, dict[str, str | None]] = {}
+        self.placed: dict[SerialStep, dict[str, str | None]] = {}
         """The steps in their order, each with the values that it replaced."""
         versions = [each for pool in set(pools.values()) for each in pool.versions.values()]
         self.demand = Counter({each: len(each.readers) for each in versions})
@@ -40,25 +40,25 @@ class Store:
         random = Random(0)
         self._codes: defaultdict[tuple[str, str | None], int] = defaultdict(lambda: random.getrandbits(128))
 
-    def awaited(self, step: Step) -> Step | None:
+    def awaited(self, step: SerialStep) -> SerialStep | None:
         """Return a step that must be placed before this one, if there is any."""
         for each in step.follows:
             if each not in self.placed:
                 return each
         return None
 
-    def is_ready(self, step: Step) -> bool:
+    def is_ready(self, step: SerialStep) -> bool:
         """Return whether the step could come next, and would get the values that it got."""
         return step.reads.items() <= self.values.items() and self.awaited(step) is None
 
-    def is_harmless(self, step: Step) -> bool:
+    def is_harmless(self, step: SerialStep) -> bool:
         """Return whether the step neither writes nor overwrites a value that will be read."""
         for key, value in step.writes.items():
             if value is not None or step.is_computed or self.values[key] is not None:
                 return False
         return True
 
-    def place(self, step: Step) -> bool:
+    def place(self, step: SerialStep) -> bool:
         """Execute a step that is ready. Return False if this is a dead end."""
         values = self.values
         old = self.placed[step] = {key: values[key] for key in (*step.reads, *step.writes)}
@@ -75,7 +75,7 @@ class Store:
         self._count(step, old, 1)
         self._set(old)
 
-    def _count(self, step: Step, old: Mapping[str, str | None], change: int) -> list[Version]:
+    def _count(self, step: SerialStep, old: Mapping[str, str | None], change: int) -> list[Version]:
         """Update demand and supply. Return the values that the step overwrites."""
         for key, value in step.reads.items():
             self.demand[self.pools[key].versions[value]] += change
@@ -99,7 +99,7 @@ class Store:
                 self.values[key] = value
 
 
-def _compute(step: Step, values: dict[str, str | None]) -> dict[str, str | None] | None:
+def _compute(step: SerialStep, values: dict[str, str | None]) -> dict[str, str | None] | None:
     """Return the values after a swap, a cas, or a step that appends. None if the cas would get another answer."""
     if step.appends:
         longer = {key: None if (old := values[key]) is None else old + tail for key, tail in step.appends.items()}
@@ -117,11 +117,11 @@ def _compute(step: Step, values: dict[str, str | None]) -> dict[str, str | None]
 class Window(NamedTuple):
     """The steps that may come next as far as the times go, sorted by their ends."""
 
-    steps: tuple[Step, ...]
+    steps: tuple[SerialStep, ...]
     called: int
     """The number of steps that are placed or in the window."""
 
-    def without(self, placed: Step, by_call: Sequence[Step]) -> "Window":
+    def without(self, placed: SerialStep, by_call: Sequence[SerialStep]) -> "Window":
         """Return the window after one of its steps is placed."""
         steps, called = list(self.steps), self.called
         steps.remove(placed)
@@ -147,7 +147,7 @@ def require_order(operations: Sequence[Operation], budget: Budget, work: Budget)
     steps, pools = steps_of(operations)
     constrain(steps, pools.values())
     steps.sort(key=lambda step: step.call)
-    store, furthest = Store(pools), -math.inf
+    store, furthest = KeyValues(pools), -math.inf
     seen: set[tuple[Window, int]] = set()
     untried = [(steps[0], Window((steps[0],), 1), 0)]
     while untried:
@@ -170,7 +170,7 @@ def require_order(operations: Sequence[Operation], budget: Budget, work: Budget)
     raise NoOrder(furthest)
 
 
-def _choices(window: Sequence[Step], store: Store, work: Budget) -> list[Step]:
+def _choices(window: Sequence[SerialStep], store: KeyValues, work: Budget) -> list[SerialStep]:
     """Return steps to try next. If the order can be completed at all, then it can with one of these first.
 
     In any legal order, take the first step that is in `chosen`. It conflicts with no step before it, because those
@@ -193,7 +193,7 @@ def _choices(window: Sequence[Step], store: Store, work: Budget) -> list[Step]:
     return [step for step in chosen if store.is_ready(step)]
 
 
-def _conflict(one: Step, other: Step) -> bool:
+def _conflict(one: SerialStep, other: SerialStep) -> bool:
     written = one.writes.keys()
     return not (
         written.isdisjoint(other.writes)

@@ -24,7 +24,7 @@ class NoOrder(Exception):
 
 
 @dataclass(slots=True, eq=False)
-class Step:
+class SerialStep:
     """An operation that takes effect between `call` and `end`. If `end` is infinite, it need not take effect."""
 
     operation: Operation
@@ -36,7 +36,7 @@ class Step:
     """The appends that could not be turned into a read and a write."""
     is_computed: bool
     """Whether some values in `writes` are unknown until the step is executed, as in a swap."""
-    follows: list["Step"] = field(default_factory=list)
+    follows: list["SerialStep"] = field(default_factory=list)
     """Steps that come before this one in every legal order."""
 
 
@@ -44,8 +44,8 @@ class Step:
 class Version:
     """A value that is read, with the steps that read it and the steps that write it."""
 
-    readers: list[Step] = field(default_factory=list)
-    writers: list[Step] = field(default_factory=list)
+    readers: list[SerialStep] = field(default_factory=list)
+    writers: list[SerialStep] = field(default_factory=list)
 
 
 @dataclass(slots=True, eq=False)
@@ -54,7 +54,7 @@ class Pool:
 
     keys: list[str]
     versions: defaultdict[str, Version] = field(default_factory=lambda: defaultdict(Version))
-    writers: list[Step] = field(default_factory=list)
+    writers: list[SerialStep] = field(default_factory=list)
     is_traced: bool = True
     """Whether `versions` knows all readers and writers. It does not after a cas, or after appends that look alike."""
     wanted: list[str] = field(default_factory=list)
@@ -86,7 +86,7 @@ def appends_of(operation: Operation) -> dict[str, str]:
     return {operation.key: operation.value} if operation.op == "append" and operation.value else {}
 
 
-def steps_of(operations: Sequence[Operation]) -> tuple[list[Step], dict[str, Pool]]:
+def steps_of(operations: Sequence[Operation]) -> tuple[list[SerialStep], dict[str, Pool]]:
     """Return the steps that matter, and the pool of each key. The first step writes "" to all keys."""
     pools = pools_of(operations)
     start = Operation("", "txn", "", call=-math.inf, return_=-math.inf, writes=dict.fromkeys(pools, ""))
@@ -117,17 +117,17 @@ def pools_of(operations: Sequence[Operation]) -> dict[str, Pool]:
     return pools
 
 
-def _step(each: Operation) -> Step:
+def _step(each: Operation) -> SerialStep:
     if each.op == "cas" or (each.op == "swap" and each.key != each.value):
-        return Step(each, each.call, end(each), {}, dict.fromkeys(each.all_keys), {}, is_computed=True)
+        return SerialStep(each, each.call, end(each), {}, dict.fromkeys(each.all_keys), {}, is_computed=True)
     appends = dict(appends_of(each))
     writes = dict.fromkeys(appends) | writes_of(each)
-    return Step(each, each.call, end(each), reads_of(each), writes, appends, is_computed=bool(appends))
+    return SerialStep(each, each.call, end(each), reads_of(each), writes, appends, is_computed=bool(appends))
 
 
 def _trace_appends(pool: Pool, pools: dict[str, Pool]) -> bool:
     """Turn the appends into reads and writes. Return False, and change nothing, if a value has several origins."""
-    appends: defaultdict[str, list[tuple[Step, str]]] = defaultdict(list)
+    appends: defaultdict[str, list[tuple[SerialStep, str]]] = defaultdict(list)
     for step in pool.writers:
         for key, tail in step.appends.items():
             if pools[key] is pool:
@@ -148,8 +148,8 @@ def _trace_appends(pool: Pool, pools: dict[str, Pool]) -> bool:
 
 
 def _origins(
-    pool: Pool, appends: Mapping[str, list[tuple[Step, str]]]
-) -> dict[tuple[Step, str], tuple[str, str]] | None:
+    pool: Pool, appends: Mapping[str, list[tuple[SerialStep, str]]]
+) -> dict[tuple[SerialStep, str], tuple[str, str]] | None:
     """Return the values before and after each append that was seen, or None if a value has several origins."""
     keys = set(pool.keys)  # the first step writes all keys, and a pool may have many: `&` goes through the smaller one
     put = {step.writes[key] for step in pool.writers for key in step.writes.keys() & keys}
@@ -158,7 +158,7 @@ def _origins(
     def cuts(value: str) -> list[tuple[str, str]]:
         return [(value[:-size], value[-size:]) for size in lengths if size <= len(value) and value[-size:] in appends]
 
-    traced: dict[tuple[Step, str], tuple[str, str]] = {}
+    traced: dict[tuple[SerialStep, str], tuple[str, str]] = {}
     values, known = list(pool.versions), set(pool.versions)
     for value in values:
         origins = [(old, each) for old, tail in cuts(value) if old in put or cuts(old) for each in appends[tail]]
@@ -172,7 +172,7 @@ def _origins(
     return traced
 
 
-def _link_writes(step: Step, pools: dict[str, Pool]) -> None:
+def _link_writes(step: SerialStep, pools: dict[str, Pool]) -> None:
     for key, value in step.writes.items():
         if value is not None and value in pools[key].versions:
             pools[key].versions[value].writers.append(step)
@@ -180,6 +180,6 @@ def _link_writes(step: Step, pools: dict[str, Pool]) -> None:
             step.writes[key] = None
 
 
-def _matters(step: Step) -> bool:
+def _matters(step: SerialStep) -> bool:
     """An operation without an answer can be left out if nobody saw its effect."""
     return step.end < math.inf or step.is_computed or any(value is not None for value in step.writes.values())

@@ -11,11 +11,11 @@ from common.wire import Request
 from labs.layout import (
     BadCommand,
     ClusterPicture,
+    Launch,
     Layout,
     Observed,
     Observer,
     SeenServer,
-    Start,
     TypedCommand,
     clerks,
     command,
@@ -109,7 +109,7 @@ async def add(words: TypedCommand) -> str:
     """
     session = words.session
     name = f"pb-{sum(start.role == 'pbserver' for start in session.starts.values()) + 1}"
-    await session.start(Start("pbserver", name, {"viewserver": "vs"}))
+    await session.start(Launch("pbserver", name, {"viewserver": "vs"}))
     return f"{name} is running"
 
 
@@ -211,15 +211,15 @@ async def silence(words: TypedCommand) -> str:
 def viewservice() -> Layout:
     """Start only the view service."""
     commands = [views, until_view_, ping, alive, silence]
-    return Layout([Start("viewserver", "vs")], commands, experiments.VIEWSERVICE, ViewObserver())
+    return Layout([Launch("viewserver", "vs")], commands, experiments.VIEWSERVICE, ViewObserver())
 
 
 def pbservice(servers: int = 3) -> Layout:
     """Start the view service, and then the primary, the backup and the spares."""
     known = {"viewserver": "vs"}
-    opening: list[Start | str] = [Start("viewserver", "vs")]
+    opening: list[Launch | str] = [Launch("viewserver", "vs")]
     for number in range(1, servers + 1):
-        opening.append(Start("pbserver", f"pb-{number}", known))
+        opening.append(Launch("pbserver", f"pb-{number}", known))
         opening += [f"until view pb-1 {NOBODY if number == 1 else 'pb-2'}"] if number <= 2 else []
     opening += ["until replicated", *clerks(known)]
     commands = [add, views, until_view_, until_replicated_]

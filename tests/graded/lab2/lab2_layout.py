@@ -20,7 +20,7 @@ from common.protocol import (
 )
 from common.protocol import Start as Propose
 from common.wire import Request
-from labs.layout import ClusterPicture, Layout, LiveSession, Observed, Observer, Start, TypedCommand, clerks, command
+from labs.layout import ClusterPicture, Launch, Layout, LiveSession, Observed, Observer, TypedCommand, clerks, command
 from labs.testing import shown
 
 LAB2: Final = "Paxos"
@@ -159,14 +159,14 @@ async def applied(words: TypedCommand) -> str:
 def paxos(servers: int = 3) -> Layout:
     """Start peers of Paxos."""
     names = [f"px-{number}" for number in range(servers)]
-    opening = [Start("paxos", name, {"peers": names}) for name in names]
+    opening = [Launch("paxos", name, {"peers": names}) for name in names]
     return Layout(opening, [instances, propose, done], experiments.PAXOS, PaxosObserver(), peers=[names])
 
 
 def paxosrsm(servers: int = 3) -> Layout:
     """Start replicas of the state machine."""
     names = [f"rsm-{number}" for number in range(servers)]
-    opening = [Start("rsm", name, {"peers": names}) for name in names]
+    opening = [Launch("rsm", name, {"peers": names}) for name in names]
     return Layout(opening, [instances, submit, applied], experiments.PAXOSRSM, PaxosObserver(), peers=[names])
 
 
@@ -174,7 +174,7 @@ def kvpaxos(servers: int = 3) -> Layout:
     """Start the key/value service."""
     names = [f"kv-{number}" for number in range(servers)]
     known = {"servers": names}
-    opening = [*(Start("kvpaxos", name, known) for name in names), *clerks(known)]
+    opening = [*(Launch("kvpaxos", name, known) for name in names), *clerks(known)]
     return Layout(opening, [instances], experiments.KVPAXOS, PaxosObserver(), clerk=known, peers=[names], durable=True)
 
 

@@ -22,7 +22,7 @@ from common.protocol import (
     Shards,
 )
 from common.wire import Request
-from labs.layout import ClusterPicture, Layout, Observed, Start, TypedCommand, clerks, command, literal
+from labs.layout import ClusterPicture, Launch, Layout, Observed, TypedCommand, clerks, command, literal
 
 LAB3: Final = "Shards"
 FIRST_GID: Final = 100
@@ -214,8 +214,8 @@ def shardmaster(servers: int = MASTERS, parameters: Parameters | None = None) ->
 def _masters(servers: int, arguments: dict[str, Any]) -> Layout:
     names = [f"sm-{number}" for number in range(servers)]
     known = {"servers": names}
-    opening = [Start("shardmaster", name, known | arguments) for name in names]
-    opening.append(Start("masterclerk", MASTER_CLERK, known))
+    opening = [Launch("shardmaster", name, known | arguments) for name in names]
+    opening.append(Launch("masterclerk", MASTER_CLERK, known))
     commands = [instances, join_group, leave, move, configurations]
     return Layout(opening, commands, experiments.SHARDMASTER, ShardObserver({}), peers=[names])
 
@@ -227,7 +227,7 @@ def shardkv(servers: int = 3, groups: int = 2, parameters: Parameters | None = N
     known = {"masters": masters.peers[0]}
     parts = {gid: [f"kv-{gid}-{number}" for number in range(servers)] for gid in range(FIRST_GID, FIRST_GID + groups)}
     for gid, part in parts.items():
-        opening += [Start("shardkv", name, {"gid": gid, **known, "servers": part}) for name in part]
+        opening += [Launch("shardkv", name, {"gid": gid, **known, "servers": part}) for name in part]
     opening += [master_clerk, *clerks(known), f"join {FIRST_GID}", "until settled"]
     commands = [*masters.commands, shards, until_settled_]
     peers = [*masters.peers, *parts.values()]

@@ -13,7 +13,7 @@ from typing import Final
 from labs.archives import unpacking
 from labs.archives.apart import SubmissionRefused, apart
 from labs.grade.intake.downloads import blackboard, brightspace, canvas, gradescope, moodle
-from labs.grade.intake.downloads.part import Part, Reader
+from labs.grade.intake.downloads.part import DownloadPart, Reader
 from labs.grade.intake.entry import StudentEntry, Upload
 from labs.support.usage import BadUsage
 
@@ -55,7 +55,7 @@ class Download:
         except SubmissionRefused:
             raise BadUsage(f"Cannot read {name} in {self.source}. Download the submissions again.") from None
 
-    def _by_owner(self, parts: list[Part]) -> Iterator[list[Part]]:
+    def _by_owner(self, parts: list[DownloadPart]) -> Iterator[list[DownloadPart]]:
         """Group the parts that have the same id by their owner's name. An unclear part never replaces a clear one."""
         named = defaultdict(list)
         for part in parts:
@@ -70,7 +70,7 @@ class Download:
                 print(f"Left out, because it is not clear whose file this is: {part.path}")
         yield from named.values() or [unclear]
 
-    def _entry(self, platform: str, parts: list[Part]) -> StudentEntry:
+    def _entry(self, platform: str, parts: list[DownloadPart]) -> StudentEntry:
         first = parts[0]
         folders = self._added_folders(parts) if platform == "Canvas" else []
         kept, remarks = self._newest([part for part in parts if part not in folders])
@@ -95,7 +95,7 @@ class Download:
         doubt = _doubt(parts)
         return replace(entry, refused=doubt, unmatched=True, team="") if doubt else entry
 
-    def _upload(self, parts: list[Part]) -> Upload:
+    def _upload(self, parts: list[DownloadPart]) -> Upload:
         paths = tuple(dict.fromkeys(f"{self.above}{part.path}/" for part in parts))
         return Upload(
             paths,
@@ -105,13 +105,13 @@ class Download:
             other_times=tuple(time for part in parts for time in part.other_times),
         )
 
-    def _added_folders(self, parts: list[Part]) -> list[Part]:
+    def _added_folders(self, parts: list[DownloadPart]) -> list[DownloadPart]:
         """Return the folders beside a student's archive in an unpacked download."""
         if not any(unpacking.is_archive(self.source / part.path) for part in parts):
             return []
         return [part for part in parts if isdir(self.source / part.path)]
 
-    def _newest(self, parts: list[Part]) -> tuple[list[Part], list[str]]:
+    def _newest(self, parts: list[DownloadPart]) -> tuple[list[DownloadPart], list[str]]:
         """Return the parts of the newest attempt that may contain a lab, and remarks about this choice."""
         series = defaultdict(list)
         for part in parts:
@@ -129,7 +129,7 @@ class Download:
         return [part for part in parts if part not in older], remarks
 
 
-def _doubt(parts: list[Part]) -> str:
+def _doubt(parts: list[DownloadPart]) -> str:
     """Return why these parts may belong to different students, or ""."""
     path, count = Counter(part.path for part in parts).most_common(1)[0]
     if count > 1:  # the names differ only in unusual characters, so both would be copied to the same place

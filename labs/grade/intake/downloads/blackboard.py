@@ -9,12 +9,12 @@ from datetime import datetime
 from os.path import commonprefix
 from typing import Final
 
-from labs.grade.intake.downloads.part import Content, Part
+from labs.grade.intake.downloads.part import Content, DownloadPart
 
 _NAME: Final = re.compile(r"(?P<head>[^_]*_.+?)_[^\W\d_]+_(?P<time>\d{4}(-\d\d){5})(_.*|\.txt)")
 
 
-def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
+def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
     """Yield the parts of a download.
 
     Both the title and a username may contain `_`. The title is the beginning that all names have in common. In a small
@@ -25,7 +25,7 @@ def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
     for match in matches:
         words = match["head"].split("_")
         users = tuple("_".join(words[start:]) for start in range(1, title_words + 1))
-        yield Part(
+        yield DownloadPart(
             match[0],
             users[-1],
             users[-1],

@@ -11,22 +11,22 @@ from datetime import datetime
 from typing import Final
 
 from labs.grade.intake import dates
-from labs.grade.intake.downloads.part import Content, Part
+from labs.grade.intake.downloads.part import Content, DownloadPart
 
 _NAME: Final = re.compile(r"(?P<id>\d+-\d+) - (?P<name>.+?) ?- (?P<time>((?!- ).)*\d{4}\S* \d.*?)( - .*)?")
 
 
-def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
+def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
     """Yield the parts of a download."""
     matches = list(filter(None, map(_NAME.fullmatch, names)))
     for match in matches:
         time = _time(match["time"])
         attempt = int(f"{time:%Y%m%d%H%M}") if time else None
-        yield Part(
+        yield DownloadPart(
             match[0], match["id"], match["name"], attempt=attempt, time=str(time or ""), written_time=match["time"]
         )
     if matches and "index.html" in names:
-        yield Part("index.html", "")
+        yield DownloadPart("index.html", "")
 
 
 def _time(text: str) -> datetime | None:

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from labs.grade.intake.downloads.part import Content, Part
+from labs.grade.intake.downloads.part import Content, DownloadPart
 
 _NAME: Final = re.compile(
     r"(?P<name>.*?)_(?P<late>LATE_)?(?P<id>\d+)_((?P<upload>\d{5,30})_(?P<file>.*)|text\.html|link\.html)", re.ASCII
@@ -17,11 +17,11 @@ _COPY: Final = re.compile(r"-\d+(?=(\.tar)?\.\w+$)")
 """A second upload of `lab1.zip` is called `lab1-1.zip`."""
 
 
-def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
+def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
     """Yield the parts of a download."""
     for match in filter(None, map(_NAME.fullmatch, names)):
         unclear = len(_ID.findall(match[0])) > 1
-        yield Part(
+        yield DownloadPart(
             match[0],
             match["id"],
             match["name"],

@@ -5,14 +5,14 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Any, Final, NamedTuple
 
-from labs.grade.intake.downloads.part import Content, Part
+from labs.grade.intake.downloads.part import Content, DownloadPart
 from labs.support.text import readable
 from labs.support.usage import BadUsage
 
 METADATA: Final = "submission_metadata.yml"
 
 
-class _Submission(NamedTuple):
+class _FolderMetadata(NamedTuple):
     """What the metadata says about one folder."""
 
     created: str
@@ -22,17 +22,17 @@ class _Submission(NamedTuple):
     """When the other uploads were created."""
 
 
-def read(names: Sequence[str], content: Content) -> Iterator[Part]:
+def read(names: Sequence[str], content: Content) -> Iterator[DownloadPart]:
     """Yield the parts of a download. Raises `BadUsage`."""
     folders = [name for name in names if re.fullmatch(r"submission_\d+", name)]
     if not folders or METADATA not in names:
         return
-    yield Part(METADATA, "")
+    yield DownloadPart(METADATA, "")
     submissions = _submissions(content(METADATA))
     for folder in folders:
-        created, students, history = submissions.get(folder, _Submission("", [], []))
+        created, students, history = submissions.get(folder, _FolderMetadata("", [], []))
         for name, number, email in students or [["", "", ""]]:
-            yield Part(
+            yield DownloadPart(
                 folder,
                 number or email or name or folder,
                 name,
@@ -58,15 +58,15 @@ def _created(submission: dict[str, Any]) -> str:
     return str(created.get("utc", "") if isinstance(created, dict) else created)  # Rails may write a time as an object
 
 
-def _submission(fields: dict[str, Any]) -> _Submission:
+def _submission(fields: dict[str, Any]) -> _FolderMetadata:
     students = [
         [readable(student.get(key, "")).strip() for key in (":name", ":sid", ":email")]
         for student in fields.get(":submitters", ())
     ]
-    return _Submission(_created(fields), students, [_created(each) for each in fields.get(":history", ())])
+    return _FolderMetadata(_created(fields), students, [_created(each) for each in fields.get(":history", ())])
 
 
-def _submissions(metadata: bytes) -> dict[str, _Submission]:
+def _submissions(metadata: bytes) -> dict[str, _FolderMetadata]:
     """Return the submission in each folder. Raises `BadUsage`."""
     try:
         import yaml

@@ -7,13 +7,15 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from labs.grade.intake.downloads.part import Content, Part
+from labs.grade.intake.downloads.part import Content, DownloadPart
 
 _NAME: Final = re.compile(r"(?P<name>.*?)(_(?P<id>\d+))?_assignsubmission_.*", re.ASCII)
 
 
-def read(names: Sequence[str], _content: Content) -> Iterator[Part]:
+def read(names: Sequence[str], _content: Content) -> Iterator[DownloadPart]:
     """Yield the parts of a download."""
     for match in filter(None, map(_NAME.fullmatch, names)):
         unclear = match[0].count("_assignsubmission_") > 1
-        yield Part(match[0], match["id"] or (not unclear and match["name"]) or match[0], match["name"], unclear=unclear)
+        yield DownloadPart(
+            match[0], match["id"] or (not unclear and match["name"]) or match[0], match["name"], unclear=unclear
+        )

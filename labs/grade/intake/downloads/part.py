@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 
-class Part(NamedTuple):
+class DownloadPart(NamedTuple):
     """A file or folder at the top of a download, and its owner."""
 
     path: str
@@ -31,5 +31,5 @@ class Part(NamedTuple):
 
 Content = Callable[[str], bytes]
 """Returns the content of a file at the top of the download."""
-Reader = Callable[[Sequence[str], Content], Iterable[Part]]
+Reader = Callable[[Sequence[str], Content], Iterable[DownloadPart]]
 """Gets the names at the top of a download. Returns a part for each owner of each name that it recognises."""
