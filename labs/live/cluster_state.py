@@ -133,56 +133,62 @@ class ServerView:
     table: Grid | None = None
 
 
-def picture(sight: ServerView) -> ClusterPicture:
+def picture(view: ServerView) -> ClusterPicture:
     """Make a `ClusterPicture` from the observed facts."""
-    servers = [_server(sight, name, role) for name, role in sight.roles.items()]
-    links = [_link(sight, *pair) for pair in sight.links if pair[0] != pair[1]]
-    found = ClusterPicture(sight.now, _headline(sight, servers), servers, links, list(sight.operations[-RECENT:]))
-    found.table = sight.table
-    sight.observer.describe(found, sight.observed)
+    servers = [_server(view, name, role) for name, role in view.roles.items()]
+    links = [_link(view, src, dst) for src, dst in view.links if src != dst]
+    operations = list(view.operations[-RECENT:])
+    result = ClusterPicture(view.now, _headline(view, servers), servers, links, operations, table=view.table)
+    view.observer.describe(result, view.observed)
     for server in servers:
-        if server.name in sight.leaders and server.state != "dead":
-            server.duty = ", ".join(filter(None, ["leader", server.duty]))
-        more = [_busy(server.name, sight.operations)] if server.is_clerk else _troubles(sight.observed[server.name])
-        server.detail = "; ".join(filter(None, [server.detail, *more]))
-    return found
+        if server.name in view.leaders and server.state != "dead":
+            server.duty = f"leader, {server.duty}" if server.duty else "leader"
+        details = [server.detail]
+        if server.is_clerk:
+            details.append(_unanswered_operation(server.name, view.operations))
+        else:
+            details += _troubles(view.observed[server.name])
+        server.detail = "; ".join(detail for detail in details if detail)
+    return result
 
 
-def _server(sight: ServerView, name: str, role: str) -> SeenServer:
-    seen, own = sight.observed[name], sight.links.get((name, name))
-    deaf = own is not None and not own.up
+def _server(view: ServerView, name: str, role: str) -> SeenServer:
+    seen = view.observed[name]
+    link_to_itself = view.links.get((name, name))
+    deaf = link_to_itself is not None and not link_to_itself.up
     return SeenServer(name, role, seen.state, deaf=deaf, is_clerk=role.endswith("clerk"), disk=seen.disk)
 
 
 def _troubles(seen: Observed) -> list[str]:
-    said = []
+    troubles = []
     if seen.silent and seen.state == "running":
-        said.append("does not answer")
+        troubles.append("does not answer")
     if seen.disk not in ("", SOUND.in_words()):
-        said.append(f"disk: {seen.disk}")
-    return said
+        troubles.append(f"disk: {seen.disk}")
+    return troubles
 
 
-def _busy(name: str, operations: Sequence[Operation]) -> str:
+def _unanswered_operation(clerk: str, operations: Sequence[Operation]) -> str:
+    """Describe the newest operation of a clerk that has no answer. Empty if there is none."""
     for operation in reversed(operations):
-        if operation.client == name and operation.return_ is None:
+        if operation.client == clerk and operation.return_ is None:
             return f"waits: {operation.op} {operation.key}"
     return ""
 
 
-def _headline(sight: ServerView, servers: list[SeenServer]) -> str:
-    if sight.leaders:
-        return f"{', '.join(sight.leaders)} leads (it skips phase 1)"
-    alive = sum(server.state == "running" and not server.is_clerk for server in servers)
-    return "1 server runs" if alive == 1 else f"{alive} servers run"
+def _headline(view: ServerView, servers: list[SeenServer]) -> str:
+    if view.leaders:
+        return f"{', '.join(view.leaders)} leads (it skips phase 1)"
+    running = sum(server.state == "running" and not server.is_clerk for server in servers)
+    return "1 server runs" if running == 1 else f"{running} servers run"
 
 
-def _link(sight: ServerView, src: str, dst: str) -> SeenLink:
-    link = sight.links[src, dst]
+def _link(view: ServerView, src: str, dst: str) -> SeenLink:
+    link = view.links[src, dst]
     odds = odds_text(link.tap) if link.tap else ""
-    held = sight.held.get((src, dst), [])
-    holds = link.held or (src, dst) in sight.holding_replies
-    return SeenLink(src, dst, link.up, odds, holds, held, sight.requests.get((src, dst), 0))
+    held = view.held.get((src, dst), [])
+    holds = link.held or (src, dst) in view.holding_replies
+    return SeenLink(src, dst, link.up, odds, holds, held, view.requests.get((src, dst), 0))
 
 
 def odds_text(faults: Faults) -> str:

@@ -13,9 +13,10 @@ def literal(value: object) -> str:
             escaped = value.replace("\\", "\\\\").replace('"', '\\"')
             return f'"{escaped}"'
         case list():
-            return f"[{', '.join(map(literal, value))}]"
+            return "[" + ", ".join(map(literal, value)) + "]"
         case dict():
-            return f"{{{', '.join(f'{literal(key)}: {literal(each)}' for key, each in value.items())}}}"
+            pairs = [f"{literal(key)}: {literal(item)}" for key, item in value.items()]
+            return "{" + ", ".join(pairs) + "}"
     return repr(value)
 
 
@@ -24,8 +25,8 @@ def variable(name: str) -> str:
     return re.sub(r"\W", "_", name)
 
 
-def changed_fields(value: Faults | DiskFaults, usual: Faults | DiskFaults) -> str:
+def changed_fields(value: Faults | DiskFaults, defaults: Faults | DiskFaults) -> str:
     """Return the code that makes this value. Fields with their default value are left out."""
     fields = {name: getattr(value, name) for name in value.__slots__}
-    changed = (f"{name}={field!r}" for name, field in fields.items() if field != getattr(usual, name))
+    changed = (f"{name}={field!r}" for name, field in fields.items() if field != getattr(defaults, name))
     return f"{type(value).__name__}({', '.join(changed)})"

@@ -87,27 +87,27 @@ def known(session: CommandSession, name: str) -> str:
 
 async def carry_out(session: CommandSession, line: str) -> str:
     """Carry out a command line, and return the answer. Raises the exceptions in `live_session.Trouble`."""
-    found = find(session.commands, line)
-    if found is None:
+    parsed = find(session.commands, line)
+    if parsed is None:
         return ""
-    meant, arguments = found
-    if not meant.recorded:
-        answer: str = await meant.action(TypedCommand(session, GivenCommand(0.0, line, []), arguments))
+    live_command, arguments = parsed
+    if not live_command.recorded:
+        answer: str = await live_command.action(TypedCommand(session, GivenCommand(0.0, line, []), arguments))
         return answer
-    entry = session.entry(line.strip(), [meant.name, *split(line)[1:]])
+    entry = session.entry(line.strip(), [live_command.name, *split(line)[1:]])
     session.cluster.record("note", "", text=f"> {entry.line}")
     try:
-        entry.said = await meant.action(TypedCommand(session, entry, arguments))
+        entry.said = await live_command.action(TypedCommand(session, entry, arguments))
     except Trouble as error:
         entry.failed, entry.said = True, str(error)
         if isinstance(error, BadCommand) and not isinstance(error, Unexpected):
-            session.entries.remove(entry)
+            session.entries.remove(entry)  # The command was refused, so saved scripts and tests leave it out.
         raise
     finally:
         entry.ended = session.cluster.now()
         if entry in session.entries:
-            for follow in session.followers:
-                follow(entry)
+            for listener in session.followers:
+                listener(entry)
     return entry.said
 
 
@@ -117,9 +117,10 @@ async def open_session(session: CommandSession) -> None:
         if isinstance(step, Launch):
             await session.start(step)
         else:
-            found = find(session.commands, step)
-            assert found is not None
-            await found[0].action(TypedCommand(session, GivenCommand(0.0, step, []), found[1]))
+            parsed = find(session.commands, step)
+            assert parsed is not None
+            live_command, arguments = parsed
+            await live_command.action(TypedCommand(session, GivenCommand(0.0, step, []), arguments))
     await session.look()
     session.watch()
 
@@ -135,7 +136,9 @@ def choices_of(session: CommandSession) -> dict[str, list[str]]:
     keys = list(dict.fromkeys(operation.key for operation in session.cluster.history))
     clerks = [*session.clerks, session.new_clerk()] if session.shape.clerk is not None else []
     return {
-        **dict.fromkeys(("SERVER", "SRC", "DST"), names),
+        "SERVER": names,
+        "SRC": names,
+        "DST": names,
         "NAMES": [*names, "|"],
         "KEY": keys,
         "CLERK": clerks,

@@ -89,29 +89,33 @@ class DataFolder:
 
     def _check(self) -> bool:
         """Return whether the folder is still without data. Raises `BadUsage` if its data does not fit."""
-        found = read_description(self.path)
-        if found is None:
+        stored = read_description(self.path)
+        if stored is None:
             if os.listdir(self.path) and not (self.path / UNFINISHED).exists():
                 raise BadUsage(f"{short(self.path)} is not empty, and has no data of `lab up`. Choose an empty folder")
             return True
-        if (found.package, found.servers) != (self._description.package, self._description.servers):
+        if (stored.package, stored.servers) != (self._description.package, self._description.servers):
             raise BadUsage(
-                f"the data in {short(self.path)} belongs to another cluster: {found.command}. Start that one, or choose"
-                " another folder"
+                f"the data in {short(self.path)} belongs to another cluster: {stored.command}. Start that one, or"
+                " choose another folder"
             )
         for peers in self._peers:
             empty = [name for name in peers if not any(self._disk(name).glob("*"))]
-            if len(empty) > (len(peers) - 1) // 2:
+            largest_minority = (len(peers) - 1) // 2
+            if len(empty) > largest_minority:
                 raise BadUsage(
                     f"the files of {', '.join(empty)} are missing in {short(self.path)}. The other servers cannot"
                     " replace so many. Restore the folder from a backup"
                 )
-        for name in found.servers:
+        for name in stored.servers:
             self._check_lives(name)
         return False
 
     def _check_lives(self, name: str) -> None:
-        """Without its count of starts, a server would seem new. It would use old ballots again, and break promises."""
+        """Raise `BadUsage` if a server's count of starts is missing or damaged.
+
+        Without this count, the server would seem new. It would use old ballots again, and break promises.
+        """
         file = self.path / "lives" / name
         if not file.is_file() or not re.fullmatch(rb"\s*[1-9]\d*\s*", file.read_bytes()):
             raise BadUsage(
@@ -121,16 +125,17 @@ class DataFolder:
 
     def _prepare(self, run: str) -> None:
         """Create what is missing. Before that, end all servers of an earlier run that was killed."""
-        last_run, inode = self.path / "run", str(self.path.stat().st_ino)
-        if last_run.exists():
-            last, _, of = last_run.read_text().partition(" ")
-            if of == inode:  # Otherwise, this is a copy of a folder that may still be in use.
-                leftovers.sweep(last)
+        run_file = self.path / "run"
+        inode = str(self.path.stat().st_ino)
+        if run_file.exists():
+            last_run, _, last_inode = run_file.read_text().partition(" ")
+            if last_inode == inode:  # Otherwise, this is a copy of a folder that may still be in use.
+                leftovers.sweep(last_run)
         if self.is_new:  # Nobody has used the data of a first start that did not succeed.
             for name in ("disks", "lives", CLIENTS):
                 shutil.rmtree(self.path / name, ignore_errors=True)
             (self.path / UNFINISHED).write_bytes(msgspec.json.format(msgspec.json.encode(self._description)))
-        last_run.write_text(f"{run} {inode}")
+        run_file.write_text(f"{run} {inode}")
         (self.path / "lives").mkdir(exist_ok=True)
         (self.path / CLIENTS).mkdir(exist_ok=True)
         for name in self._description.servers:
@@ -152,7 +157,7 @@ class DataFolder:
             (net / name / links.LIVES).symlink_to(self.path / "lives" / name)
 
     def open(self, net: Path) -> None:
-        """Let other programs use the cluster, because it has started."""
+        """Let other programs use the cluster. Call this when it has started."""
         if self.is_new:
             _sync(self.path / UNFINISHED, self.path.parent)
             (self.path / UNFINISHED).rename(self.path / DESCRIPTION)

@@ -5,9 +5,7 @@ from typing import Final
 
 from labs import linearizability
 from labs.cluster import NotInTime
-from labs.cluster.actors import (
-    Stream,
-)
+from labs.cluster.actors import Stream
 from labs.linearizability.phrases import describe
 from labs.live.code import literal, variable
 from labs.live.command_table import TypedCommand, command
@@ -20,6 +18,10 @@ SHOWN_HISTORY: Final = 20
 OPERATIONS: Final = "Operations"
 
 
+def _clerk_name(words: TypedCommand) -> str:
+    return words.get("CLERK", FIRST_CLERKS[0])
+
+
 @command("put KEY VALUE [by CLERK]", OPERATIONS, "put a hello")
 async def put(words: TypedCommand) -> str:
     """Set KEY to VALUE.
@@ -27,9 +29,7 @@ async def put(words: TypedCommand) -> str:
     The clerk is a process, too. It asks the servers until one of them answers. If you do not name a CLERK, ck-1 sends
     the request.
     """
-    return await words.session.operate(
-        words.entry, words.get("CLERK", FIRST_CLERKS[0]), "put", words["KEY"], words["VALUE"]
-    )
+    return await words.session.operate(words.entry, _clerk_name(words), "put", words["KEY"], words["VALUE"])
 
 
 @command("get KEY [by CLERK]", OPERATIONS, "get a by ck-2")
@@ -38,7 +38,7 @@ async def get(words: TypedCommand) -> str:
 
     If a key was never written, its value is the empty string. No clerk may ever read an older value after a newer one.
     """
-    return await words.session.operate(words.entry, words.get("CLERK", FIRST_CLERKS[0]), "get", words["KEY"], None)
+    return await words.session.operate(words.entry, _clerk_name(words), "get", words["KEY"], None)
 
 
 @command("append KEY VALUE [by CLERK]", OPERATIONS, "append a x")
@@ -48,37 +48,34 @@ async def append(words: TypedCommand) -> str:
     If an append is executed twice, the value shows it. If a put is executed twice, the value is the same as after one
     put.
     """
-    return await words.session.operate(
-        words.entry, words.get("CLERK", FIRST_CLERKS[0]), "append", words["KEY"], words["VALUE"]
-    )
+    return await words.session.operate(words.entry, _clerk_name(words), "append", words["KEY"], words["VALUE"])
 
 
-@command(
-    "stream KEY [by CLERK]",
-    OPERATIONS,
-    "stream log by ck-2",
-    in_test=lambda words: f"stream_{_clerk(words)} = Stream({_clerk(words)}, {literal(words['KEY'])})",
-)
+def _stream_code(words: TypedCommand) -> str:
+    ck = variable(_clerk_name(words))
+    return f"stream_{ck} = Stream({ck}, {literal(words['KEY'])})"
+
+
+@command("stream KEY [by CLERK]", OPERATIONS, "stream log by ck-2", in_test=_stream_code)
 async def stream(words: TypedCommand) -> str:
     """Let a clerk append to KEY again and again, until you `stop` it.
 
     Meanwhile, kill a server or cut a link. `stop` then says how long the clerk had to wait for an answer.
     """
     session = words.session
-    name = words.get("CLERK", FIRST_CLERKS[0])
+    name = _clerk_name(words)
     ck = await session.free_clerk(name)
     session.streams[name] = Stream(ck, words["KEY"])
     return f"{name} appends to {words['KEY']} until you type: stop {name}"
 
 
-@command(
-    "stop [CLERK]",
-    OPERATIONS,
-    "stop ck-2",
-    in_test=lambda words: "\n".join(
-        f"await stream_{variable(line.split()[0])}.stop()" for line in words.entry.said.splitlines()
-    ),
-)
+def _stop_code(words: TypedCommand) -> str:
+    # Each line of the command's answer begins with the name of a clerk whose stream was stopped.
+    clerks = [line.split()[0] for line in words.entry.said.splitlines()]
+    return "\n".join(f"await stream_{variable(clerk)}.stop()" for clerk in clerks)
+
+
+@command("stop [CLERK]", OPERATIONS, "stop ck-2", in_test=_stop_code)
 async def stop(words: TypedCommand) -> str:
     """Stop a stream, and show its longest wait for an answer.
 
@@ -88,16 +85,17 @@ async def stop(words: TypedCommand) -> str:
     session = words.session
     names = [words["CLERK"]] if "CLERK" in words.arguments else list(session.streams)
     if not names or names[0] not in session.streams:
-        raise BadCommand(f"name a clerk with a stream. There are: {', '.join(session.streams) or 'none'}")
-    told = []
+        streaming = ", ".join(session.streams) or "none"
+        raise BadCommand(f"name a clerk with a stream. There are: {streaming}")
+    lines = []
     for name in names:
         stream = session.streams.pop(name)
         count = await stream.stop()
-        told.append(
+        lines.append(
             f"{name} appended {counted(count, 'time')} to {stream.key}."
             f" Its longest wait for an answer was {stream.longest:.3f} s"
         )
-    return "\n".join(told)
+    return "\n".join(lines)
 
 
 @command("expect KEY VALUE [by CLERK]", OPERATIONS, 'expect a "hello"')
@@ -106,14 +104,14 @@ async def expect(words: TypedCommand) -> str:
 
     Use `expect` to check a value in a script. If the value is different, the script stops here, and a saved test fails.
     """
-    said = await get.action(words)
+    answer = await get.action(words)
     operation = words.entry.operation
     assert operation is not None
     if not words.entry.awaited:
-        raise NotInTime(f"expected {shown(words['VALUE'])}: {said}")
+        raise NotInTime(f"expected {shown(words['VALUE'])}: {answer}")
     if operation.result != words["VALUE"]:
         raise Unexpected(f"expected {shown(words['VALUE'])}, got {shown(operation.result)}")
-    return f"as expected: {said}"
+    return f"as expected: {answer}"
 
 
 @command("history [KEY]", OPERATIONS, "history a", recorded=False)
@@ -123,13 +121,16 @@ async def history(words: TypedCommand) -> str:
     Only this list decides whether a service is correct: the operations of clients, their answers, and the times.
     """
     key = words.get("KEY", "")
-    found = [each for each in words.session.cluster.history if not key or each.key == key]
-    lines = [
-        describe(each) + (f" gave {shown(each.result)}" if each.result is not None else "")
-        for each in found[-SHOWN_HISTORY:]
-    ]
-    left_out = [f"… {len(found) - len(lines)} before"] if len(found) > len(lines) else []
-    return "\n".join([*left_out, *lines]) or "there are no operations yet"
+    operations = [each for each in words.session.cluster.history if not key or each.key == key]
+    lines = []
+    if len(operations) > SHOWN_HISTORY:
+        lines.append(f"… {len(operations) - SHOWN_HISTORY} before")
+    for operation in operations[-SHOWN_HISTORY:]:
+        line = describe(operation)
+        if operation.result is not None:
+            line += f" gave {shown(operation.result)}"
+        lines.append(line)
+    return "\n".join(lines) or "there are no operations yet"
 
 
 @command("check", OPERATIONS, "check", recorded=False)
@@ -152,13 +153,9 @@ async def check(words: TypedCommand) -> str:
     count = f"{len(operations)} operations"
     if verdict.ok:
         return f"linearizable ({count})"
-    raise Unexpected(
-        f"not linearizable ({count}): {verdict.explanation}" if verdict.ok is False else verdict.explanation
-    )
-
-
-def _clerk(words: TypedCommand) -> str:
-    return variable(words.get("CLERK", FIRST_CLERKS[0]))
+    if verdict.ok is None:  # the checker could not decide
+        raise Unexpected(verdict.explanation)
+    raise Unexpected(f"not linearizable ({count}): {verdict.explanation}")
 
 
 COMMANDS: Final = (put, get, append, stream, stop, expect, history, check)

@@ -97,25 +97,29 @@ def shape(
 
     If `disks` is true, every server has a disk.
     """
-    suite, make = _find(course, name)
-    asked = {option: number for option, number in (("servers", servers), ("groups", groups)) if number is not None}
-    for option in asked:
-        if option not in inspect.signature(make).parameters:
+    suite, make_layout = _find(course, name)
+    accepted = inspect.signature(make_layout).parameters
+    sizes = {}
+    if servers is not None:
+        sizes["servers"] = servers
+    if groups is not None:
+        sizes["groups"] = groups
+    for option in sizes:
+        if option not in accepted:
             raise BadUsage(f"--{option} does not work with {suite.name}. Leave it out")
-    if "parameters" in inspect.signature(make).parameters:
+    if "parameters" in accepted:
         program = commands(course, submission).get(suite.package) if submission else None
-        make = partial(
-            make, parameters=course.rules(suite.package, program.parameters() if program else None).parameters
-        )
+        defaults = program.parameters() if program else None
+        make_layout = partial(make_layout, parameters=course.rules(suite.package, defaults).parameters)
     try:
-        layout = make(**asked)
+        layout = make_layout(**sizes)
     except BadCommand as error:
         raise BadUsage(str(error)) from None
     if not isinstance(layout, Layout):
         raise BadUsage(f"the function for {suite.name} in LAYOUTS must return a Layout. See docs/authors/layouts.md")
     layout.lab, layout.suite = course.known[suite.lab], suite
     layout.table = course.table(suite.package) or StateTable
-    layout.options = tuple(f"--{option} {number}" for option, number in asked.items())
+    layout.options = tuple(f"--{option} {number}" for option, number in sizes.items())
     if disks:
         layout.opening = tuple(map(_with_disk, layout.opening))
         layout.options += ("--disks",)
@@ -129,6 +133,7 @@ def _with_disk(step: Launch | str) -> Launch | str:
 
 
 def _find(course: Course, name: str) -> tuple[Suite, Callable[..., object]]:
+    """Return the last suite of this name that has a layout, and the function that makes the layout."""
     suites = course.find_suites(name)
     lab = course.known[suites[0].lab]
     if not lab.layout:
@@ -147,11 +152,13 @@ def _find(course: Course, name: str) -> tuple[Suite, Callable[..., object]]:
 
 def messages_of(lab: Lab) -> dict[str, type[Record]]:
     """Return the official messages of a lab, and the records inside them, by name."""
-    return {
-        name: each
-        for name, each in vars(lab.load(lab.messages)).items()
-        if isinstance(each, type) and issubclass(each, Record) and each.__module__ != Record.__module__
-    }
+    module = lab.load(lab.messages)
+    return {name: value for name, value in vars(module).items() if _is_message(value)}
+
+
+def _is_message(value: object) -> bool:
+    """Whether this is a subclass of `Record`, other than the base classes of `common.wire`, such as `Request`."""
+    return isinstance(value, type) and issubclass(value, Record) and value.__module__ != Record.__module__
 
 
 def requests_of(lab: Lab) -> dict[str, type[Request[Any]]]:

@@ -14,7 +14,9 @@ from typing import Final
 from labs.traces.events import Event
 
 ELECTS: Final = re.compile(r"prepare|vote|elect|phase_?1|p1a", re.IGNORECASE)
+"""The requests of phase 1, or of an election."""
 LEADS: Final = re.compile(r"(?P<retried>accept(?!ed)|phase_?2|p2a)|append_?entries|heartbeat", re.IGNORECASE)
+"""The requests of phase 2. In the group `retried`, a request that equals the previous one counts only once."""
 NEW_ATTEMPT: Final = 1.0
 """If a server begins phase 1 after a pause of this many seconds, its earlier attempts no longer count."""
 
@@ -23,7 +25,7 @@ NEW_ATTEMPT: Final = 1.0
 class _Attempts:
     """How many requests of each phase a server has sent to each peer."""
 
-    last: float
+    last_first_phase_at: float
     first_phase: Counter[str] = field(default_factory=Counter)
     second_phase: Counter[str] = field(default_factory=Counter)
     bodies: dict[str, object] = field(default_factory=dict)
@@ -47,19 +49,28 @@ class Leadership:
             return
         if ELECTS.search(event.method):
             self._first_phase(event)
-        elif (found := LEADS.search(event.method)) and (attempts := self._attempts.get(event.src)):
-            if found["retried"] and attempts.bodies.get(event.dst) == event.body:
-                return  # the same request is sent again
-            attempts.bodies[event.dst] = event.body
-            attempts.second_phase[event.dst] += 1
-            skipped = attempts.second_phase[event.dst] > max(attempts.first_phase.values())
-            self.leader = event.src if skipped or event.src == self.leader else ""
+        elif match := LEADS.search(event.method):
+            self._second_phase(event, may_be_retry=bool(match["retried"]))
 
     def _first_phase(self, event: Event) -> None:
         attempts = self._attempts.get(event.src)
-        if attempts is None or event.src == self.leader or event.t - attempts.last > NEW_ATTEMPT:
+        if attempts is None or event.src == self.leader or event.t - attempts.last_first_phase_at > NEW_ATTEMPT:
             attempts = self._attempts[event.src] = _Attempts(event.t)
-        attempts.last = event.t
+        attempts.last_first_phase_at = event.t
         attempts.first_phase[event.dst] += 1
         if event.src == self.leader:
+            self.leader = ""
+
+    def _second_phase(self, event: Event, may_be_retry: bool) -> None:
+        attempts = self._attempts.get(event.src)
+        if attempts is None:
+            return
+        if may_be_retry and attempts.bodies.get(event.dst) == event.body:
+            return  # the same request is sent again
+        attempts.bodies[event.dst] = event.body
+        attempts.second_phase[event.dst] += 1
+        skipped_first_phase = attempts.second_phase[event.dst] > max(attempts.first_phase.values())
+        if skipped_first_phase:
+            self.leader = event.src
+        elif event.src != self.leader:
             self.leader = ""

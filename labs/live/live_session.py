@@ -59,6 +59,7 @@ class GivenCommand:
     request: Request[Any] | None = None
     """The request that `send` sent."""
     answered: bool = False
+    """Whether the operation or request was answered, during the command or later."""
     abandoned: bool = False
     """Whether the operation ended without an answer, for example because its clerk was killed."""
     awaited: bool = False
@@ -70,7 +71,10 @@ class GivenCommand:
 
     @property
     def is_repeated(self) -> bool:
-        """Whether saved scripts and tests repeat the command. They repeat a failed expectation, and fail there, too."""
+        """Whether saved scripts and tests repeat the command.
+
+        Of the commands that failed, they repeat only `expect` and `until`, so that they fail at the same place.
+        """
         return not self.failed or self.words[0] in ("expect", "until")
 
 
@@ -102,7 +106,7 @@ class LiveSession:
         """How many scripts are running. There can be several, because a script can run another script."""
         self._observed: dict[str, Observed] = {}
         self._refused: set[tuple[str, str]] = set()
-        """Each server, with the name of a request that it refuses. Such requests are not sent again."""
+        """Pairs of a server and the name of a request that it has refused. Such requests are not sent again."""
         self._groups = [Leadership(peers) for peers in shape.peers]
         self._requests: Counter[tuple[str, str]] = Counter()
         """The number of requests on each link."""
@@ -113,10 +117,10 @@ class LiveSession:
 
     def say(self, text: str) -> None:
         """Show a text to the user, outside of the answer to a command."""
-        for hear in self.hearers:
-            hear(text)
+        for listener in self.hearers:
+            listener(text)
 
-    # --- start and end------------------------------------------------------------------------------------------------
+    # --- start and end -----------------------------------------------------------------------------------------------
 
     async def start(self, start: Launch) -> None:
         """Start a server or a clerk."""
@@ -151,9 +155,9 @@ class LiveSession:
             self.say(text)
             if self.shape.keeps_data:
                 self.cluster.spawn(self._restart(name))
-        await asyncio.gather(*(self._look_at(name, start.role) for name, start in self.starts.items()))
+        await asyncio.gather(*(self._look_at(name, launch.role) for name, launch in self.starts.items()))
         self.shape.observer.update(self.cluster.now(), self._observed)
-        self.table.take_changes(0)  # nobody needs them, and they would pile up
+        self.table.take_changes(0)  # Discard the table's changes. A session does not use them, and they would pile up.
 
     async def _restart(self, name: str) -> None:
         """Restart a server that has ended by itself. If this fails, the next `look` tries again."""
@@ -167,30 +171,38 @@ class LiveSession:
         disk = self.cluster.disks[name].faults.in_words() if name in self.cluster.disks else ""
         if not self.cluster.running(name):
             self._observed[name] = Observed("dead", disk=disk)
-            self._refused = {each for each in self._refused if each[0] != name}
+            self._refused = {(server, method) for server, method in self._refused if server != name}
             return
         seen = self._observed[name]
         seen.disk = disk
         seen.state = "paused" if name in self.paused else "running"
         if seen.state == "running":
-            for question in (observed := self.shape.observer.questions(role)):
-                await self._ask(name, seen, question, seen.answers)
-            for question in self.table.questions(name):
-                if question not in observed and not (observed and seen.silent):
-                    await self._ask(name, seen, question, {})
-                if seen.silent:
-                    break
+            await self._ask_all(name, role, seen)
+
+    async def _ask_all(self, name: str, role: str, seen: Observed) -> None:
+        """Send a server the observer's requests, and then the other requests that the state table needs."""
+        observer_questions = self.shape.observer.questions(role)
+        for question in observer_questions:
+            await self._ask(name, seen, question, seen.answers)
+        for question in self.table.questions(name):
+            if observer_questions and seen.silent:
+                break  # The server has just failed to answer.
+            if question not in observer_questions:
+                await self._ask(name, seen, question, answers={})
+            if seen.silent:
+                break
 
     async def _ask(self, name: str, seen: Observed, question: Request[Any], answers: dict[str, Any]) -> None:
-        asked = type(question).__name__
-        if (name, asked) in self._refused:
+        """Send one request to a server. Store the answer in `answers`, and pass it to the state table."""
+        method = type(question).__name__
+        if (name, method) in self._refused:
             return
         try:
-            answers[asked] = await self.cluster.peek(name, question, LOOK_WITHIN * self.cluster.patience)
+            answers[method] = await self.cluster.peek(name, question, LOOK_WITHIN * self.cluster.patience)
             seen.silent = False
-            self.table.hear(LastAnswer(name, fields_of(question), fields_of(answers[asked])))
+            self.table.hear(LastAnswer(name, fields_of(question), fields_of(answers[method])))
         except CallRefused:
-            self._refused.add((name, asked))
+            self._refused.add((name, method))
         except (CallFailed, ServerStopped):
             seen.silent = True
 
@@ -207,27 +219,25 @@ class LiveSession:
 
     def picture(self) -> ClusterPicture:
         """Describe the current state of the cluster."""
-        pairs = {
-            (src, dst): self.cluster.link(src, dst)
-            for src in self.starts
-            for dst in self.starts
-            if self.cluster.may_call(src, dst)
-        }
-        return picture(
-            ServerView(
-                self.shape.observer,
-                self.cluster.now(),
-                {name: start.role for name, start in self.starts.items()},
-                self._observed,
-                pairs,
-                {pair: held for pair in pairs if (held := self.cluster.held(*pair))},
-                self._requests,
-                [group.leader for group in self._groups if group.leader and self.cluster.running(group.leader)],
-                self.cluster.history.operations,
-                [pair for pair in pairs if self.cluster.holds_replies(*pair)],
-                self.table.grid(TABLE_COLUMNS),
-            )
+        links = {}
+        for src in self.starts:
+            for dst in self.starts:
+                if self.cluster.may_call(src, dst):
+                    links[src, dst] = self.cluster.link(src, dst)
+        view = ServerView(
+            observer=self.shape.observer,
+            now=self.cluster.now(),
+            roles={name: launch.role for name, launch in self.starts.items()},
+            observed=self._observed,
+            links=links,
+            held={(src, dst): self.cluster.held(src, dst) for src, dst in links},
+            requests=self._requests,
+            leaders=[group.leader for group in self._groups if group.leader and self.cluster.running(group.leader)],
+            operations=self.cluster.history.operations,
+            holding_replies=[(src, dst) for src, dst in links if self.cluster.holds_replies(src, dst)],
+            table=self.table.grid(TABLE_COLUMNS),
         )
+        return picture(view)
 
     # --- used by commands --------------------------------------------------------------------------------------------
 
@@ -240,7 +250,7 @@ class LiveSession:
     @property
     def servers(self) -> list[str]:
         """All servers, without the clerks."""
-        return [name for name, start in self.starts.items() if not start.is_clerk]
+        return [name for name, launch in self.starts.items() if not launch.is_clerk]
 
     async def clerk(self, name: str) -> Clerk:
         """Return the clerk with this name. Start it if it does not exist."""
@@ -257,36 +267,47 @@ class LiveSession:
         ck = await self.clerk(name)
         if not self.cluster.running(name):
             raise BadCommand(f"{name} was killed. Restart it, or use another clerk (by {self.idle_clerk()})")
-        busy = self.pending.get(name)
         if name in self.streams:
             raise BadCommand(f"{name} is busy with a stream. Stop it, or use another clerk (by {self.idle_clerk()})")
-        if busy is not None:
+        operation = self.pending.get(name)
+        if operation is not None:
             raise BadCommand(
-                f"{name} still waits for {describe(busy)}, and a clerk does one thing at a time. Use another "
+                f"{name} still waits for {describe(operation)}, and a clerk does one thing at a time. Use another "
                 f"(by {self.idle_clerk()})"
             )
         return ck
 
     def new_clerk(self) -> str:
         """Return the name that the next new clerk will have."""
-        return next(name for number in range(1, len(self.starts) + 2) if (name := f"ck-{number}") not in self.starts)
+        number = 1
+        while f"ck-{number}" in self.starts:
+            number += 1
+        return f"ck-{number}"
 
     def idle_clerk(self) -> str:
         """Return the name of a clerk that can take an operation now. If there is none, that of the next new clerk."""
         busy = {*self.pending, *self.streams, *self.paused}
-        return next((name for name in self.clerks if name not in busy and self.cluster.running(name)), self.new_clerk())
+        for name in self.clerks:
+            if name not in busy and self.cluster.running(name):
+                return name
+        return self.new_clerk()
 
     async def operate(self, entry: GivenCommand, clerk: str, kind: OperationKind, key: str, value: str | None) -> str:
         """Let a clerk carry out an operation. After a second without an answer, it continues in the background."""
-        text = await record(self, entry, await self.free_clerk(clerk), kind, key, value, _answer)
+        ck = await self.free_clerk(clerk)
+        text = await record(self, entry, ck, kind, key, value, _describe_answer)
         return text or f"no answer yet. {clerk} keeps trying. You can go on with another clerk: by {self.idle_clerk()}"
 
     async def answer(
         self, entry: GivenCommand, task: "asyncio.Task[Any]", what: str, text: Callable[[Any], str]
     ) -> str:
-        """Return the `text` of a task's result. After a second without one, return "" and show it when it comes."""
+        """Wait for a task, and return its result, formatted by the function `text`.
 
-        def late(_: object) -> None:
+        If the task is not done after `PATIENCE` seconds, return "". Its result is then shown when it comes, together
+        with `what`, which describes the request.
+        """
+
+        def show_late_answer(_: object) -> None:
             del self.unanswered[task]
             try:
                 if not task.cancelled():
@@ -298,11 +319,11 @@ class LiveSession:
 
         await asyncio.wait([task], timeout=PATIENCE * self.cluster.patience)
         if task.done():
-            said = text(task.result())
+            answer = text(task.result())
             entry.awaited = entry.answered = True
-            return said
+            return answer
         self.unanswered[task] = what
-        task.add_done_callback(late)
+        task.add_done_callback(show_late_answer)
         return ""
 
 
@@ -313,30 +334,33 @@ async def record(
     kind: OperationKind,
     key: str,
     value: str | None,
-    text: Callable[[Operation], str],
+    as_text: Callable[[Operation], str],
 ) -> str:
-    """Begin an operation, and add it to the history. Return its `text`, or "" if it has no answer yet."""
+    """Begin an operation, and add it to the history. Return its answer as text, or "" if it has no answer yet."""
     clerk = ck.name
-    does: dict[str, Callable[[], Coroutine[Any, Any, str | None]]] = {
+    calls: dict[str, Callable[[], Coroutine[Any, Any, str | None]]] = {
         "get": lambda: ck.get(key),
         "put": lambda: ck.put(key, value or ""),
         "append": lambda: ck.append(key, value or ""),
     }
     history = session.cluster.history.operations
-    place = len(history)
-    task = session.cluster.spawn(does[kind]())
-    await asyncio.sleep(0)  # let the task begin
-    entry.operation = operation = next(each for each in history[place:] if each.client == clerk)
+    first_new = len(history)
+    task = session.cluster.spawn(calls[kind]())
+    await asyncio.sleep(0)  # Let the task begin, so that it adds its operation to the history.
+    operation = next(each for each in history[first_new:] if each.client == clerk)
+    entry.operation = operation
     session.pending[clerk] = operation
     task.add_done_callback(lambda _: session.pending.pop(clerk, None))
-    return await session.answer(entry, task, f"{clerk}: {_asked(operation)}", lambda _: text(operation))
+    return await session.answer(entry, task, f"{clerk}: {_describe_request(operation)}", lambda _: as_text(operation))
 
 
-def _asked(operation: Operation) -> str:
-    return f"{operation.op} {operation.key}" + (f" {shown(operation.value)}" if operation.value is not None else "")
+def _describe_request(operation: Operation) -> str:
+    if operation.value is None:
+        return f"{operation.op} {operation.key}"
+    return f"{operation.op} {operation.key} {shown(operation.value)}"
 
 
-def _answer(operation: Operation) -> str:
+def _describe_answer(operation: Operation) -> str:
     assert operation.return_ is not None
     seconds = operation.return_ - operation.call
     took = f"{seconds * 1000:.1f} ms" if seconds < 1 else f"{seconds:.1f} s"

@@ -29,17 +29,26 @@ async def send(words: TypedCommand) -> str:
     if session.shape.clerk is not None and isinstance(request, Get | Put | Append):
         # Without this operation in the history, `check` could not explain the answers to later ones.
         ck = await session.free_clerk(name) if name in session.clerks else Clerk(session.cluster, name)
-        kind: OperationKind = "get" if isinstance(request, Get) else "put" if isinstance(request, Put) else "append"
-        said = await record(session, words.entry, ck, kind, request.key, getattr(request, "value", None), _reply)
+        value = None if isinstance(request, Get) else request.value
+        answer = await record(session, words.entry, ck, _kind_of(request), request.key, value, _reply)
     else:
         words.entry.request = request
         task = session.cluster.spawn(session.cluster.call(name, request, timeout=None))
-        said = await session.answer(words.entry, task, f"{name}: {request!r}", repr)
-    return said or "no answer yet. You can go on: it is shown when it comes"
+        answer = await session.answer(words.entry, task, f"{name}: {request!r}", repr)
+    return answer or "no answer yet. You can go on: it is shown when it comes"
+
+
+def _kind_of(request: Get | Put | Append) -> OperationKind:
+    if isinstance(request, Get):
+        return "get"
+    return "put" if isinstance(request, Put) else "append"
 
 
 def _reply(operation: Operation) -> str:
-    return repr(Value(operation.result or "") if operation.op == "get" else Done())
+    """Return the reply message that stands for the result of an operation, as text."""
+    if operation.op == "get":
+        return repr(Value(operation.result or ""))
+    return repr(Done())
 
 
 @command("messages", "Messages", "messages", recorded=False)
@@ -48,35 +57,42 @@ async def messages(words: TypedCommand) -> str:
 
     A server refuses a request that it has no handler for, and names the requests that it has.
     """
-    found = {
-        _usage(each): (each.__doc__ or "").partition("\n")[0] for each in requests_of(words.session.shape.lab).values()
-    }
-    width = max(map(len, found), default=0)
-    return "\n".join(f"{usage:{width}}  {does}" for usage, does in found.items())
+    summaries = {}
+    for request in requests_of(words.session.shape.lab).values():
+        docstring = request.__doc__ or ""
+        summaries[_usage(request)] = docstring.partition("\n")[0]
+    width = max(map(len, summaries), default=0)
+    return "\n".join(f"{usage:{width}}  {summary}" for usage, summary in summaries.items())
 
 
 def read_request(requests: Mapping[str, type[Request[Any]]], name: str, words: list[str]) -> Request[Any]:
     """Return the request with this name, with one word for each field. Raises `BadCommand`."""
     if name not in requests:
         raise BadCommand(f"there is no request {shown(name)}. Choose one of {', '.join(requests)}")
-    fields = msgspec.structs.fields(requests[name])
-    if not sum(each.required for each in fields) <= len(words) <= len(fields):
-        raise BadCommand(f"Usage: send SERVER {_usage(requests[name])}")
-    return requests[name](*map(_read_field, fields, words))
+    request_type = requests[name]
+    fields = msgspec.structs.fields(request_type)
+    required = sum(field.required for field in fields)
+    if not required <= len(words) <= len(fields):
+        raise BadCommand(f"Usage: send SERVER {_usage(request_type)}")
+    values = [_read_field(field, word) for field, word in zip(fields, words, strict=False)]
+    return request_type(*values)
 
 
-def _read_field(wanted: msgspec.structs.FieldInfo, word: str) -> object:
-    if wanted.type in (str, bytes):
-        return word if wanted.type is str else word.encode()
+def _read_field(field: msgspec.structs.FieldInfo, word: str) -> object:
+    if field.type is str:
+        return word
+    if field.type is bytes:
+        return word.encode()
     try:
         try:
-            return msgspec.json.decode(word, type=wanted.type)
+            return msgspec.json.decode(word, type=field.type)
         except msgspec.DecodeError:
-            return msgspec.convert(word, wanted.type)  # a string without quotes, as for `str | None`
+            return msgspec.convert(word, field.type)  # a string without quotes, as for `str | None`
     except msgspec.ValidationError:
-        kind = inspect.formatannotation(wanted.type)
-        raise BadCommand(f"{wanted.name.upper()} must be of the type {kind}, in JSON, not {shown(word)}") from None
+        kind = inspect.formatannotation(field.type)
+        raise BadCommand(f"{field.name.upper()} must be of the type {kind}, in JSON, not {shown(word)}") from None
 
 
 def _usage(request: type[Request[Any]]) -> str:
-    return " ".join([request.__name__, *map(str.upper, request.__struct_fields__)])
+    arguments = [name.upper() for name in request.__struct_fields__]
+    return " ".join([request.__name__, *arguments])

@@ -25,7 +25,9 @@ async def cut(words: TypedCommand) -> str:
     """
     src, dst = _pair(words)
     words.session.cluster.cut(src, dst)
-    return f"{src} cannot call {dst}" + (f"; {dst} can still call {src}" if _is_up(words, dst, src) else "")
+    if words.session.cluster.link(dst, src).up:
+        return f"{src} cannot call {dst}; {dst} can still call {src}"
+    return f"{src} cannot call {dst}"
 
 
 @command("join SRC DST", NETWORK, "join $B $A", in_test="cluster.join({SRC!r}, {DST!r})")
@@ -39,12 +41,12 @@ async def join_link(words: TypedCommand) -> str:
     return f"{src} can call {dst}"
 
 
-@command(
-    "partition NAMES...",
-    NETWORK,
-    "partition $A | $B",
-    in_test=lambda words: f"cluster.partition({', '.join(map(literal, parts_of(words.arguments['NAMES'])))})",
-)
+def _partition_code(words: TypedCommand) -> str:
+    parts = [literal(part) for part in parts_of(words.arguments["NAMES"])]
+    return f"cluster.partition({', '.join(parts)})"
+
+
+@command("partition NAMES...", NETWORK, "partition $A | $B", in_test=_partition_code)
 async def partition(words: TypedCommand) -> str:
     """Separate the servers into parts that cannot reach each other.
 
@@ -52,12 +54,14 @@ async def partition(words: TypedCommand) -> str:
     do not name reach all parts.
     """
     parts = parts_of(words.arguments["NAMES"])
-    for name in (each for part in parts for each in part):
-        known(words.session, name)
+    for part in parts:
+        for name in part:
+            known(words.session, name)
     if len(parts) < 2:
         raise BadCommand("name at least two parts, with | between them, as in: partition a b | c")
     words.session.cluster.partition(*parts)
-    return " and ".join("{" + ", ".join(part) + "}" for part in parts) + " cannot reach each other"
+    in_braces = ["{" + ", ".join(part) + "}" for part in parts]
+    return " and ".join(in_braces) + " cannot reach each other"
 
 
 @command(
@@ -113,11 +117,22 @@ async def undeafen(words: TypedCommand) -> str:
 
 
 def _tap_code(words: TypedCommand) -> str:
-    dst, faults = literal(words["DST"]), read_odds(words.arguments.get("ODDS", []))
-    odds = {UNRELIABLE: "UNRELIABLE", EVIL: "EVIL"}.get(faults) or changed_fields(faults, Faults())
+    """Return the code of `tap` or `untap` in a saved test. Only `tap` has ODDS."""
+    dst = literal(words["DST"])
+    odds = _faults_code(read_odds(words.arguments.get("ODDS", [])))
     if "SRC" in words.arguments:
         return f"cluster.tap({dst}, {odds}, {literal([words['SRC']])})"
-    return f"cluster.tap({dst}, {odds})" if "ODDS" in words.arguments else f"cluster.untap({dst})"
+    if "ODDS" in words.arguments:
+        return f"cluster.tap({dst}, {odds})"
+    return f"cluster.untap({dst})"
+
+
+def _faults_code(faults: Faults) -> str:
+    if faults == UNRELIABLE:
+        return "UNRELIABLE"
+    if faults == EVIL:
+        return "EVIL"
+    return changed_fields(faults, Faults())
 
 
 @command("tap DST [from SRC] ODDS...", NETWORK, "tap $A loss=10% reply-loss=20% delay=0.05", in_test=_tap_code)
@@ -132,7 +147,9 @@ async def tap(words: TypedCommand) -> str:
     dst = words.server("DST")
     sources = [words.server("SRC")] if "SRC" in words.arguments else None
     words.session.cluster.tap(dst, faults, sources)
-    return f"requests from {sources[0] if sources else 'anybody'} to {dst}: {odds_text(faults) or 'no faults'}"
+    sender = sources[0] if sources else "anybody"
+    odds = odds_text(faults) or "no faults"
+    return f"requests from {sender} to {dst}: {odds}"
 
 
 @command("untap DST [from SRC]", NETWORK, "untap $A", in_test=_tap_code)
@@ -143,14 +160,16 @@ async def untap(words: TypedCommand) -> str:
     again.
     """
     dst = words.server("DST")
-    sources = [words.server("SRC")] if "SRC" in words.arguments else None
     cluster = words.session.cluster
-    for src in sources or [name for name in words.session.starts if name != dst]:
+    if "SRC" in words.arguments:
+        src = words.server("SRC")
         cluster.release(src, dst)
-    if sources is None:
-        cluster.untap(dst)
+        cluster.tap(dst, sources=[src])
     else:
-        cluster.tap(dst, sources=sources)
+        for src in words.session.starts:
+            if src != dst:
+                cluster.release(src, dst)
+        cluster.untap(dst)
     return f"requests to {dst} have no faults any more"
 
 
@@ -184,10 +203,11 @@ async def release(words: TypedCommand) -> str:
     They are old, and the cluster may have changed. Does DST notice that?
     """
     src, dst = _pair(words)
-    kinds = [each.is_reply for each in words.session.cluster.held(src, dst)]
+    messages = words.session.cluster.held(src, dst)
+    requests = sum(not message.is_reply for message in messages)
+    replies = ", and the held replies back" if any(message.is_reply for message in messages) else ""
     words.session.cluster.release(src, dst)
-    replies = ", and the held replies back" if any(kinds) else ""
-    return f"{kinds.count(False)} requests are sent from {src} to {dst}{replies}"
+    return f"{requests} requests are sent from {src} to {dst}{replies}"
 
 
 @command("held", NETWORK, "held", recorded=False)
@@ -196,14 +216,10 @@ async def held(words: TypedCommand) -> str:
 
     Each has a number. Use this number with `deliver` and `drop`.
     """
-    return (
-        "\n".join(
-            f"{link.src} → {link.dst}  {each.number}: {_held_text(each)}"
-            for link in words.session.picture().links
-            for each in link.held
-        )
-        or "nothing is held"
-    )
+    lines = []
+    for link in words.session.picture().links:
+        lines += [f"{link.src} → {link.dst}  {message.number}: {_held_text(message)}" for message in link.held]
+    return "\n".join(lines) or "nothing is held"
 
 
 def _held_text(held: Held) -> str:
@@ -221,8 +237,7 @@ async def deliver(words: TypedCommand) -> str:
 
     You can choose any order.
     """
-    src, dst = _pair(words)
-    return await _one_held(words, lambda number: words.session.cluster.deliver(src, dst, number), "is sent")
+    return await _deliver_or_drop(words, words.session.cluster.deliver, "is sent")
 
 
 @command(
@@ -236,22 +251,23 @@ async def drop(words: TypedCommand) -> str:
 
     The caller learns that no reply will come. It cannot know whether the request or the reply was lost.
     """
-    src, dst = _pair(words)
-    return await _one_held(words, lambda number: words.session.cluster.drop(src, dst, number), "is lost")
+    return await _deliver_or_drop(words, words.session.cluster.drop, "is lost")
 
 
-async def _one_held(words: TypedCommand, do: Callable[[int], None], becomes: str) -> str:
-    number = words.number("NUMBER", 1)
+async def _deliver_or_drop(words: TypedCommand, action: Callable[[str, str, int], None], outcome: str) -> str:
+    """Apply `action` to the held message that the command names. The answer ends with `outcome`."""
     src, dst = _pair(words)
+    number = words.number("NUMBER", least=1)
     cluster = words.session.cluster
     if cluster.link(src, dst).held or cluster.holds_replies(src, dst):
         await held_request(cluster, src, dst, number)  # in a script, the message may not be there yet
     is_reply = any(each.is_reply for each in cluster.held(src, dst) if each.number == number)
     try:
-        do(number)
+        action(src, dst, number)
     except ValueError as error:
         raise BadCommand(str(error)) from None
-    return f"{'reply' if is_reply else 'request'} {number} {becomes}"
+    kind = "reply" if is_reply else "request"
+    return f"{kind} {number} {outcome}"
 
 
 def parts_of(names: list[str]) -> list[list[str]]:
@@ -266,7 +282,9 @@ def parts_of(names: list[str]) -> list[list[str]]:
 
 
 _ODDS: Final = {"loss": "request_lost", "reply-loss": "reply_lost", "duplicate": "duplicate", "reorder": "reorder"}
+"""The field of `Faults` for each probability that the user can set."""
 MOST_DELAY: Final = 60.0
+"""The longest delay that the user can set, in seconds."""
 
 
 def read_odds(words: list[str]) -> Faults:
@@ -279,41 +297,37 @@ def read_odds(words: list[str]) -> Faults:
         elif word == "silent":
             faults = replace(faults, silent=True)
         elif name == "delay":
-            faults = replace(faults, delay=_fraction(value, word, MOST_DELAY))
+            faults = replace(faults, delay=_read_number(value, word, MOST_DELAY))
         elif name in _ODDS:
-            share = value.removesuffix("%")
-            most = 100.0 if share != value else 1.0
-            odds: dict[str, Any] = {_ODDS[name]: _fraction(share, word, most) / most}
+            scale = 100.0 if value.endswith("%") else 1.0
+            probability = _read_number(value.removesuffix("%"), word, scale) / scale
+            odds: dict[str, Any] = {_ODDS[name]: probability}
             faults = replace(faults, **odds)
         else:
-            raise BadCommand(
-                f"{shown(word)} is not a fault. Use {', '.join(f'{each}=N%' for each in _ODDS)}, delay=SECONDS, silent,"
-                " unreliable or evil"
-            )
+            choices = ", ".join(f"{each}=N%" for each in _ODDS)
+            raise BadCommand(f"{shown(word)} is not a fault. Use {choices}, delay=SECONDS, silent, unreliable or evil")
     return faults
 
 
-def _fraction(text: str, word: str, most: float) -> float:
+def _read_number(text: str, word: str, most: float) -> float:
+    """Read a number from 0 to `most`. `word` is the whole argument, for the error message. Raises `BadCommand`."""
     try:
         number = float(text)
     except ValueError:
-        number = -1.0
+        number = -1.0  # refused below
     if not 0 <= number <= most:
         raise BadCommand(f"the number in {shown(word)} must be from 0 to {most:g}")
     return number
 
 
 def _pair(words: TypedCommand) -> tuple[str, str]:
+    """Return the arguments SRC and DST. Raises `BadCommand` unless a link can lead from SRC to DST."""
     src, dst = words.server("SRC"), words.server("DST")
     if src == dst:
         raise BadCommand(f"SRC and DST are both {src}. To cut all links to a server, use: deafen {src}")
     if not words.session.cluster.may_call(src, dst):
         raise BadCommand(f"there is no link from {src} to {dst}: nobody can call a clerk")
     return src, dst
-
-
-def _is_up(words: TypedCommand, src: str, dst: str) -> bool:
-    return words.session.cluster.link(src, dst).up
 
 
 COMMANDS: Final = (

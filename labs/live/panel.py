@@ -17,7 +17,7 @@ import msgspec
 from aiohttp import WSMsgType, web
 
 from labs.live import scripts
-from labs.live.command_table import SESSION, CommandSession, carry_out, choices_of, complete
+from labs.live.command_table import SESSION, CommandSession, LiveCommand, carry_out, choices_of, complete
 from labs.live.live_session import GivenCommand, Trouble
 from labs.live.network_commands import NETWORK
 from labs.live.server_commands import SERVERS
@@ -34,6 +34,10 @@ KEPT_LINES: Final = 500
 """When a page is opened, it gets this many of the newest lines of the transcript."""
 MOST_BYTES: Final = 64 * 1024
 """The greatest size of a message from the page."""
+HEARTBEAT: Final = 20.0
+"""Seconds between two pings on a WebSocket."""
+CLOSE_WITHIN: Final = 0.5
+"""Seconds to wait for each WebSocket to close."""
 POLICY: Final = (
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -71,19 +75,19 @@ class Panel:
         self._header = recorder.header
         self._pages: set[web.WebSocketResponse] = set()
         self._events: deque[tuple[Event, list[Role]]] = deque(maxlen=KEPT_EVENTS)
-        self._fresh: list[tuple[Event, list[Role]]] = []
+        self._unsent: list[tuple[Event, list[Role]]] = []
         """Events that were not sent to the pages yet."""
         self._transcript: deque[dict[str, Any]] = deque(maxlen=KEPT_LINES)
         self._files = _files()
         self._hosts: set[str] = set()
         self._runner: web.AppRunner | None = None
-        self._showing: asyncio.Task[None] | None = None
+        self._updating: asyncio.Task[None] | None = None
         self._encode = msgspec.json.Encoder().encode
-        recorder.subscribe(self._happened)
+        recorder.subscribe(self._on_event)
         session.hearers.append(lambda text: self._note({"notice": text}))
-        session.followers.append(self._done)
+        session.followers.append(self._on_command)
 
-    # --- start and end------------------------------------------------------------------------------------------------
+    # --- start and end -----------------------------------------------------------------------------------------------
 
     async def start(self) -> str:
         """Start the server, and return the address of the page."""
@@ -101,16 +105,16 @@ class Panel:
         await web.TCPSite(self._runner, "127.0.0.1", 0).start()
         port = self._runner.addresses[0][1]
         self._hosts = {f"127.0.0.1:{port}", f"localhost:{port}"}
-        self._showing = asyncio.create_task(self._show())
+        self._updating = asyncio.create_task(self._update_pages())
         return f"http://127.0.0.1:{port}/?token={self.token}"
 
     async def close(self) -> None:
         """Close all connections and stop the server."""
-        if self._showing is not None:
-            self._showing.cancel()
-        for each in list(self._pages):
+        if self._updating is not None:
+            self._updating.cancel()
+        for socket in list(self._pages):
             with contextlib.suppress(Exception):
-                await asyncio.wait_for(each.close(), 0.5)
+                await asyncio.wait_for(socket.close(), CLOSE_WITHIN)
         if self._runner is not None:
             await self._runner.cleanup()
 
@@ -142,13 +146,13 @@ class Panel:
         name = f"{request.match_info['folder']}/{request.match_info['name']}"
         if name not in self._files:
             raise web.HTTPNotFound
-        return web.Response(text=self._files[name], content_type=TYPES[name.rpartition(".")[2]])
+        return web.Response(text=self._files[name], content_type=TYPES[_extension(name)])
 
     async def _connect(self, request: web.Request) -> web.WebSocketResponse:
         self._check_token(request)
         if "Origin" not in request.headers:
             raise web.HTTPForbidden(text="expected a WebSocket of the panel's own page\n")
-        socket = web.WebSocketResponse(heartbeat=20.0, max_msg_size=MOST_BYTES, compress=False)
+        socket = web.WebSocketResponse(heartbeat=HEARTBEAT, max_msg_size=MOST_BYTES, compress=False)
         await socket.prepare(request)
         await self._send(socket, self._hello())
         self._pages.add(socket)
@@ -169,23 +173,23 @@ class Panel:
     def _hello(self) -> dict[str, Any]:
         """Return the first message to a page."""
         suite = self._session.shape.suite
-        fields = ("usage", "does", "example", "topic", "recorded")
-        own_first = sorted(self._session.commands, key=lambda each: each.topic in (SERVERS, NETWORK, SESSION))
-        known = [{field: getattr(each, field) for field in fields} for each in own_first]
+        general_topics = (SERVERS, NETWORK, SESSION)
+        specific = [each for each in self._session.commands if each.topic not in general_topics]
+        general = [each for each in self._session.commands if each.topic in general_topics]
         return {
             "hello": {
                 "suite": suite.name,
                 "title": suite.title,
-                "commands": known,
+                "commands": [_command_fields(each) for each in specific + general],
                 "experiments": [msgspec.to_builtins(each) for each in self._session.shape.experiments],
                 "transcript": list(self._transcript),
                 "header": self._header,
                 **_with_roles(self._events),
             },
-            **self._shown(),
+            **self._state(),
         }
 
-    def _shown(self) -> dict[str, Any]:
+    def _state(self) -> dict[str, Any]:
         return {"picture": self._session.picture(), "choices": choices_of(self._session)}
 
     async def _answer(self, socket: web.WebSocketResponse, text: str) -> None:
@@ -200,62 +204,79 @@ class Panel:
         if ask.complete is not None:
             answer["completions"] = complete(self._session, ask.complete)
         if ask.save is not None:
-            answer["text"] = (scripts.as_test if ask.save == "py" else scripts.as_script)(self._session)
+            answer["text"] = scripts.as_test(self._session) if ask.save == "py" else scripts.as_script(self._session)
         await self._send(socket, answer)
 
     async def _carry_out(self, line: str) -> dict[str, Any]:
-        before = len(self._session.entries)
+        first_new = len(self._session.entries)
         try:
-            said, failed = await carry_out(self._session, line), False
+            answer = await carry_out(self._session, line)
+            failed = False
         except Trouble as error:
-            said, failed = str(error), True
-        recorded = any(entry.line == line.strip() for entry in self._session.entries[before:])
-        return {"said": said, "failed": failed, "recorded": recorded}
+            answer = str(error)
+            failed = True
+        # A recorded command reaches the page with the transcript. The page itself shows the answer to any other.
+        recorded = any(entry.line == line.strip() for entry in self._session.entries[first_new:])
+        return {"said": answer, "failed": failed, "recorded": recorded}
 
     # --- updates -----------------------------------------------------------------------------------------------------
 
-    def _happened(self, event: Event) -> None:
-        self._events.append((event, self._session.table.take_roles(0)))
-        self._fresh.append(self._events[-1])
+    def _on_event(self, event: Event) -> None:
+        event_with_roles = (event, self._session.table.take_roles(0))
+        self._events.append(event_with_roles)
+        self._unsent.append(event_with_roles)
 
-    def _done(self, entry: GivenCommand) -> None:
+    def _on_command(self, entry: GivenCommand) -> None:
         self._note({"at": entry.began, "line": entry.line, "said": entry.said, "failed": entry.failed})
 
     def _note(self, line: dict[str, Any]) -> None:
         """Add a line to the transcript, and send it to all pages."""
         self._transcript.append(line)
-        self._tell({"transcript": line})
+        self._broadcast({"transcript": line})
 
-    async def _show(self) -> None:
-        before = b""
+    async def _update_pages(self) -> None:
+        """Regularly send the time and the new events to all pages, and also the cluster's state if it has changed."""
+        last_fingerprint = b""
         while True:
             await asyncio.sleep(SHOW_EVERY)
             if not self._pages:
-                self._fresh.clear()
-                before = b""
+                self._unsent.clear()
+                last_fingerprint = b""
                 continue
-            shown = self._shown()
-            fresh, self._fresh = self._fresh, []
-            now = shown["picture"].now
-            shown["picture"].now = 0.0
-            encoded = self._encode(shown)
-            shown["picture"].now = now
-            self._tell({"now": now, **_with_roles(fresh), **(shown if encoded != before else {})})
-            before = encoded
+            state = self._state()
+            update = {"now": state["picture"].now, **_with_roles(self._unsent)}
+            self._unsent = []
+            fingerprint = self._fingerprint(state)
+            if fingerprint != last_fingerprint:
+                update |= state
+            self._broadcast(update)
+            last_fingerprint = fingerprint
 
-    def _tell(self, what: dict[str, Any]) -> None:
-        text = self._encode(what).decode()
+    def _fingerprint(self, state: dict[str, Any]) -> bytes:
+        """Encode the cluster's state without its time, which always changes."""
+        timeless = msgspec.structs.replace(state["picture"], now=0.0)
+        return self._encode(state | {"picture": timeless})
+
+    def _broadcast(self, message: dict[str, Any]) -> None:
+        text = self._encode(message).decode()
         for socket in list(self._pages):
             asyncio.get_running_loop().create_task(_send_text(socket, text))
 
-    async def _send(self, socket: web.WebSocketResponse, what: dict[str, Any]) -> None:
-        await _send_text(socket, self._encode(what).decode())
+    async def _send(self, socket: web.WebSocketResponse, message: dict[str, Any]) -> None:
+        await _send_text(socket, self._encode(message).decode())
 
 
 def _with_roles(events: Sequence[tuple[Event, list[Role]]]) -> dict[str, Any]:
     """Return events for a page, and the labels that they give to the lines of the diagram."""
-    roles = [role._replace(event=place) for place, (_, new) in enumerate(events) for role in new]
+    roles = []
+    for index, (_, new_roles) in enumerate(events):
+        roles += [role._replace(event=index) for role in new_roles]
     return {"events": [event for event, _ in events], "roles": roles}
+
+
+def _command_fields(command: LiveCommand) -> dict[str, Any]:
+    """Return the facts about a command that the page needs."""
+    return {name: getattr(command, name) for name in ("usage", "does", "example", "topic", "recorded")}
 
 
 async def _send_text(socket: web.WebSocketResponse, text: str) -> None:
@@ -269,9 +290,13 @@ async def _add_headers(request: web.Request, response: web.StreamResponse) -> No
 
 def _files() -> dict[str, str]:
     """Return the files that the page consists of, by path."""
-    found = {"static/page.css": (LABS / "support" / "page.css").read_text()}
+    files = {"static/page.css": (LABS / "support" / "page.css").read_text()}
     for folder, package in (("static", "labs.live"), ("diagram", "labs.report")):
         for file in resources.files(package).joinpath("static").iterdir():
-            if file.name.rpartition(".")[2] in TYPES:
-                found[f"{folder}/{file.name}"] = file.read_text(encoding="utf-8")
-    return found
+            if _extension(file.name) in TYPES:
+                files[f"{folder}/{file.name}"] = file.read_text(encoding="utf-8")
+    return files
+
+
+def _extension(name: str) -> str:
+    return name.rpartition(".")[2]

@@ -43,19 +43,22 @@ def lines_of(entries: Sequence[GivenCommand]) -> Iterator[ScriptLine]:
 
     If the cluster's state changed during a pause, the script waits for that state instead (see `Observer.until`).
     """
-    before: GivenCommand | None = None
-    waited: list[str] = []
+    previous: GivenCommand | None = None
+    last_until: list[str] = []  # the last line that waits for a state
     for entry in entries:
-        if before is not None and before.ended is not None:
-            gap = min(entry.began - before.ended, LONGEST_PAUSE)
-            if entry.until and entry.until not in (before.until, waited, entry.words):
-                waited = entry.until
-                yield ScriptLine(waited)
-            elif gap >= SHORTEST_PAUSE:
-                yield ScriptLine(["wait", f"{gap:.1f}"])
+        if previous is not None and previous.ended is not None:
+            pause = min(entry.began - previous.ended, LONGEST_PAUSE)
+            state_changed = bool(entry.until) and entry.until != previous.until
+            already_waits = entry.until in (last_until, entry.words)
+            if state_changed and not already_waits:
+                last_until = entry.until
+                yield ScriptLine(last_until)
+            elif pause >= SHORTEST_PAUSE:
+                yield ScriptLine(["wait", f"{pause:.1f}"])
         yield ScriptLine(entry.words, entry)
-        before = entry
-        waited = entry.words if entry.words[:2] == entry.until[:2] else waited
+        previous = entry
+        if entry.words[:2] == entry.until[:2]:  # The user gave such a command, for example `until view`.
+            last_until = entry.words
 
 
 def as_script(session: CommandSession) -> str:
@@ -68,13 +71,13 @@ def as_script(session: CommandSession) -> str:
             continue
         text.append(f"# {line.entry.began:.2f} s")
         text.append(line.entry.line if line.entry.is_repeated else f"# {line.entry.line}")
-        text += [f"#   {said}" for said in line.entry.said.splitlines()]
+        text += [f"#   {answer_line}" for answer_line in line.entry.said.splitlines()]
     return "\n".join(text) + "\n"
 
 
-def _options(shape: Layout) -> str:
+def _options(layout: Layout) -> str:
     """Return the options that the user gave for the layout of the cluster."""
-    return "".join(f" {option}" for option in shape.options)
+    return "".join(f" {option}" for option in layout.options)
 
 
 # --- as a test -------------------------------------------------------------------------------------------------------
@@ -93,98 +96,121 @@ class _Test:
     def add(self, code: str) -> None:
         self.body += code.splitlines()
 
-    def start(self, start: Launch) -> None:
+    def start(self, launch: Launch) -> None:
         """Add the start of a server."""
-        self.add(f"await cluster.start({literal(start.role)}, {literal(start.name)}{_keywords(start.arguments)})")
+        self.add(f"await cluster.start({literal(launch.role)}, {literal(launch.name)}{_keywords(launch.arguments)})")
 
     def clerk(self, name: str) -> str:
         """Return the variable of a clerk. When the clerk is first used, also add the line that starts it."""
         target = variable(name)
         if name not in self.clerks:
             self.clerks.add(name)
-            self.add(f"{target} = await cluster.clerk({literal(name)}{_keywords(self.session.shape.clerk or {})})")
+            keywords = _keywords(self.session.shape.clerk or {})
+            self.add(f"{target} = await cluster.clerk({literal(name)}{keywords})")
         return target
 
     def line(self, line: ScriptLine) -> None:
         """Add a line of the script."""
-        found = find(self.session.commands, joined(line.words))
-        assert found is not None
-        meant, arguments = found
-        if line.entry is not None and not line.entry.is_repeated:
-            self.add(f"# {line.entry.line} failed: {line.entry.said.splitlines()[0]}")
-        elif line.entry is not None and line.entry.operation is not None:
-            self._operation(line.entry, line.entry.operation, arguments)
+        parsed = find(self.session.commands, joined(line.words))
+        assert parsed is not None
+        live_command, arguments = parsed
+        entry = line.entry or GivenCommand(0.0, "", [])
+        if not entry.is_repeated:
+            self.add(f"# {entry.line} failed: {entry.said.splitlines()[0]}")
+        elif entry.operation is not None:
+            self._operation(entry, entry.operation, arguments)
         elif line.words == ["until", "answered"]:
-            self._finish(all_of_them=True)
-        elif line.entry is not None and line.entry.request is not None:
-            self._message(line.entry, arguments)
-        elif callable(meant.in_test):
-            if "CLERK" in meant.usage and self.session.shape.clerk is not None:
+            self._finish(wait_for_all=True)
+        elif entry.request is not None:
+            self._message(entry, arguments)
+        elif callable(live_command.in_test):
+            if "CLERK" in live_command.usage and self.session.shape.clerk is not None:
                 self.clerk(arguments.word("CLERK", FIRST_CLERKS[0]))
-            self.add(meant.in_test(TypedCommand(self.session, line.entry or GivenCommand(0.0, "", []), arguments)))
-        elif meant.in_test:
-            self.add(_Code().vformat(meant.in_test, (), {name: arguments.word(name) for name in arguments}))
-        elif meant.recorded:
-            self.add(f"# {meant.name} is left out, because this command has no `in_test`")
+            self.add(live_command.in_test(TypedCommand(self.session, entry, arguments)))
+        elif live_command.in_test:
+            values = {name: arguments.word(name) for name in arguments}
+            self.add(_Code().vformat(live_command.in_test, (), values))
+        elif live_command.recorded:
+            self.add(f"# {live_command.name} is left out, because this command has no `in_test`")
 
     def _spawn(self, entry: GivenCommand, call: str) -> None:
         self.late.append(entry)
         self.add(f"late_{len(self.late)} = cluster.spawn({call})")
 
     def _message(self, entry: GivenCommand, arguments: Arguments) -> None:
-        call = f"cluster.call({literal(arguments.word('SERVER'))}, {entry.request!r}"
+        server = literal(arguments.word("SERVER"))
         if entry.awaited:
-            self.add(f"expect_equal({literal(entry.line)}, repr(await {call})), {literal(entry.said)})")
+            call = f"cluster.call({server}, {entry.request!r})"
+            self.add(f"expect_equal({literal(entry.line)}, repr(await {call}), {literal(entry.said)})")
         else:
-            self._spawn(entry, f"{call}, timeout=None)")
+            self._spawn(entry, f"cluster.call({server}, {entry.request!r}, timeout=None)")
 
     def _operation(self, entry: GivenCommand, operation: Operation, arguments: Arguments) -> None:
         name = operation.client
         ck = self.clerk(name) if name in self.session.clerks else f"Clerk(cluster, {literal(name)})"
-        key, value = literal(operation.key), "" if operation.value is None else f", {literal(operation.value)}"
+        key = literal(operation.key)
+        key_and_value = key if operation.value is None else f"{key}, {literal(operation.value)}"
         if not entry.awaited and entry.words[0] != "expect":
-            self._spawn(entry, f"{ck}.{operation.op}({key}{value})")
+            self._spawn(entry, f"{ck}.{operation.op}({key_and_value})")
         elif operation.op == "get":
-            expected = arguments.get("VALUE", [operation.result or ""])[0]
+            expected = arguments.word("VALUE", otherwise=operation.result or "")
             self.add(f"await asking.check({ck}, {key}, {literal(expected)})")
         else:
-            self.add(f"await asking.{operation.op}({ck}, {key}{value})")
+            self.add(f"await asking.{operation.op}({ck}, {key_and_value})")
 
-    def _finish(self, all_of_them: bool = False) -> None:
+    def _finish(self, wait_for_all: bool = False) -> None:
+        """Add a line for each late task. It waits for the task if that was answered in the session, or cancels it.
+
+        With `wait_for_all`, only the tasks that can never be answered are cancelled.
+        """
         for number, entry in enumerate(self.late, 1):
-            if entry.answered or (all_of_them and not entry.abandoned):
+            if entry.answered or (wait_for_all and not entry.abandoned):
                 self.add(f"await asking.finish(late_{number}, {literal(entry.line)})")
             else:
                 self.add(f"late_{number}.cancel()  # the session ended without an answer to it")
         self.late.clear()
 
-    def text(self, session: CommandSession) -> str:
+    def text(self) -> str:
         """Return the content of the file."""
         self._finish()
-        suite = self.session.shape.suite
         if any("asking." in line for line in self.body):
             self.body.insert(0, "asking = Asking(cluster)")
         body = "\n".join(f"    {each}" for each in self.body)
-        modules: dict[str, list[str]] = {}
-        for name, message in sorted(messages_of(session.shape.lab).items()):
-            modules.setdefault(message.__module__, []).append(name)
-        for helper in dict.fromkeys(helper for each in session.commands for helper in each.uses):
-            modules.setdefault(helper.__module__, []).append(helper.__name__)
-        modules[testing.__name__] = testing.__all__
-        needed = {"Cluster", "graded", *re.findall(r"(?<![.\w])\w+", re.sub(r'"(\\.|[^"])*"', "", body))}
-        imports = [
-            f"from {module} import {', '.join(used)}"
-            for module, names in sorted(modules.items())
-            if (used := [name for name in names if name in needed])
-        ]
         return _FILE.format(
-            suite=suite.name,
-            imports="\n".join(imports),
-            within=session.cluster.now() + MARGIN,
+            suite=self.session.shape.suite.name,
+            imports="\n".join(_imports(self.session, body)),
+            within=self.session.cluster.now() + MARGIN,
             body=body,
         )
 
 
+def _imports(session: CommandSession, body: str) -> list[str]:
+    """Return the import statements that a test with this body needs."""
+    without_strings = _STRING.sub("", body)
+    needed = {"Cluster", "graded", *_NAME.findall(without_strings)}
+    statements = []
+    for module, names in sorted(_importable_names(session).items()):
+        used = [name for name in names if name in needed]
+        if used:
+            statements.append(f"from {module} import {', '.join(used)}")
+    return statements
+
+
+def _importable_names(session: CommandSession) -> dict[str, list[str]]:
+    """Return the names that a saved test can import, by module."""
+    modules: dict[str, list[str]] = {}
+    for name, message in sorted(messages_of(session.shape.lab).items()):
+        modules.setdefault(message.__module__, []).append(name)
+    helpers = [helper for each in session.commands for helper in each.uses]
+    for helper in dict.fromkeys(helpers):
+        modules.setdefault(helper.__module__, []).append(helper.__name__)
+    modules[testing.__name__] = testing.__all__
+    return modules
+
+
+_STRING: Final = re.compile(r'"(\\.|[^"])*"')
+_NAME: Final = re.compile(r"(?<![.\w])\w+")
+"""A word that does not follow a dot, and so is not an attribute."""
 _FILE: Final = '''"""A session of `lab up {suite}`, saved as a test: `lab test FILE`, or with `--world sim`.
 
 Each request must get the same answer as in the session. The whole history must also be correct.
@@ -214,7 +240,7 @@ def as_test(session: CommandSession) -> str:
             test.line(ScriptLine(split(step)))
     for line in lines_of(session.entries):
         test.line(line)
-    return test.text(session)
+    return test.text()
 
 
 class _Code(Formatter):
@@ -225,6 +251,7 @@ class _Code(Formatter):
 
 
 def _keywords(arguments: Mapping[str, Any]) -> str:
+    """Write keyword arguments for the end of a call, each with a comma before it."""
     return "".join(f", {name}={literal(value)}" for name, value in arguments.items())
 
 
@@ -279,10 +306,11 @@ async def run(session: CommandSession, file: Path) -> int:
                 continue
             count += 1
             try:
-                said = await carry_out(session, line)
+                answer = await carry_out(session, line)
             except Trouble as error:
                 raise ScriptFailed(f"{file}, line {number}: {line.strip()}: {error}") from None
-            session.say(f"> {line.strip()}" + (f"\n{said}" if said else ""))
+            echo = f"> {line.strip()}"
+            session.say(f"{echo}\n{answer}" if answer else echo)
     finally:
         session.scripts -= 1
     return count

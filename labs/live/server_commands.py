@@ -4,7 +4,7 @@ from typing import Final
 
 from labs.cluster import stuck
 from labs.cluster.disks import SOUND, DiskFaults
-from labs.live.cluster_state import SeenServer
+from labs.live.cluster_state import SeenLink, SeenServer
 from labs.live.code import changed_fields, literal
 from labs.live.command_table import TypedCommand, command
 from labs.prompt.grammar import BadCommand
@@ -22,24 +22,40 @@ async def status(words: TypedCommand) -> str:
     none.
     """
     await words.session.look()
-    seen = words.session.picture()
-    width = max(len(server.name) for server in seen.servers)
-    lines = [seen.headline, *(f"  {server.name:{width}}  {described(server)}" for server in seen.servers)]
-    broken = [
-        f"{link.src} → {link.dst}: "
-        + ", ".join(
-            filter(None, ["" if link.up else "cut", f"holds {len(link.held)}" if link.holds else "", link.odds])
-        )
-        for link in seen.links
-        if not link.up or link.holds or link.odds
-    ]
-    return "\n".join([*lines, *(["links:"] * bool(broken)), *(f"  {line}" for line in broken)])
+    picture = words.session.picture()
+    width = max(len(server.name) for server in picture.servers)
+    lines = [picture.headline]
+    lines += [f"  {server.name:{width}}  {described(server)}" for server in picture.servers]
+    faulty_links = [link for link in picture.links if _link_faults(link)]
+    if faulty_links:
+        lines.append("links:")
+        lines += [f"  {link.src} → {link.dst}: {_link_faults(link)}" for link in faulty_links]
+    return "\n".join(lines)
+
+
+def _link_faults(link: SeenLink) -> str:
+    """Describe the faults of a link. Empty if it has none."""
+    faults = []
+    if not link.up:
+        faults.append("cut")
+    if link.holds:
+        faults.append(f"holds {len(link.held)}")
+    if link.odds:
+        faults.append(link.odds)
+    return ", ".join(faults)
 
 
 def described(server: SeenServer) -> str:
     """Describe a server in one line."""
-    state = "" if server.state == "running" else server.state
-    return ", ".join(filter(None, [state, "deaf" * server.deaf, server.duty or server.role, server.detail]))
+    parts: list[str] = []
+    if server.state != "running":
+        parts.append(server.state)
+    if server.deaf:
+        parts.append("deaf")
+    parts.append(server.duty or server.role)
+    if server.detail:
+        parts.append(server.detail)
+    return ", ".join(parts)
 
 
 @command("kill SERVER", SERVERS, "kill $A", in_test="await cluster.kill({SERVER!r})")
@@ -69,8 +85,9 @@ async def restart(words: TypedCommand) -> str:
     if cluster.running(name):
         raise BadCommand(f"{name} is running. Kill it first")
     await cluster.restart(name)
-    has_disk = name in cluster.disks or words.session.shape.keeps_data
-    return f"{name} is running again, {'with its disk' if has_disk else 'without its data'}"
+    if name in cluster.disks or words.session.shape.keeps_data:
+        return f"{name} is running again, with its disk"
+    return f"{name} is running again, without its data"
 
 
 DISK_FAULTS: Final = {
@@ -86,7 +103,9 @@ def _disk_code(words: TypedCommand) -> str:
     server, state = literal(words["SERVER"]), words["STATE"]
     if state in DISK_FAULTS:
         return f"cluster.disturb_disk({server}, {changed_fields(DISK_FAULTS[state], SOUND)})"
-    return f"cluster.{'lose_disk' if state == 'lost' else 'flip_bit'}({server})"
+    if state == "lost":
+        return f"cluster.lose_disk({server})"
+    return f"cluster.flip_bit({server})"
 
 
 @command("disk SERVER STATE", SERVERS, "disk $A slow", in_test=_disk_code)
@@ -120,7 +139,7 @@ async def pause(words: TypedCommand) -> str:
     It gets a SIGSTOP. The others think it is dead, but later it continues as if nothing had happened. That makes it
     more dangerous than a dead server.
     """
-    name = _running(words)
+    name = _running_server(words)
     words.session.cluster.pause(name)
     words.session.paused.add(name)
     return f"{name} is paused"
@@ -133,7 +152,7 @@ async def resume(words: TypedCommand) -> str:
     Send it a request at once, before it learns what has happened. For example, some clerk may still consider this
     server the primary. Let this clerk do `get a`.
     """
-    name = _running(words)
+    name = _running_server(words)
     words.session.cluster.resume(name)
     words.session.paused.discard(name)
     return f"{name} continues"
@@ -146,7 +165,7 @@ async def log(words: TypedCommand) -> str:
     The harness also writes to the log: it notes when the server was started, killed or paused.
     """
     name = words.server()
-    count = words.number("LINES", 1, LOG_LINES)
+    count = words.number("LINES", least=1, otherwise=LOG_LINES)
     lines = words.session.cluster.log(name).splitlines()
     return "\n".join(lines[-count:]) or f"{name} has written nothing"
 
@@ -161,6 +180,7 @@ async def memory(words: TypedCommand) -> str:
     names = [name for name in session.starts if session.cluster.running(name)]
     width = max(map(len, names), default=0)
     lines = [f"{name:{width}}  {session.cluster.memory(name) / 1024**2:6.1f} MiB" for name in names]
+    # If this system cannot measure memory, the cluster now has a remark that says so.
     return session.cluster.remark or "\n".join(lines)
 
 
@@ -173,7 +193,8 @@ async def stuck_(words: TypedCommand) -> str:
     return await stuck.describe(words.session.cluster)
 
 
-def _running(words: TypedCommand) -> str:
+def _running_server(words: TypedCommand) -> str:
+    """Return the argument SERVER. Raises `BadCommand` if this server is dead."""
     name = words.server()
     if not words.session.cluster.running(name):
         raise BadCommand(f"{name} is dead")

@@ -8,6 +8,8 @@ from labs.prompt.grammar import BadCommand, explain
 
 ANSWERED_WITHIN: Final = 20.0
 """How long `until answered` waits, in seconds."""
+CHECK_EVERY: Final = 0.02
+"""Seconds between two checks of `until answered`."""
 LONGEST_WAIT: Final = 600.0
 
 
@@ -20,7 +22,7 @@ async def wait(words: TypedCommand) -> str:
     try:
         seconds = float(words["SECONDS"])
     except ValueError:
-        seconds = -1.0
+        seconds = -1.0  # refused below
     if not 0 <= seconds <= LONGEST_WAIT:
         raise BadCommand(f"SECONDS must be a number from 0 to {LONGEST_WAIT:g}, not {words['SECONDS']!r}")
     await words.session.cluster.sleep(seconds)
@@ -39,7 +41,7 @@ async def until_answered(words: TypedCommand) -> str:
     while session.unanswered:
         if session.cluster.now() - began > within:
             raise NotInTime(f"waited {within:g} s for an answer to {', '.join(session.unanswered.values())}")
-        await session.cluster.sleep(0.02)
+        await session.cluster.sleep(CHECK_EVERY)
     return "everything is answered"
 
 
@@ -58,17 +60,16 @@ async def experiments(words: TypedCommand) -> str:
 
     Before each step, guess what you will see. If the result surprises you, write a test for it.
     """
-    known = words.session.shape.experiments
-    if not known:
+    available = words.session.shape.experiments
+    if not available:
         return "this lab has no experiments. `messages` lists the requests that you can send"
     if "EXPERIMENT" not in words.arguments:
-        width = max(len(each.name) for each in known)
-        return "\n".join(
-            [*(f"{each.name:{width}}  {each.question}" for each in known), "`experiments NAME` shows the steps."]
-        )
-    for each in known:
-        if each.name == words["EXPERIMENT"]:
-            width = max(len(step.line) for step in each.steps)
-            steps = [f"  {step.line:{width}}  {step.see}".rstrip() for step in each.steps]
-            return "\n".join([each.question, *steps])
-    raise BadCommand(f"there is no such experiment. Choose one of {', '.join(each.name for each in known)}")
+        width = max(len(each.name) for each in available)
+        lines = [f"{each.name:{width}}  {each.question}" for each in available]
+        return "\n".join([*lines, "`experiments NAME` shows the steps."])
+    for experiment in available:
+        if experiment.name == words["EXPERIMENT"]:
+            width = max(len(step.line) for step in experiment.steps)
+            steps = [f"  {step.line:{width}}  {step.see}".rstrip() for step in experiment.steps]
+            return "\n".join([experiment.question, *steps])
+    raise BadCommand(f"there is no such experiment. Choose one of {', '.join(each.name for each in available)}")

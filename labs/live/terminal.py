@@ -36,22 +36,28 @@ async def ask(session: CommandSession, stays: bool) -> int:
 async def do(session: CommandSession, line: str) -> bool:
     """Carry out a line, and show the answer. Return whether it succeeded."""
     try:
-        said = await carry_out(session, line)
+        answer = await carry_out(session, line)
     except Trouble as error:
         show(f"! {error}")
         return False
-    if said:
-        show(said)
+    if answer:
+        show(answer)
     return True
 
 
 def toolbar(picture: ClusterPicture) -> FormattedText:
     """Show all servers in one line."""
-    parts: list[tuple[str, str]] = [("", f"{picture.headline}   ")]
+    parts: list[tuple[str, str]] = [("", f"{picture.headline}   ")]  # pairs of a style and a text
     for server in picture.servers:
         if not server.is_clerk:
-            parts += [(f"fg:{COLOURS[server.state]}", f"{SIGNS[server.state]} "), ("", f"{server.name}  ")]
+            parts.append((f"fg:{COLOURS[server.state]}", f"{SIGNS[server.state]} "))
+            parts.append(("", f"{server.name}  "))
     cut = sum(not link.up for link in picture.links)
     held = sum(len(link.held) for link in picture.links)
-    parts.append(("", "  ".join([f"{cut} links cut"] * (cut > 0) + [f"{held} messages held"] * (held > 0))))
+    faults = []
+    if cut:
+        faults.append(f"{cut} links cut")
+    if held:
+        faults.append(f"{held} messages held")
+    parts.append(("", "  ".join(faults)))
     return FormattedText(parts)

@@ -6,7 +6,6 @@ import math
 import signal
 from dataclasses import dataclass, replace
 from itertools import cycle
-from operator import attrgetter
 from pathlib import Path
 from string import Template
 from typing import TYPE_CHECKING, Final
@@ -40,6 +39,8 @@ if TYPE_CHECKING:
 
 SCRIPT: Final = "session.lab"
 """The file in the run's folder with the commands of the session, as a script."""
+SEED: Final = 0
+"""The seed of the cluster's random choices."""
 ANSWERS_WITHIN: Final = 10.0
 """Seconds within which a cluster with `--data` should answer requests after its start."""
 
@@ -66,41 +67,44 @@ def run(options: UpOptions) -> int:
 
     Raises `BadUsage`.
     """
-    found = shape(options.course, options.lab, options.servers, options.groups, options.disks, options.submission)
-    package = found.suite.package
-    program, defaults, language = None, None, "python"
+    layout = shape(options.course, options.lab, options.servers, options.groups, options.disks, options.submission)
+    package = layout.suite.package
+    program = None
+    defaults = None
+    language = "python"
     if options.submission is not None:
         check_offered(options.course, options.submission, package, "process")
         program = commands(options.course, options.submission).get(package)
         if program is not None:
-            defaults, language = program.parameters(), program.language
+            defaults = program.parameters()
+            language = program.language
             program = built(program, announce=show)
     if options.script is not None and not options.script.is_file():
         raise BadUsage(f"there is no script {options.script}")
     run = Run.begin(None if options.out is None else str(options.out))
-    data = _open_data(options, found, run)
+    data = _open_data(options, layout, run)
     if data is not None:
         # The layout's commands run only once, because their effect is part of the data.
-        found.opening = [step for step in found.opening if data.is_new or isinstance(step, Launch)]
-        found.keeps_data = True
+        layout.opening = [step for step in layout.opening if data.is_new or isinstance(step, Launch)]
+        layout.keeps_data = True
     run.make_folder()
     keepers = Keepers(run.id)
     keeper = keepers.get(package, module_path(options.course, options.submission, package), program)
-    folder = run.folder / found.suite.name
-    recorder = Recorder(_header(options, found), folder / FILE)
+    folder = run.folder / layout.suite.name
+    recorder = Recorder(_header(options, layout), folder / FILE)
     # With `--data`, the session may last for months, so its messages are not recorded.
-    cluster = ProcessCluster(package, keeper, 0, folder, options.patience, recorder, tap_all=data is None)
+    cluster = ProcessCluster(package, keeper, SEED, folder, options.patience, recorder, tap_all=data is None)
     cluster.rules = options.course.rules(package, defaults)
     cluster.language = language
     cluster.max_replies = math.inf
     try:
         with asyncio.Runner(loop_factory=new_event_loop) as runner:
-            status = runner.run(_until_ended(options, found, cluster, recorder, data))
+            status = runner.run(_until_ended(options, layout, cluster, recorder, data))
     finally:
         keepers.close()
         recorder.close()
-        left = leftovers.sweep(run.id, run.folder)
-        show(f"recorded in {short(folder)}: {SCRIPT}, history.jsonl, {FILE}, logs\n{left.sentence()}")
+        left_behind = leftovers.sweep(run.id, run.folder)
+        show(f"recorded in {short(folder)}: {SCRIPT}, history.jsonl, {FILE}, logs\n{left_behind.sentence()}")
     return status
 
 
@@ -108,34 +112,37 @@ def commands_of(course: Course, layout: Layout) -> list[LiveCommand]:
     """Return all commands of a cluster. An abbreviation means the first one that fits, so scripts rely on the order."""
     own_check = [key_value.check] if course.rules(layout.suite.package).check else []
     operations = key_value.COMMANDS if layout.clerk is not None else own_check
-    session = (wait, until_answered, scripts.save_, scripts.run_, help_, experiments)
+    session_commands = (wait, until_answered, scripts.save_, scripts.run_, help_, experiments)
     faults = [_with_names(each, layout) for each in (*server_commands.COMMANDS, *network_commands.COMMANDS)]
     own = [each for each in layout.commands if isinstance(each, LiveCommand)]
     if len(own) < len(layout.commands):
         raise BadUsage(f"each of the commands in the layout of {layout.suite.name} needs the decorator @command")
-    return [*operations, *faults, *own, send, messages, *session]
+    return [*operations, *faults, *own, send, messages, *session_commands]
 
 
-def _with_names(meant: LiveCommand, layout: Layout) -> LiveCommand:
+def _with_names(live_command: LiveCommand, layout: Layout) -> LiveCommand:
     """Replace $A and $B in a command's example by the last two servers of this cluster, or else by clerks."""
-    starts = sorted((step for step in reversed(layout.opening) if isinstance(step, Launch)), key=attrgetter("is_clerk"))
-    names = dict(zip("AB", cycle(start.name for start in starts)))
-    return replace(meant, example=Template(meant.example).safe_substitute(names))
+    launches = [step for step in reversed(layout.opening) if isinstance(step, Launch)]
+    servers = [launch.name for launch in launches if not launch.is_clerk]
+    clerks = [launch.name for launch in launches if launch.is_clerk]
+    names = dict(zip("AB", cycle(servers + clerks)))  # If there is only one name, it stands for both.
+    return replace(live_command, example=Template(live_command.example).safe_substitute(names))
 
 
-def _open_data(options: UpOptions, found: Layout, run: Run) -> DataFolder | None:
+def _open_data(options: UpOptions, layout: Layout, run: Run) -> DataFolder | None:
     if options.data is None:
         return None
-    if not found.durable:
+    if not layout.durable:
         raise BadUsage(f"--data works only with a key/value service that uses disks, not with {options.lab}")
     if options.disks or options.submission is not None:
         raise BadUsage("--data works neither with --disks nor with --submission")
-    return DataFolder(options.data, " ".join(["lab up", options.lab, *found.options]), found, run.id)
+    command_line = " ".join(["lab up", options.lab, *layout.options])
+    return DataFolder(options.data, command_line, layout, run.id)
 
 
-def _header(options: UpOptions, found: Layout) -> Header:
+def _header(options: UpOptions, layout: Layout) -> Header:
     """Make the header of the session's trace."""
-    suite = found.suite
+    suite = layout.suite
     return Header(
         world="process",
         package=suite.package,
@@ -146,10 +153,10 @@ def _header(options: UpOptions, found: Layout) -> Header:
 
 
 async def _until_ended(
-    options: UpOptions, found: Layout, cluster: ProcessCluster, recorder: Recorder, data: DataFolder | None
+    options: UpOptions, layout: Layout, cluster: ProcessCluster, recorder: Recorder, data: DataFolder | None
 ) -> int:
     """Run the session until it ends or a signal stops it."""
-    session = asyncio.ensure_future(_live(options, found, cluster, recorder, data))
+    session = asyncio.ensure_future(_run_session(options, layout, cluster, recorder, data))
     loop = asyncio.get_running_loop()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:  # `nohup` ignores SIGHUP, so that the session goes on
@@ -160,12 +167,13 @@ async def _until_ended(
         return INTERRUPTED
 
 
-async def _live(
-    options: UpOptions, found: Layout, cluster: ProcessCluster, recorder: Recorder, data: DataFolder | None
+async def _run_session(
+    options: UpOptions, layout: Layout, cluster: ProcessCluster, recorder: Recorder, data: DataFolder | None
 ) -> int:
+    """Start the cluster, carry out the script and the user's commands, and return the exit status."""
     panel: Panel | None = None
     async with cluster:
-        session = CommandSession(cluster, found, recorder, commands_of(options.course, found))
+        session = CommandSession(cluster, layout, recorder, commands_of(options.course, layout))
         try:
             panel = _panel(session, recorder) if options.web else None
             if data is not None:
@@ -196,25 +204,34 @@ async def _live(
             session.close()
             if panel is not None:
                 await panel.close()
-            _keep(session)
+            _save_session(session)
 
 
 async def _check_answers(session: CommandSession) -> None:
     """Warn the user if the cluster does not answer a Get in each shard."""
-    ck, cluster = session.clerks[FIRST_CLERKS[0]], session.cluster
+    ck = session.clerks[FIRST_CLERKS[0]]
+    cluster = session.cluster
 
-    async def read() -> None:
+    async def read_each_shard() -> None:
         for digit in "0123456789":
             await ck.get(digit)
 
-    if not await cluster.finishes(cluster.spawn(read()), ANSWERS_WITHIN * cluster.patience):
-        logs = [cluster.log(name).splitlines() for name in session.servers]
-        first = [next((line for line in log if not line.startswith("---")), "") for log in logs]
+    if not await cluster.finishes(cluster.spawn(read_each_shard()), ANSWERS_WITHIN * cluster.patience):
+        first_lines = [_first_own_line(cluster.log(name)) for name in session.servers]
+        indented = "\n".join(f"    {line}" for line in first_lines if line)
         show(
             "! The servers do not answer all requests. If the data is sharded, check that each shard has an owner."
             " Otherwise, the files of too many servers are probably damaged: then restore the data from a backup.\n"
-            "The first line that each server has written:\n" + "\n".join(f"    {line}" for line in first if line)
+            f"The first line that each server has written:\n{indented}"
         )
+
+
+def _first_own_line(log: str) -> str:
+    """Return the first line that a server has written to its log, or "". The harness's lines begin with `---`."""
+    for line in log.splitlines():
+        if not line.startswith("---"):
+            return line
+    return ""
 
 
 def _panel(session: CommandSession, recorder: Recorder) -> "Panel":
@@ -227,14 +244,14 @@ def _greeting(options: UpOptions, session: CommandSession) -> str:
     picture = session.picture()
     names = ", ".join(session.servers)
     hint = "`experiments` suggests what to try" if session.shape.experiments else "`messages` lists what you can `send`"
-    whose = f"the submission {short(options.submission)}" if options.submission else "the reference"
+    solution = f"the submission {short(options.submission)}" if options.submission else "the reference"
     return (
-        f"{session.shape.suite.title}, by {whose}: {names}\n{picture.headline}\n"
+        f"{session.shape.suite.title}, by {solution}: {names}\n{picture.headline}\n"
         f"`help` lists the commands, {hint}, and Ctrl-D ends the session."
     )
 
 
-def _keep(session: CommandSession) -> None:
+def _save_session(session: CommandSession) -> None:
     """Save the commands of the session as a script, and the history of the clients."""
     folder = session.cluster.folder
     assert folder is not None
