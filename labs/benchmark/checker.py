@@ -40,10 +40,18 @@ LONG_ENOUGH: Final = 0.1
 """A measurement takes at least this many seconds. Shorter actions are repeated."""
 WORKLOADS: Final = (("appends, some puts", 10, 0.5, 0.05), ("appends", 1000, 0.5, 0.0), ("puts", 10, 0.5, 0.5))
 """A description, the number of keys, the share of gets, and the share of puts. The rest are appends."""
+LISTS_IN_USE: Final = 10
+LONGEST_LIST: Final = 32
+ANSWERED_SHARE: Final = 0.99
+"""The share of list-append transactions that get an answer."""
 
 
 def _schedule(random: Random, clients: int, count: int) -> list[tuple[float, float, float, int, int]]:
-    """Return the time of effect, call, return, client and number of each operation, in the order of their effects."""
+    """Choose the times of operations, and return them in the order in which they take effect.
+
+    Each tuple holds the times of the effect, the call and the return, the client, and the number of the operation
+    among those of its client.
+    """
     effects = []
     for client in range(clients):
         now = random.random()
@@ -78,31 +86,35 @@ def list_appends(random: Random, clients: int, count: int) -> Iterator[Operation
     A transaction has one to four steps. Ten keys are in use at a time, and each is replaced after 32 appends. One
     transaction in a hundred has no answer.
     """
-    lists: dict[int, list[int]] = {key: [] for key in range(10)}
+    lists: dict[int, list[int]] = {key: [] for key in range(LISTS_IN_USE)}
     for _, call, end, client, _ in _schedule(random, clients, count):
         steps = []
-        for key in random.choices([*lists], k=random.randint(1, 4)):
+        for key in random.choices(list(lists), k=random.randint(1, 4)):
             if random.random() < 0.5:
-                steps.append(MicroOperation("read", encoded(key), [*lists[key]]))
+                steps.append(MicroOperation("read", encoded(key), list(lists[key])))
             else:
                 lists[key].append(len(lists[key]))
                 steps.append(MicroOperation("append", encoded(key), lists[key][-1]))
-        for key in [key for key, items in lists.items() if len(items) >= 32]:
+        full_keys = [key for key, items in lists.items() if len(items) >= LONGEST_LIST]
+        for key in full_keys:
             lists[max(lists) + 1] = []
             del lists[key]
-        yield transaction(
-            str(client), steps, call, end if random.random() < 0.99 else None, {step.key for step in steps}
-        )
+        answered_at = end if random.random() < ANSWERED_SHARE else None
+        yield transaction(str(client), steps, call, answered_at, {step.key for step in steps})
 
 
-def executed(random: Random, clients: int, count: int, keys: int, gets: float, puts: float) -> Iterator[Operation]:
+def linearizable_history(
+    random: Random, clients: int, count: int, keys: int, gets: float, puts: float
+) -> Iterator[Operation]:
     """Make a linearizable history of clients that each do one operation at a time. No value is written twice."""
     values: dict[str, str] = {}
     for _, call, end, client, number in _schedule(random, clients, count):
-        key, kind, value = f"key {random.randrange(keys)}", random.random(), f"x {client} {number} y"
-        if kind < gets:
+        key = f"key {random.randrange(keys)}"
+        value = f"x {client} {number} y"
+        draw = random.random()
+        if draw < gets:
             yield Operation(str(client), "get", key, None, values.get(key, ""), call, end)
-        elif kind < gets + puts:
+        elif draw < gets + puts:
             values[key] = value
             yield Operation(str(client), "put", key, value, None, call, end)
         else:
@@ -116,15 +128,15 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
     operations: list[Operation] = []
     figures: list[Figure] = []
 
-    def note(what: str, action: Callable[[], object], limit: float | None = None) -> None:
-        options.say(what)
-        figures.append(Figure(what, "ms", _milliseconds(action, options.rounds), at_most=limit))
+    def add_figure(title: str, action: Callable[[], object], limit: float | None = None) -> None:
+        options.say(title)
+        figures.append(Figure(title, "ms", _milliseconds(action, options.rounds), at_most=limit))
 
-    for what, keys, gets, puts in WORKLOADS:
-        operations = list(executed(Random(keys), 50, count, keys, gets, puts))
-        note(f"{count:,} operations, 50 clients, {keys:,} keys, {what}", partial(check, operations), CHECK_MS)
+    for title, keys, gets, puts in WORKLOADS:
+        operations = list(linearizable_history(Random(keys), clients=50, count=count, keys=keys, gets=gets, puts=puts))
+        add_figure(f"{count:,} operations, 50 clients, {keys:,} keys, {title}", partial(check, operations), CHECK_MS)
     data = b"\n".join(map(msgspec.json.encode, operations))
-    note(f"to read these {count:,} from JSON lines", partial(read, data))
+    add_figure(f"to read these {count:,} from JSON lines", partial(read, data))
     with tempfile.NamedTemporaryFile(suffix=".jsonl") as file:
         file.write(data)
         file.flush()
@@ -133,23 +145,27 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
         values = [_processor_ms(words) for _ in range(options.rounds)]
         figures.append(Figure("the same from a file, by lab linearizable", "ms", values, at_most=FILE_MS))
     for clients in (3, 10):
-        operations = list(executed(Random(clients), clients, count // 10, 1, 0.3, 0.0))
+        operations = list(linearizable_history(Random(clients), clients, count // 10, keys=1, gets=0.3, puts=0.0))
         size = f"{len(operations):,} operations, {clients} clients, one key"
-        note(f"{size}, checked", partial(check, operations))
-        note(f"{size}, by search", partial(_search, operations))
+        add_figure(f"{size}, checked", partial(check, operations))
+        add_figure(f"{size}, by search", partial(_search, operations))
     for clients, swaps in ((10, 0.0), (5, 0.2)):
         for length in (count // 10, count):
-            operations = list(transactions(Random(1), clients, length, 10, swaps))
-            note(f"{length:,} transactions, {clients} clients, 10 keys, {swaps:.0%} swaps", partial(check, operations))
+            operations = list(transactions(Random(1), clients, length, keys=10, swaps=swaps))
+            add_figure(
+                f"{length:,} transactions, {clients} clients, 10 keys, {swaps:.0%} swaps", partial(check, operations)
+            )
     for length in (count // 10, count):
-        operations = list(list_appends(Random(1), 10, length))
-        note(f"{length:,} list-append transactions, 10 clients", partial(check, operations))
-    ratios = [long / short for short, long in zip(figures[-2].values, figures[-1].values, strict=True)]
+        operations = list(list_appends(Random(1), clients=10, count=length))
+        add_figure(f"{length:,} list-append transactions, 10 clients", partial(check, operations))
+    shorter, longer = figures[-2:]
+    ratios = [long / short for short, long in zip(shorter.values, longer.values, strict=True)]
     figures.append(Figure("ten times as many list-append transactions take", "times", ratios, at_most=GROWTH))
-    for path in sorted(PORCUPINE.glob("c*.txt")) if PORCUPINE else ():
+    porcupine_files = sorted(PORCUPINE.glob("c*.txt")) if PORCUPINE else []
+    for path in porcupine_files:
         operations = read(path.read_bytes())
-        note(f"{path.name}, checked", partial(check, operations), PORCUPINE_MS.get(path.name))
-        note(f"{path.name}, by search", partial(_search, operations))
+        add_figure(f"{path.name}, checked", partial(check, operations), PORCUPINE_MS.get(path.name))
+        add_figure(f"{path.name}, by search", partial(_search, operations))
     return figures
 
 
@@ -162,11 +178,12 @@ def _milliseconds(action: Callable[[], object], rounds: int) -> list[float]:
     gc.collect()
     values = []
     for _ in range(rounds):
-        began, times = time.process_time(), 0
-        while times == 0 or time.process_time() - began < LONG_ENOUGH:
+        began = time.process_time()
+        repetitions = 0
+        while repetitions == 0 or time.process_time() - began < LONG_ENOUGH:
             action()
-            times += 1
-        values.append(1000 * (time.process_time() - began) / times)
+            repetitions += 1
+        values.append(1000 * (time.process_time() - began) / repetitions)
     return values
 
 

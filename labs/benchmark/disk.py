@@ -30,12 +30,15 @@ CLERKS: Final = 128
 SECONDS: Final = 1.0
 """The length of each measurement."""
 SYNCS: Final = 50
+"""The time of one sync is the median of this many syncs."""
 MANY_KEYS: Final = 100_000
 """The number of keys that a restarted server has to restore."""
 
 PUTS: Final = f"puts with {CLERKS} clerks"
 LATENCY: Final = "latency of a put with one clerk"
 RESTART: Final = f"restart of a server with {MANY_KEYS:,} keys"
+TARGETS: Final = {f"{LATENCY}, times that of etcd": 1.0, RESTART: 2.0}
+"""The greatest value that each of these figures should have."""
 
 Values = defaultdict[tuple[str, str], list[float]]
 """The measured values. The key is the name of the figure and its unit."""
@@ -53,8 +56,7 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
             values = runner.run(_measure(keeper, Path(folder), options))
     finally:
         keeper.close()
-    at_most = {f"{LATENCY}, times that of etcd": 1.0, RESTART: 2.0}
-    return [Figure(what, unit, each, at_most=at_most.get(what)) for (what, unit), each in values.items()]
+    return [Figure(title, unit, series, at_most=TARGETS.get(title)) for (title, unit), series in values.items()]
 
 
 async def _measure(keeper: ServerStarter, folder: Path, options: BenchmarkOptions) -> Values:
@@ -67,22 +69,34 @@ async def _measure(keeper: ServerStarter, folder: Path, options: BenchmarkOption
             _disk(cluster, name).mkdir(parents=True)
         await KVPAXOS.start(cluster)
         kvpaxos = RunningService(KVPAXOS, cluster)
-        systems: list[System] = [kvpaxos, *(await _etcd(stack, folder, options) if options.peers else ())]
+        systems: list[System] = [kvpaxos]
+        if options.peers:
+            systems += await _etcd(stack, folder, options)
+        seconds = 0.1 if options.small else SECONDS
         for number in range(options.rounds):
             options.say(f"round {number + 1} of {options.rounds}")
             values["one sync", "ms"].append(1000 * _sync_time(folder))
-            await _compare(systems[:: 1 if number % 2 else -1], 0.1 if options.small else SECONDS, values)
-            if sizes := [size for pid in kvpaxos.servers() if (size := platforms.unshared_memory(pid))]:
+            order = systems if number % 2 == 1 else systems[::-1]
+            await _compare(order, seconds, values)
+            sizes = _unshared_memory(kvpaxos)
+            if sizes:
                 values["kvpaxos: memory of a server", "MB"].append(statistics.mean(sizes) / 1e6)
             else:
                 options.say(platforms.MEMORY_UNKNOWN)
             values["kvpaxos: files of a server", "MB"].append(_size(_disk(cluster, KVPAXOS.servers[0])) / 1e6)
         options.say("restarts")
-        await kvpaxos.run(RunLoad(CLERKS, 0.1, "put", VALUE_SIZE, KEYS if options.small else MANY_KEYS))
+        keys = KEYS if options.small else MANY_KEYS
+        await kvpaxos.run(RunLoad(CLERKS, 0.1, "put", VALUE_SIZE, keys))  # the load begins by writing every key once
         for _ in range(options.rounds):
             values[RESTART, "s"].append(await _restart(cluster))
         assert _size(_disk(cluster, KVPAXOS.servers[0])), "the restarts have restored nothing"
     return values
+
+
+def _unshared_memory(system: System) -> list[int]:
+    """Return the bytes of memory that each server does not share. Empty if they cannot be measured."""
+    sizes = [platforms.unshared_memory(pid) for pid in system.servers()]
+    return [size for size in sizes if size]
 
 
 async def _etcd(stack: AsyncExitStack, folder: Path, options: BenchmarkOptions) -> list[Peer]:
@@ -98,9 +112,10 @@ async def _compare(systems: list[System], seconds: float, values: Values) -> Non
     """Measure the throughput and the latency of each system, and compare them if there are two."""
     puts, latency = {}, {}
     for system in systems:
-        many = await system.run(RunLoad(CLERKS, seconds, "put", VALUE_SIZE, KEYS))
-        one = await system.run(RunLoad(1, seconds, "put", VALUE_SIZE, 1))
-        puts[system.name], latency[system.name] = many.operations / many.seconds, 1000 * one.median
+        many_clerks = await system.run(RunLoad(CLERKS, seconds, "put", VALUE_SIZE, KEYS))
+        one_clerk = await system.run(RunLoad(1, seconds, "put", VALUE_SIZE, 1))
+        puts[system.name] = many_clerks.operations / many_clerks.seconds
+        latency[system.name] = 1000 * one_clerk.median
     for name in sorted(puts, reverse=True):
         values[f"{name}: {PUTS}", "1/s"].append(puts[name])
         values[f"{name}: {LATENCY}", "ms"].append(latency[name])

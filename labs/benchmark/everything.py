@@ -41,19 +41,23 @@ def _run(name: str, options: Sequence[str]) -> int:
 @click.option("--html", "html_file", type=click.Path(dir_okay=False, writable=True, path_type=Path), metavar="FILE")
 def _everything(rounds: int | None, peers: bool, json_file: Path | None, html_file: Path | None) -> int:
     """Run all measurements, one after the other. With --peers this takes about 20 minutes."""
-    common = [*(["--rounds", str(rounds)] if rounds else []), *(["--peers"] if peers else [])]
+    options = []
+    if rounds:
+        options += ["--rounds", str(rounds)]
+    if peers:
+        options.append("--peers")
     reports: list[dict[str, Any]] = []
     statuses: list[int] = []
     with tempfile.TemporaryDirectory(prefix="lab-bench-") as folder:
         for name in MEASUREMENTS:
             click.echo(f"\n{name}", err=True)
             file = Path(folder) / f"{name}.json"
-            statuses.append(_run(name, [*common, "--json", str(file)]))
+            statuses.append(_run(name, [*options, "--json", str(file)]))
             if file.exists():
                 reports.append(json.loads(file.read_bytes()))
             if json_file is not None:  # after each measurement, so that an interruption does not lose the results
-                whole = {"version": 1, "reports": reports}
-                json_file.write_bytes(msgspec.json.format(json.dumps(whole).encode(), indent=1))
+                combined = {"version": 1, "reports": reports}
+                json_file.write_bytes(msgspec.json.format(json.dumps(combined).encode(), indent=1))
             if html_file is not None and reports:
                 html_file.write_text(loadpage.page(*reports))
     return FAILED if any(statuses) else PASSED

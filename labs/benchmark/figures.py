@@ -45,9 +45,11 @@ class Figure:
     def target(self) -> str:
         """The target, and whether the median reaches it, such as `<= 5: yes`. Empty if there is no target."""
         if self.at_least is not None:
-            return f">= {self.at_least:,g}: {'yes' if self.median >= self.at_least else 'no'}"
+            reached = "yes" if self.median >= self.at_least else "no"
+            return f">= {self.at_least:,g}: {reached}"
         if self.at_most is not None:
-            return f"<= {self.at_most:,g}: {'yes' if self.median <= self.at_most else 'no'}"
+            reached = "yes" if self.median <= self.at_most else "no"
+            return f"<= {self.at_most:,g}: {reached}"
         return ""
 
     def as_json(self) -> dict[str, Any]:
@@ -72,6 +74,7 @@ class BenchmarkOptions:
     small: bool
     """Whether to measure as little as possible, only to test that the measurement works."""
     say: Callable[[str], None]
+    """Prints a line about the progress."""
 
 
 def command(name: str, doc: str, measure: Callable[[BenchmarkOptions], list[Figure]], rounds: int = 3) -> click.Command:
@@ -110,7 +113,7 @@ def tabulate(figures: Sequence[Figure]) -> Table:
     table = Table("", "median", "range", "unit", "target")
     for column in table.columns[1:3]:
         column.justify = "right"
-    for each in figures:
-        reach = loadpage.reach(min(each.values), max(each.values))
-        table.add_row(each.what, loadpage.number(each.median), reach, each.unit, each.target)
+    for figure in figures:
+        value_range = loadpage.reach(min(figure.values), max(figure.values))
+        table.add_row(figure.what, loadpage.number(figure.median), value_range, figure.unit, figure.target)
     return table

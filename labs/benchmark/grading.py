@@ -15,30 +15,36 @@ from labs.support.paths import root
 
 SECONDS_PER_STUDENT: Final = 0.1
 """The target: half a minute for 300 students."""
+MAXRSS_PER_MIB: Final = 2**20 if sys.platform == "darwin" else 2**10
+"""macOS counts `ru_maxrss` in bytes, and Linux in KiB."""
 
 
 def measure(options: BenchmarkOptions) -> list[Figure]:
     """Measure the time and memory for each size of the class."""
     figures = []
-    for size in (3,) if options.small else (300, 3000):
+    sizes = [3] if options.small else [300, 3000]
+    for size in sizes:
         options.say(f"{size} students")
         with tempfile.TemporaryDirectory(prefix="lab-grading-") as folder:
             _make_class(Path(folder), size)
-            seconds, memory = zip(*(_dry_run(Path(folder)) for _ in range(options.rounds)), strict=True)
+            runs = [_dry_run(Path(folder)) for _ in range(options.rounds)]
+        seconds = [duration for duration, _ in runs]
+        memory = [peak for _, peak in runs]
         figures.append(Figure(f"dry run for {size:,} students", "s", seconds, at_most=size * SECONDS_PER_STUDENT))
         figures.append(Figure(f"  memory for {size:,} students", "MiB", memory))
     return figures
 
 
 def _make_class(folder: Path, size: int) -> None:
-    work = io.BytesIO()
-    with zipfile.ZipFile(work, "w", zipfile.ZIP_DEFLATED) as archive:
+    """Write a Canvas download and a roster. Every student has handed in the reference solution."""
+    submission = io.BytesIO()
+    with zipfile.ZipFile(submission, "w", zipfile.ZIP_DEFLATED) as archive:
         for file in (root() / "lab1_pbservice").rglob("*.py"):
             archive.write(file, file.relative_to(root()))
     rows = ["Student,ID,Section,Lab 1 (7)", "Points Possible,,,20"]
     with zipfile.ZipFile(folder / "download.zip", "w") as download:
         for number in range(1000, 1000 + size):
-            download.writestr(f"student_{number}_9{number}_lab1.zip", work.getvalue())
+            download.writestr(f"student_{number}_9{number}_lab1.zip", submission.getvalue())
             rows.append(f"Student {number},{number},A,")
     (folder / "class.csv").write_text("\n".join(rows))
 
@@ -52,7 +58,7 @@ def _dry_run(folder: Path) -> tuple[float, float]:
         _, status, usage = os.wait4(process.pid, 0)
     if status:
         raise subprocess.CalledProcessError(os.waitstatus_to_exitcode(status), words)
-    return time.perf_counter() - began, usage.ru_maxrss / (2**20 if sys.platform == "darwin" else 2**10)
+    return time.perf_counter() - began, usage.ru_maxrss / MAXRSS_PER_MIB
 
 
 main = command("grading", __doc__ or "", measure, rounds=1)

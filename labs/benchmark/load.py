@@ -173,24 +173,27 @@ async def measure(systems: Sequence[System], plan: LoadSettings, say: Callable[[
         await system.run(RunLoad(max(plan.clerks), 2 * plan.seconds, "put", VALUE_SIZE, KEYS))
     samples: list[Sample] = []
     for number in range(plan.rounds):
-        turns = systems if number % 2 == 0 else systems[::-1]
+        order = systems if number % 2 == 0 else systems[::-1]
         for clerks in plan.clerks:
             for operation in OPERATIONS:
                 say(f"round {number + 1} of {plan.rounds}: {operation}, {clerks} clerks")
                 request = RunLoad(clerks, plan.seconds, operation, VALUE_SIZE, KEYS)
-                samples += [await sample(system, request, number) for system in turns if operation in system.operations]
+                samples += [await sample(system, request, number) for system in order if operation in system.operations]
     return samples
 
 
 async def sample(system: System, request: RunLoad, number: int) -> Sample:
     """Make one measurement of one system."""
-    everybody = [*system.servers(), *system.clients()]
-    asked_before = await system.requests()
-    before = _processor_seconds(everybody)
+    pids = [*system.servers(), *system.clients()]
+    requests_before = await system.requests()
+    cpu_before = _processor_seconds(pids)
     done = await system.run(request)
-    used = _processor_seconds(everybody) - before
-    asked = await system.requests()
+    cpu_seconds = _processor_seconds(pids) - cpu_before
+    requests_after = await system.requests()
     operations = done.operations + request.keys  # the load begins by writing every key once
+    messages = None
+    if requests_before is not None and requests_after is not None:
+        messages = 2 * (requests_after - requests_before) / operations  # each request has a reply
     memory = [psutil.Process(pid).memory_info().rss for pid in system.servers()]
     return Sample(
         system=system.name,
@@ -201,8 +204,8 @@ async def sample(system: System, request: RunLoad, number: int) -> Sample:
         median_ms=1000 * done.median,
         slow_ms=1000 * done.slow,
         slowest_ms=1000 * done.slowest,
-        cpu_us=1e6 * used / operations,
-        messages=None if asked is None or asked_before is None else 2 * (asked - asked_before) / operations,
+        cpu_us=1e6 * cpu_seconds / operations,
+        messages=messages,
         server_megabytes=statistics.mean(memory) / 1e6,
     )
 
@@ -224,7 +227,8 @@ async def measure_memory(system: System, say: Callable[[str], None]) -> list[Mem
 
 def _memory(system: System, operations: int) -> Memory:
     resident = [psutil.Process(pid).memory_info().rss / 1e6 for pid in system.servers()]
-    own = [size / 1e6 for size in map(platforms.unshared_memory, system.servers()) if size is not None]
+    unshared = [platforms.unshared_memory(pid) for pid in system.servers()]
+    own = [size / 1e6 for size in unshared if size is not None]
     return Memory(operations, resident, own)
 
 
@@ -238,13 +242,16 @@ def summarise(samples: Sequence[Sample]) -> list[LoadRow]:
     for sample in samples:
         groups.setdefault((sample.operation, sample.clerks, sample.system), []).append(sample)
     systems = list(dict.fromkeys(sample.system for sample in samples))
-    for operation, clerks, system in sorted(groups, key=lambda key: (OPERATIONS.index(key[0]), key[1])):
+    for operation, clerks, system in sorted(groups, key=_row_order):
         group = groups[operation, clerks, system]
         theirs: list[Sample] = []
-        if len(systems) > 1 and system == systems[0]:  # if the other system has no append, compare with its put
-            theirs = groups.get((operation, clerks, systems[1])) or groups["put", clerks, systems[1]]
+        if len(systems) > 1 and system == systems[0]:  # Only the first system is compared, and only with the second.
+            peer = systems[1]
+            # If the peer has no append, compare with its put.
+            peer_operation = operation if (operation, clerks, peer) in groups else "put"
+            theirs = groups[peer_operation, clerks, peer]
         speeds = [sample.operations_per_second for sample in group]
-        counted = [sample.messages for sample in group if sample.messages is not None]
+        message_counts = [sample.messages for sample in group if sample.messages is not None]
         rows.append(
             LoadRow(
                 operation=operation,
@@ -256,7 +263,7 @@ def summarise(samples: Sequence[Sample]) -> list[LoadRow]:
                 median_ms=statistics.median(sample.median_ms for sample in group),
                 slow_ms=statistics.median(sample.slow_ms for sample in group),
                 cpu_us=statistics.median(sample.cpu_us for sample in group),
-                messages=statistics.median(counted) if counted else None,
+                messages=statistics.median(message_counts) if message_counts else None,
                 server_megabytes=statistics.median(sample.server_megabytes for sample in group),
                 throughput_ratio=_ratio(group, theirs, lambda sample: sample.operations_per_second),
                 latency_ratio=_ratio(group, theirs, lambda sample: sample.median_ms),
@@ -265,7 +272,13 @@ def summarise(samples: Sequence[Sample]) -> list[LoadRow]:
     return rows
 
 
+def _row_order(group: tuple[Kind, int, str]) -> tuple[int, int]:
+    operation, clerks, _system = group
+    return OPERATIONS.index(operation), clerks
+
+
 def _ratio(ours: Sequence[Sample], theirs: Sequence[Sample], value: Callable[[Sample], float]) -> float | None:
+    """Divide our value by theirs in each round, and return the median. None if there is nothing to compare with."""
     if not theirs:
         return None
     return statistics.median(value(one) / value(other) for one, other in zip(ours, theirs, strict=True))
@@ -296,14 +309,9 @@ def _processor() -> str:
 
 def tabulate(rows: Sequence[LoadRow]) -> Table:
     """Make the table for the terminal."""
-    table = Table(
-        *("operation", "clerks", "system", "ops/s", "range", "p50 ms", "p99 ms"),
-        *("CPU µs/op", "messages/op", "MB", "times peer's", "p50"),
-        box=box.SIMPLE_HEAD,
-        padding=0,
-    )
-    for column in table.columns[3:]:
-        column.justify = "right"
+    table = Table("operation", "clerks", "system", box=box.SIMPLE_HEAD, padding=0)
+    for heading in ("ops/s", "range", "p50 ms", "p99 ms", "CPU µs/op", "messages/op", "MB", "times peer's", "p50"):
+        table.add_column(heading, justify="right")
     for row in rows:
         table.add_row(
             row.operation,
@@ -332,18 +340,20 @@ async def _measure(
         await keeper.open()
         cluster = await stack.enter_async_context(ProcessCluster(service.package, keeper))
         await service.start(cluster)
-        lab = RunningService(service, cluster)
-        systems: list[System] = [lab]
-        for peer in service.peers if peers else ():
+        running = RunningService(service, cluster)
+        systems: list[System] = [running]
+        compared = service.peers if peers else ()
+        for peer in compared:
             try:
                 systems.append(await stack.enter_async_context(peer(say)))
             except NotInstalled as reason:
                 say(f"no {peer.name}: {reason}")
         samples = await measure(systems, plan, say)
-        return samples, await measure_memory(lab, say) if memory else []
+        curve = await measure_memory(running, say) if memory else []
+        return samples, curve
 
 
-def _measured(submission: Path | None, package: str) -> list[Path]:
+def _code_folders(submission: Path | None, package: str) -> list[Path]:
     """Return the folders with the code of the measured servers. Raises `click.UsageError`."""
     if submission is not None:
         try:
@@ -380,12 +390,12 @@ def command(service: Service) -> click.Command:
         plan = LoadSettings(clerks, rounds, seconds)
         console = Console(width=WIDTH)
         facts = machine()
-        keeper = ServerStarter(service.package, f"benchmark-{uuid.uuid4().hex}", _measured(submission, service.package))
+        folders = _code_folders(submission, service.package)
+        keeper = ServerStarter(service.package, f"benchmark-{uuid.uuid4().hex}", folders)
+        say = partial(click.echo, err=True)
         try:
             with asyncio.Runner(loop_factory=new_event_loop) as runner:
-                samples, curve = runner.run(
-                    _measure(service, keeper, plan, peers, memory, partial(click.echo, err=True))
-                )
+                samples, curve = runner.run(_measure(service, keeper, plan, peers, memory, say))
         finally:
             keeper.close()
         rows = summarise(samples)

@@ -9,7 +9,13 @@ from typing import Any, Final
 from labs.support.html import render
 
 WIDTH, HEIGHT = 560, 340
+"""The size of a plot, in pixels."""
 LEFT, RIGHT, TOP, BOTTOM = 70, 110, 16, 44
+"""The margins around the axes, in pixels."""
+LOGARITHMIC_ROOM: Final = 1.3
+"""A logarithmic vertical axis reaches beyond the smallest and the largest value by this factor."""
+LINEAR_ROOM: Final = 1.15
+"""A linear vertical axis begins at 0, and reaches beyond the largest value by this factor."""
 NAME_HEIGHT: Final = 13
 """The height of the name of a plotted line, in the same units as `HEIGHT`."""
 
@@ -30,16 +36,17 @@ class Axis:
     high: float
     logarithmic: bool
     begin: float
+    """The position of the value `low`."""
     end: float
+    """The position of the value `high`."""
 
     def place(self, value: float) -> float:
         """Return the position of a value."""
-        low, high, value = (
-            (math.log(each) for each in (self.low, self.high, value))
-            if self.logarithmic
-            else (self.low, self.high, value)
-        )
-        return self.begin + (self.end - self.begin) * (value - low) / ((high - low) or 1)
+        low, high = self.low, self.high
+        if self.logarithmic:
+            low, high, value = math.log(low), math.log(high), math.log(value)
+        span = high - low if high != low else 1
+        return self.begin + (self.end - self.begin) * (value - low) / span
 
     def ticks(self) -> list[float]:
         """Return the round numbers at which the axis has marks."""
@@ -47,8 +54,10 @@ class Axis:
             powers = range(math.floor(math.log10(self.low)), math.ceil(math.log10(self.high)) + 1)
             candidates = [factor * 10.0**power for power in powers for factor in (1, 2, 5)]
         else:
-            step = 10 ** math.floor(math.log10(self.high - self.low or 1))
-            step = step if (self.high - self.low) / step > 4 else step / 2
+            span = self.high - self.low
+            step = 10 ** math.floor(math.log10(span or 1))
+            if span / step <= 4:  # too few marks
+                step /= 2
             candidates = [step * number for number in range(math.floor(self.high / step) + 1)]
         return [tick for tick in candidates if self.low <= tick <= self.high]
 
@@ -59,6 +68,7 @@ class Plot:
 
     title: str
     below: str
+    """The label of the horizontal axis."""
     lines: list[PlotLine]
     logarithmic: bool = True
 
@@ -76,29 +86,38 @@ class Plot:
     def up(self) -> Axis:
         """The vertical axis."""
         ys = [y for line in self.lines for _, y in line.points]
-        least, most = (min(ys) / 1.3, max(ys) * 1.3) if self.logarithmic else (0.0, max(ys) * 1.15)
+        if self.logarithmic:
+            least, most = min(ys) / LOGARITHMIC_ROOM, max(ys) * LOGARITHMIC_ROOM
+        else:
+            least, most = 0.0, max(ys) * LINEAR_ROOM
         return Axis(least, most, self.logarithmic, HEIGHT - BOTTOM, TOP)
 
     @property
     def names(self) -> list[tuple[str, float, float]]:
         """For each line, its name and the coordinates of this label."""
         ends = [line.points[-1] for line in self.lines]
-        heights = apart([self.up.place(y) for _, y in ends], NAME_HEIGHT)
-        return [(line.name, self.across.place(x), y) for line, (x, _), y in zip(self.lines, ends, heights, strict=True)]
+        xs = [self.across.place(x) for x, _ in ends]
+        ys = apart([self.up.place(y) for _, y in ends], NAME_HEIGHT)
+        return [(line.name, x, y) for line, x, y in zip(self.lines, xs, ys, strict=True)]
 
 
 def apart(places: Sequence[float], least: float) -> list[float]:
     """Increase positions where necessary, so that any two differ by `least` or more. Their order stays the same."""
     moved = list(places)
-    below = -math.inf
-    for number in sorted(range(len(places)), key=places.__getitem__):
-        below = moved[number] = max(places[number], below + least)
+    previous = -math.inf
+    for index in sorted(range(len(places)), key=lambda index: places[index]):
+        moved[index] = max(places[index], previous + least)
+        previous = moved[index]
     return moved
 
 
 def number(value: float) -> str:
     """Format a value with about three significant digits."""
-    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.1f}" if abs(value) >= 10 else f"{value:.3g}"
+    if abs(value) >= 100:
+        return f"{value:,.0f}"
+    if abs(value) >= 10:
+        return f"{value:.1f}"
+    return f"{value:.3g}"
 
 
 def reach(least: float, most: float) -> str:
@@ -107,7 +126,11 @@ def reach(least: float, most: float) -> str:
 
 
 def _short(value: float) -> str:
-    return f"{value / 1e6:g} M" if value >= 1e6 else f"{value / 1e3:g} k" if value >= 1e4 else f"{value:g}"
+    if value >= 1e6:
+        return f"{value / 1e6:g} M"
+    if value >= 1e4:
+        return f"{value / 1e3:g} k"
+    return f"{value:g}"
 
 
 def page(*reports: dict[str, Any]) -> str:
@@ -115,7 +138,7 @@ def page(*reports: dict[str, Any]) -> str:
     return render(
         "benchmark/loadpage.html",
         title=f"Measured: {', '.join(report['service'] for report in reports)}",
-        reports=[(report, [] if "figures" in report else _plots(report)) for report in reports],
+        reports=[(report, _plots(report)) for report in reports],
         number=number,
         reach=reach,
         short=_short,
@@ -123,23 +146,32 @@ def page(*reports: dict[str, Any]) -> str:
 
 
 def _plots(report: dict[str, Any]) -> list[Plot]:
-    """Make the plots of a key/value service under load."""
+    """Make the plots of a key/value service under load. A report with single figures has none."""
+    if "figures" in report:
+        return []
     rows: list[dict[str, Any]] = report["rows"]
     plots = []
     for operation in dict.fromkeys(row["operation"] for row in rows):
-        these = [row for row in rows if row["operation"] == operation]
-        if len({row["clerks"] for row in these}) > 1:
-            plots.append(Plot(f"{operation}: operations per second", "clerks", _lines(these, "operations_per_second")))
-            plots.append(Plot(f"{operation}: median latency, ms", "clerks", _lines(these, "median_ms")))
+        operation_rows = [row for row in rows if row["operation"] == operation]
+        clerk_counts = {row["clerks"] for row in operation_rows}
+        if len(clerk_counts) > 1:
+            throughput = _lines(operation_rows, "operations_per_second")
+            latency = _lines(operation_rows, "median_ms")
+            plots.append(Plot(f"{operation}: operations per second", "clerks", throughput))
+            plots.append(Plot(f"{operation}: median latency, ms", "clerks", latency))
     if report.get("memory"):
-        curve = report["memory"]
-        lines = [
-            PlotLine(name, [(point["operations"], statistics.mean(point[kind])) for point in curve])
-            for name, kind in (("resident", "resident"), ("not shared", "own"))
-            if all(point[kind] for point in curve)
-        ]
-        plots.append(Plot("memory of a server, MB", "operations on the same keys", lines, logarithmic=False))
+        plots.append(_memory_plot(report["memory"]))
     return plots
+
+
+def _memory_plot(curve: Sequence[dict[str, Any]]) -> Plot:
+    """Plot the average memory of a server. A kind of memory that could not be measured has no line."""
+    lines = []
+    for name, kind in (("resident", "resident"), ("not shared", "own")):
+        if all(point[kind] for point in curve):
+            points = [(point["operations"], statistics.mean(point[kind])) for point in curve]
+            lines.append(PlotLine(name, points))
+    return Plot("memory of a server, MB", "operations on the same keys", lines, logarithmic=False)
 
 
 def _lines(rows: Sequence[dict[str, Any]], figure: str) -> list[PlotLine]:
@@ -147,5 +179,6 @@ def _lines(rows: Sequence[dict[str, Any]], figure: str) -> list[PlotLine]:
     lines: dict[str, PlotLine] = {}
     for row in rows:
         name = row["system"]
-        lines.setdefault(name, PlotLine(name, [])).points.append((row["clerks"], row[figure]))
+        line = lines.setdefault(name, PlotLine(name, []))
+        line.points.append((row["clerks"], row[figure]))
     return list(lines.values())

@@ -23,15 +23,15 @@ from labs.processes.servers import ServerStarter
 
 CLERKS: Final = 128
 """The usual number of clerks, which is enough to keep two cores busy."""
-TIMES: Final = 10
+TOO_MANY_CLERKS: Final = 10 * CLERKS
 KEYS: Final = 2560
 SECONDS: Final = 1.0
 """The length of each measurement, in seconds."""
-AS_GOOD: Final = 0.9
+REMAINING_SHARE: Final = 0.9
 """The target: the share of the usual throughput that should remain."""
 MORE_MEMORY: Final = 64.0
 """The target: a server may grow by at most this many megabytes. Each waiting clerk needs about 10 KB."""
-SLOW: Final = 0.05
+DELAY: Final = 0.05
 """The delay of each message to the slow follower, in seconds."""
 
 
@@ -47,22 +47,23 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
 
 async def _measure(keeper: ServerStarter, options: BenchmarkOptions) -> list[Figure]:
     seconds = 0.1 if options.small else SECONDS
-    kept: dict[str, list[float]] = {}
-    grown: list[float] = []
+    throughput_shares: dict[str, list[float]] = {}
+    memory_growth: list[float] = []
     await keeper.open()
     async with ProcessCluster(KVPAXOS.package, keeper) as cluster:
         await KVPAXOS.start(cluster)
-        lab = RunningService(KVPAXOS, cluster)
+        service = RunningService(KVPAXOS, cluster)
 
         async def run(clerks: int) -> Sample:
-            return await sample(lab, RunLoad(clerks, seconds, "put", VALUE_SIZE, KEYS), 0)
+            return await sample(service, RunLoad(clerks, seconds, "put", VALUE_SIZE, KEYS), 0)
 
-        async def compare(what: str, trouble: Callable[[], Awaitable[Sample]]) -> Sample:
+        async def compare(title: str, trouble: Callable[[], Awaitable[Sample]]) -> Sample:
+            """Record which share of the usual throughput remains during `trouble`. Return the sample of that time."""
             before = await run(CLERKS)
             during = await trouble()
             after = await run(CLERKS)
             usual = (before.operations_per_second + after.operations_per_second) / 2
-            kept.setdefault(what, []).append(during.operations_per_second / usual)
+            throughput_shares.setdefault(title, []).append(during.operations_per_second / usual)
             return during
 
         async def paused() -> Sample:
@@ -73,28 +74,29 @@ async def _measure(keeper: ServerStarter, options: BenchmarkOptions) -> list[Fig
                 cluster.resume(follower)
 
         async def slow() -> Sample:
-            cluster.tap(follower, Faults(delay=SLOW))
+            cluster.tap(follower, Faults(delay=DELAY))
             try:
                 return await run(CLERKS)
             finally:
                 cluster.untap(follower)
 
         await run(CLERKS)
+        # The leader does the most work, so the server with the least processor time is a follower.
         follower = min(KVPAXOS.servers, key=lambda name: _processor_seconds(cluster.pid(name)))
         for number in range(options.rounds):
             options.say(f"round {number + 1} of {options.rounds}")
             usual_memory = (await run(CLERKS)).server_megabytes
-            much = await compare(f"with {TIMES * CLERKS:,} clerks", lambda: run(TIMES * CLERKS))
-            grown.append(much.server_megabytes - usual_memory)
+            overloaded = await compare(f"with {TOO_MANY_CLERKS:,} clerks", lambda: run(TOO_MANY_CLERKS))
+            memory_growth.append(overloaded.server_megabytes - usual_memory)
             await compare("with a paused follower", paused)
-            await compare(f"with a follower to which messages take {1000 * SLOW:g} ms", slow)
-    return [
-        *(
-            Figure(f"{what}, of the throughput of {CLERKS} clerks", "times", values, at_least=AS_GOOD)
-            for what, values in kept.items()
-        ),
-        Figure(f"memory of a server with {TIMES * CLERKS:,} clerks, more than usual", "MB", grown, at_most=MORE_MEMORY),
+            await compare(f"with a follower to which messages take {1000 * DELAY:g} ms", slow)
+    figures = [
+        Figure(f"{title}, of the throughput of {CLERKS} clerks", "times", values, at_least=REMAINING_SHARE)
+        for title, values in throughput_shares.items()
     ]
+    memory_title = f"memory of a server with {TOO_MANY_CLERKS:,} clerks, more than usual"
+    figures.append(Figure(memory_title, "MB", memory_growth, at_most=MORE_MEMORY))
+    return figures
 
 
 def _processor_seconds(pid: int) -> float:

@@ -28,10 +28,14 @@ from labs.processes.system import die_with_parent
 NODES: Final = 3
 START_LIMIT: Final = 30.0
 """Seconds to wait until the servers are ready."""
+CHECK_EVERY: Final = 0.1
+"""Seconds between two checks of whether the servers are ready."""
+LOG_TAIL: Final = 2000
+"""An error message shows this many characters from the end of a log."""
 HERE: Final = Path(__file__).parent
-SOURCES: Final = Path("/usr/share/gocode")
+GO_LIBRARIES: Final = Path("/usr/share/gocode")
 """Where Debian keeps the Go libraries."""
-PACKAGES: Final = {
+INSTALL_COMMANDS: Final = {
     "etcd": "apt-get install etcd-server golang-go golang-etcd-server-dev",
     "redis": "apt-get install redis-server gcc libc6-dev",
 }
@@ -80,7 +84,7 @@ class Peer:
         assert load is not None, "expected the load program to run"
         assert load.stdin is not None, "expected a pipe to the load program"
         assert load.stdout is not None, "expected a pipe from the load program"
-        load.stdin.write(self._line(request))
+        load.stdin.write(self._encode(request))
         line = await load.stdout.readline()
         assert line, f"the load program stopped. The end of its log:\n{self._log('load')}"
         return LoadDone(**json.loads(line))
@@ -97,7 +101,7 @@ class Peer:
         """Return the process id of the load program."""
         return [self._load.pid] if self._load is not None else []
 
-    def _line(self, request: RunLoad) -> bytes:
+    def _encode(self, request: RunLoad) -> bytes:
         """Encode a request for the load program."""
         return json.dumps(msgspec.structs.asdict(request)).encode() + b"\n"
 
@@ -119,10 +123,12 @@ class Peer:
             )
 
     def _log(self, name: str) -> str:
-        return (self._folder / f"{name}.log").read_text(errors="replace")[-2000:]
+        return (self._folder / f"{name}.log").read_text(errors="replace")[-LOG_TAIL:]
 
     async def _close(self) -> None:
-        processes = list(dict.fromkeys([*self._nodes, *([self._load] if self._load is not None else [])]))
+        processes = list(self._nodes)
+        if self._load is not None:
+            processes.append(self._load)
         for process in processes:
             with contextlib.suppress(ProcessLookupError):
                 process.kill()
@@ -139,8 +145,10 @@ class Etcd(Peer):
 
     async def _start(self) -> None:
         etcd, go = shutil.which("etcd"), shutil.which("go")
-        if etcd is None or go is None or not (SOURCES / "src/go.etcd.io/etcd/clientv3").is_dir():
-            raise NotInstalled(f"etcd, Go or the Go library of etcd is missing. Install them: {PACKAGES[self.name]}")
+        if etcd is None or go is None or not (GO_LIBRARIES / "src/go.etcd.io/etcd/clientv3").is_dir():
+            raise NotInstalled(
+                f"etcd, Go or the Go library of etcd is missing. Install them: {INSTALL_COMMANDS[self.name]}"
+            )
         self._say("etcd: building its load program")
         await self._build(go)
         ports = _free_ports(2 * NODES)
@@ -159,8 +167,8 @@ class Etcd(Peer):
 
     async def _build(self, go: str) -> None:
         command = [go, "build", "-o", str(self._folder / "program"), str(HERE / "etcd" / "main.go")]
-        surroundings = {**os.environ, "GO111MODULE": "off", "GOPATH": str(SOURCES), "GOFLAGS": ""}
-        built = await asyncio.to_thread(subprocess.run, command, env=surroundings, capture_output=True, text=True)
+        environment = {**os.environ, "GO111MODULE": "off", "GOPATH": str(GO_LIBRARIES), "GOFLAGS": ""}
+        built = await asyncio.to_thread(subprocess.run, command, env=environment, capture_output=True, text=True)
         if built.returncode != 0:
             raise NotInstalled(f"its load program does not build: {built.stderr.strip()}")
 
@@ -173,7 +181,7 @@ class Etcd(Peer):
                         status = await asyncio.to_thread(_status, client)
                         if status.get("leader", "0") == status["header"]["member_id"]:
                             return client
-                await asyncio.sleep(0.1)
+                await asyncio.sleep(CHECK_EVERY)
 
 
 class Redis(Peer):
@@ -185,23 +193,27 @@ class Redis(Peer):
     async def _start(self) -> None:
         server, compiler = shutil.which("redis-server"), shutil.which("cc") or shutil.which("gcc")
         if server is None or compiler is None:
-            raise NotInstalled(f"redis-server or a C compiler is missing. Install them: {PACKAGES[self.name]}")
+            raise NotInstalled(f"redis-server or a C compiler is missing. Install them: {INSTALL_COMMANDS[self.name]}")
         command = [compiler, "-O2", "-o", str(self._folder / "program"), str(HERE / "redis" / "load.c")]
         built = await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True)
         if built.returncode != 0:
-            raise NotInstalled(f"its load program does not build: {built.stderr.strip()}; {PACKAGES[self.name]}")
+            raise NotInstalled(
+                f"its load program does not build: {built.stderr.strip()}; {INSTALL_COMMANDS[self.name]}"
+            )
         ports = _free_ports(2)
+        primary_port = ports[0]
         common = ["--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--repl-diskless-sync-delay", "0"]
         for number, port in enumerate(ports):
             folder = self._folder / f"node-{number}"
             folder.mkdir()
             words = ["--port", str(port), "--dir", str(folder), *common]
-            words += ["--replicaof", "127.0.0.1", str(ports[0])] if number else []
+            if port != primary_port:
+                words += ["--replicaof", "127.0.0.1", str(primary_port)]
             self._nodes.append(await self._launch(f"node-{number}", server, *words))
-        await self._replicated(ports[0])
-        self._load = await self._launch("load", str(self._folder / "program"), str(ports[0]))
+        await self._until_replicated(primary_port)
+        self._load = await self._launch("load", str(self._folder / "program"), str(primary_port))
 
-    async def _replicated(self, port: int) -> None:
+    async def _until_replicated(self, port: int) -> None:
         """Wait until the primary has a replica that is up to date."""
         async with asyncio.timeout(START_LIMIT):
             while True:
@@ -211,11 +223,11 @@ class Redis(Peer):
                     await reader.readline()
                     answer = await reader.readline()
                     writer.close()
-                    if answer == b":1\r\n":
+                    if answer == b":1\r\n":  # WAIT reports that one replica has the write
                         return
-                await asyncio.sleep(0.1)
+                await asyncio.sleep(CHECK_EVERY)
 
-    def _line(self, request: RunLoad) -> bytes:
+    def _encode(self, request: RunLoad) -> bytes:
         words = (request.clerks, request.seconds, request.operation, request.value_size, request.keys)
         return " ".join(map(str, words)).encode() + b"\n"
 

@@ -43,22 +43,23 @@ from labs.benchmark.load import (
 )
 from labs.processes.process_cluster import ProcessCluster
 from labs.processes.servers import ServerStarter
+from labs.support.text import counted
 
 PACKAGE: Final = "lab3_shardkv"
 MASTERS: Final = ("sm-0", "sm-1", "sm-2")
 GROUPS: Final = (100, 101)
-READY: Final = 20.0
+SETTLED_WITHIN: Final = 20.0
 """Seconds to wait until all shards have arrived at their groups."""
 MOVE_KEYS: Final = 100_000
 MOVE_CLERKS: Final = 32
 """The number of clients that use other shards. Half of them use one group, and half the other."""
-SETTLING: Final = 2.0
+WARM_UP: Final = 2.0
 """How long all clients work before the shard moves, in seconds."""
 BEFORE: Final = 1.5
 """The usual rate of the other clients is measured for this many seconds before the move."""
 AFTER: Final = 3.0
 """How long the clients continue after the start of the move, in seconds."""
-WINDOW: Final = 0.1
+INTERVAL: Final = 0.1
 """The operations of the other clients are counted in intervals of this length, in seconds."""
 
 
@@ -84,23 +85,25 @@ async def settled(cluster: ProcessCluster, groups: Sequence[int]) -> None:
     """Wait until every server has exactly the shards of the newest configuration."""
     config = await cluster.call("mck", Query(-1))
 
-    async def is_so() -> bool:
+    async def is_settled() -> bool:
         for gid in groups:
             for name in servers_of(gid):
-                here = await cluster.call(name, GetShards())
+                reply = await cluster.call(name, GetShards())
                 wanted = ["serving" if owner == gid else "gone" for owner in config.shards]
-                if here.num != config.num or [shard.state for shard in here.shards] != wanted:
+                if reply.num != config.num or [shard.state for shard in reply.shards] != wanted:
                     return False
         return True
 
-    await cluster.until(is_so, within=READY, what="all shards where they belong", every=0.02)
+    await cluster.until(is_settled, within=SETTLED_WITHIN, what="all shards where they belong", every=0.02)
 
 
 def service(groups: Sequence[int]) -> Service:
     """Describe a service with these groups, for `measure`."""
-    names = (*MASTERS, *(name for gid in groups for name in servers_of(gid)))
-    title = f"shardkv, {len(groups)} group{'s' if len(groups) > 1 else ''}"
-    return Service(title, PACKAGE, names, partial(start, groups=groups))
+    names: list[str] = list(MASTERS)
+    for gid in groups:
+        names += servers_of(gid)
+    title = f"shardkv, {counted(len(groups), 'group')}"
+    return Service(title, PACKAGE, tuple(names), partial(start, groups=groups))
 
 
 # --- the move --------------------------------------------------------------------------------------------------------
@@ -136,7 +139,7 @@ class Interval:
 
 
 def prefix_of(shard: int) -> str:
-    """Return a character. Keys that begin with it are in this shard."""
+    """Return a digit such that all keys that begin with it are in this shard."""
     return next(digit for digit in "0123456789" if shard_of(digit, DEFAULT_SHARDS) == shard)
 
 
@@ -145,45 +148,56 @@ async def measure_moves(cluster: ProcessCluster, moves: int, say: Callable[[str]
     config = await cluster.call("mck", Query(-1))
     first, second = GROUPS
     shard = config.shards.index(first)
+    # The other clients use one shard of each group. These two shards do not move.
     staying = [config.shards.index(first, shard + 1), config.shards.index(second)]
     for name in ("filler", "user", "other-0", "other-1"):
         await cluster.start("load", name, masters=list(MASTERS))
     say(f"move: writing {MOVE_KEYS:,} keys")
-    await run(cluster, "filler", shard, 128, 0.1, MOVE_KEYS)
-    return [await measure_move(cluster, shard, staying, (second, first)[number % 2], say) for number in range(moves)]
+    await run(cluster, "filler", shard, clerks=128, seconds=0.1, keys=MOVE_KEYS)
+    results = []
+    for number in range(moves):
+        target = second if number % 2 == 0 else first
+        results.append(await measure_move(cluster, shard, staying, target, say))
+    return results
 
 
 async def measure_move(
-    cluster: ProcessCluster, shard: int, staying: list[int], to: int, say: Callable[[str], None]
+    cluster: ProcessCluster, shard: int, staying: list[int], target: int, say: Callable[[str], None]
 ) -> MoveResult:
     """Measure one move of the shard while all clients are working."""
-    say(f"move: shard {shard} to group {to}")
-    windows: list[Interval] = []
-    over = asyncio.Event()
+    say(f"move: shard {shard} to group {target}")
+    intervals: list[Interval] = []
+    finished = asyncio.Event()
 
-    async def others(name: str, place: int) -> None:
-        while not over.is_set():
+    async def others(name: str, other_shard: int) -> None:
+        while not finished.is_set():
             began = time.perf_counter()
-            done = await run(cluster, name, place, MOVE_CLERKS // 2, WINDOW)
-            windows.append(Interval(began, time.perf_counter(), done.operations))
+            done = await run(cluster, name, other_shard, MOVE_CLERKS // 2, INTERVAL)
+            intervals.append(Interval(began, time.perf_counter(), done.operations))
 
     async def user() -> float:
-        done = await run(cluster, "user", shard, 1, SETTLING + AFTER)  # one long run, so that no operation is missed
-        over.set()
+        done = await run(cluster, "user", shard, 1, WARM_UP + AFTER)  # one long run, so that no operation is missed
+        finished.set()
         return done.slowest
 
     async def move() -> tuple[float, float]:
-        await cluster.sleep(SETTLING)
+        await cluster.sleep(WARM_UP)
         began = time.perf_counter()
-        await cluster.call("mck", Move(shard, to))
+        await cluster.call("mck", Move(shard, target))
         await settled(cluster, GROUPS)
         return began, time.perf_counter()
 
-    *_, slowest, (began, ended) = await asyncio.gather(
+    _, _, slowest, (began, ended) = await asyncio.gather(
         others("other-0", staying[0]), others("other-1", staying[1]), user(), move()
     )
-    keys = (await cluster.call(servers_of(to)[0], GetShards())).shards[shard].keys
-    return MoveResult(keys, ended - began, slowest, rate(windows, began - BEFORE, began), rate(windows, began, ended))
+    reply = await cluster.call(servers_of(target)[0], GetShards())
+    return MoveResult(
+        keys=reply.shards[shard].keys,
+        seconds=ended - began,
+        blocked=slowest,
+        before=rate(intervals, began - BEFORE, began),
+        during=rate(intervals, began, ended),
+    )
 
 
 async def run(
@@ -197,15 +211,15 @@ async def run(
     return await cluster.call(name, load, timeout=None)
 
 
-def rate(windows: Sequence[Interval], began: float, ended: float) -> float:
+def rate(intervals: Sequence[Interval], began: float, ended: float) -> float:
     """Return the operations per second between these times.
 
-    If a window is only partly between them, that part counts.
+    If an interval is only partly between them, that part counts.
     """
     count = 0.0
-    for window in windows:
-        common = min(ended, window.ended) - max(began, window.began)
-        count += window.operations * max(0.0, common) / (window.ended - window.began)
+    for interval in intervals:
+        overlap = min(ended, interval.ended) - max(began, interval.began)
+        count += interval.operations * max(0.0, overlap) / (interval.ended - interval.began)
     return count / (ended - began)
 
 

@@ -9,7 +9,6 @@ There are two measures:
 
 import importlib
 import time
-from collections.abc import Callable
 from typing import Any, Final
 
 from labs.benchmark.figures import BenchmarkOptions, Figure, command
@@ -24,9 +23,14 @@ BASIC: Final = ("test_single_proposer", "test_many_proposers_same_value", "test_
 """Graded tests of Paxos, from the beginning of the course's `TestBasic`."""
 SEEDS: Final = 200
 SEEDS_A_SECOND: Final = 100
+"""The target for each of the basic tests."""
 CALLS_A_SECOND: Final = 40_000
+"""The target for the clerks that append."""
 CLERKS: Final = 10
 APPENDS: Final = 200
+"""The number of appends by each clerk."""
+SHORTEST_TIME: Final = 1e-3
+"""A measured time counts as at least this many seconds, because rates are divided by it."""
 
 
 async def busy(cluster: Cluster) -> None:
@@ -51,17 +55,20 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
     calls, operations, virtual = [], [], []
     with guard.installed():
         tests = _graded_tests()
-        _passed(run(busy, SimJob("lab1_pbservice"), 0))  # so that the import is not measured
+        _run_busy()  # so that the import is not measured
         for number in range(options.rounds):
             for name in BASIC:
                 options.say(f"round {number + 1} of {options.rounds}: {name}")
-                rates[name].append(seeds / _seconds(lambda name=name: _run_all(tests[name], seeds)))  # type: ignore[misc]
+                began = time.process_time()
+                _run_all(tests[name], seeds)
+                rates[name].append(seeds / _seconds_since(began))
             options.say(f"round {number + 1} of {options.rounds}: calls")
-            outcome: list[Outcome] = []
-            seconds = _seconds(lambda: outcome.append(_passed(run(busy, SimJob("lab1_pbservice"), 0))))  # noqa: B023
-            calls.append(outcome[0].messages / 2 / seconds)
-            operations.append(len(outcome[0].operations) / seconds)
-            virtual.append(outcome[0].virtual_seconds / seconds)
+            began = time.process_time()
+            outcome = _run_busy()
+            seconds = _seconds_since(began)
+            calls.append(outcome.messages / 2 / seconds)  # a call is a request and its reply
+            operations.append(len(outcome.operations) / seconds)
+            virtual.append(outcome.virtual_seconds / seconds)
     return [
         *(Figure(f"seeds of paxos::{name}", "1/s", rates[name], at_least=SEEDS_A_SECOND) for name in BASIC),
         Figure("simulated calls", "1/s", calls, at_least=CALLS_A_SECOND),
@@ -71,7 +78,7 @@ def measure(options: BenchmarkOptions) -> list[Figure]:
 
 
 def _graded_tests() -> dict[str, Any]:
-    """Return the module of graded tests of Paxos as a dictionary."""
+    """Return the graded tests of Paxos, by name."""
     (suite,) = read_course("").find_suites("paxos")
     importlib.import_module("lab2_kvpaxos.roles")
     return {name: item.function for name, item in graded_items(read_course(""), suite).items()}
@@ -82,11 +89,13 @@ def _run_all(test: Any, seeds: int) -> None:
         _passed(run(test, SimJob("lab2_kvpaxos"), seed))
 
 
-def _seconds(action: Callable[[], object]) -> float:
-    """Return the processor time of an action in seconds. Other programs affect it less than the real time."""
-    began = time.process_time()
-    action()
-    return max(time.process_time() - began, 1e-3)
+def _run_busy() -> Outcome:
+    return _passed(run(busy, SimJob("lab1_pbservice"), 0))
+
+
+def _seconds_since(began: float) -> float:
+    """Return the processor time since `began`, in seconds. Other programs affect it less than the real time."""
+    return max(time.process_time() - began, SHORTEST_TIME)
 
 
 def _passed(outcome: Outcome) -> Outcome:

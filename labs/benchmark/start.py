@@ -25,18 +25,20 @@ TARGETS: Final = {RESTART: 10.0, LAB3: 150.0}
 
 def measure(options: BenchmarkOptions) -> list[Figure]:
     """Measure everything in each round."""
-    found: dict[str, list[float]] = {}
+    restarts = 5 if options.small else RESTARTS
+    milliseconds: dict[str, list[float]] = {}
     for number in range(options.rounds):
         options.say(f"round {number + 1} of {options.rounds}")
-        for package, scenario in (("lab1_pbservice", _measure), ("lab3_shardkv", _whole_cluster)):
+        for package, scenario in (("lab1_pbservice", _view_servers), ("lab3_shardkv", _whole_cluster)):
             keeper = ServerStarter(package, f"benchmark-{uuid.uuid4().hex}")
             try:
                 with asyncio.Runner(loop_factory=new_event_loop) as runner:
-                    for what, seconds in runner.run(scenario(keeper, 5 if options.small else RESTARTS)).items():
-                        found.setdefault(what, []).append(1000 * seconds)
+                    times = runner.run(scenario(keeper, restarts))
             finally:
                 keeper.close()
-    return [Figure(what, "ms", values, at_most=TARGETS.get(what)) for what, values in found.items()]
+            for title, seconds in times.items():
+                milliseconds.setdefault(title, []).append(1000 * seconds)
+    return [Figure(title, "ms", values, at_most=TARGETS.get(title)) for title, values in milliseconds.items()]
 
 
 async def _whole_cluster(keeper: ServerStarter, _restarts: int) -> dict[str, float]:
@@ -53,7 +55,8 @@ async def _whole_cluster(keeper: ServerStarter, _restarts: int) -> dict[str, flo
         return {LAB3: time.perf_counter() - before}
 
 
-async def _measure(keeper: ServerStarter, restarts: int) -> dict[str, float]:
+async def _view_servers(keeper: ServerStarter, restarts: int) -> dict[str, float]:
+    """Measure how long view servers take to start, to restart and to end. Return the seconds for each figure."""
     role = "viewserver"
     began = time.perf_counter()
     await keeper.open()
@@ -77,13 +80,13 @@ async def _measure(keeper: ServerStarter, restarts: int) -> dict[str, float]:
         before = time.perf_counter()
         await cluster.gather(*(cluster.start(role, f"s{number}") for number in range(SERVERS)))
         side_by_side = time.perf_counter() - before
-        before = time.perf_counter()
-    closed = time.perf_counter() - before
-    both = [kill + start for kill, start in zip(kills, starts, strict=True)]
+        closing_began = time.perf_counter()
+    closed = time.perf_counter() - closing_began
+    restart_times = [kill + start for kill, start in zip(kills, starts, strict=True)]
     return {
         "the keeper, with all imports, once a run": opened - began,
-        RESTART: statistics.median(both),
-        "restart, slowest of ten": _slow(both),
+        RESTART: statistics.median(restart_times),
+        "restart, slowest of ten": _ninetieth_percentile(restart_times),
         "  of that: SIGKILL and wait, median": statistics.median(kills),
         "  of that: fork to socket file and links, median": statistics.median(starts),
         f"start {SERVERS} servers one by one": one_by_one,
@@ -92,8 +95,7 @@ async def _measure(keeper: ServerStarter, restarts: int) -> dict[str, float]:
     }
 
 
-def _slow(values: Sequence[float]) -> float:
-    """Return the 90th percentile."""
+def _ninetieth_percentile(values: Sequence[float]) -> float:
     return statistics.quantiles(values, n=10)[-1]
 
 

@@ -17,6 +17,9 @@ from labs.support import paths
 PROCESS_SECONDS: Final = 100.0
 """The target: on two cores, all suites together take at most this many seconds in real processes."""
 SIM_SECONDS: Final = 15.0
+"""The target for one simulated seed of all suites, and for three seeds of an unfinished solution's suite."""
+START_RATIO: Final = 2
+"""The target: one short simulated test takes at most this many times as long as an empty test in pytest."""
 UNFINISHED: Final = ("a proposer tries once", "a decision is not told")
 """Mistakes of lab 2 that leave out a part of a solution, so that tests wait until their time is up."""
 TEXTBOOK: Final = "examples/lab2-textbook"
@@ -29,19 +32,20 @@ TEXTBOOK_RUNS: Final = {
 
 def measure(options: BenchmarkOptions) -> list[Figure]:
     """Run all suites in both worlds, in each round."""
-    found: dict[str, list[float]] = {}
+    selection = ["viewservice", "-k", "first"] if options.small else []
+    times: dict[str, list[float]] = {"process": [], "sim": []}
+    failures: dict[str, list[int]] = {"process": [], "sim": []}
     for number in range(options.rounds):
         for world, words in (("process", []), ("sim", ["--seeds", "1"])):
             options.say(f"round {number + 1} of {options.rounds}: {world}")
-            what = ["viewservice", "-k", "first"] if options.small else []
-            seconds, failed = _run([*what, "--world", world, *words])
-            found.setdefault(world, []).append(seconds)
-            found.setdefault(f"{world}, failed", []).append(failed)
+            seconds, failed = _run([*selection, "--world", world, *words])
+            times[world].append(seconds)
+            failures[world].append(failed)
     return [
-        Figure("all graded suites, in processes", "s", found["process"], at_most=PROCESS_SECONDS),
-        Figure("  of their tests failed", "tests", found["process, failed"], at_most=0),
-        Figure("one seed of all graded tests, simulated", "s", found["sim"], at_most=SIM_SECONDS),
-        Figure("  of these failed", "tests", found["sim, failed"], at_most=0),
+        Figure("all graded suites, in processes", "s", times["process"], at_most=PROCESS_SECONDS),
+        Figure("  of their tests failed", "tests", failures["process"], at_most=0),
+        Figure("one seed of all graded tests, simulated", "s", times["sim"], at_most=SIM_SECONDS),
+        Figure("  of these failed", "tests", failures["sim"], at_most=0),
         _start(options),
         *_unfinished(options),
         *_textbook(options),
@@ -52,28 +56,35 @@ def _start(options: BenchmarkOptions) -> Figure:
     """Compare one short simulated test with an empty test in pytest without plugins, in turns."""
     with tempfile.TemporaryDirectory(prefix="lab-start-") as folder:
         Path(folder, "test_empty.py").write_text("def test_empty(): pass\n")
-        environment, ratios = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}, []
-        for _ in range(1 if options.small else 9):
+        environment = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+        rounds = 1 if options.small else 9
+        ratios = []
+        for _ in range(rounds):
             began = time.perf_counter()
             subprocess.run(
                 [sys.executable, "-m", "pytest"], cwd=folder, env=environment, capture_output=True, check=True
             )
-            plain = time.perf_counter() - began
-            ratios.append(_run(["viewservice::test_first_primary", "--world", "sim", "--seed", "1"])[0] / plain)
-    return Figure("one simulated test, compared with an empty test in pytest", "times", ratios, at_most=2)
+            pytest_seconds = time.perf_counter() - began
+            lab_seconds, _failed = _run(["viewservice::test_first_primary", "--world", "sim", "--seed", "1"])
+            ratios.append(lab_seconds / pytest_seconds)
+    return Figure("one simulated test, compared with an empty test in pytest", "times", ratios, at_most=START_RATIO)
 
 
 def _unfinished(options: BenchmarkOptions) -> Iterator[Figure]:
     """Measure the unfinished solutions."""
-    tables = mistakes.load_all(read_course(""))
-    for mistake in (each for table in tables.values() for each in table if each.name in UNFINISHED):
+    unfinished = []
+    for table in mistakes.load_all(read_course("")).values():
+        unfinished += [mistake for mistake in table if mistake.name in UNFINISHED]
+    for mistake in unfinished:
         options.say(f"unfinished: {mistake.name}")
         package = next(suite.package for suite in read_course("").main_suites if suite.name == mistake.suite)
-        what = [mistake.suite, *(["-k", mistake.caught_by[0]] if options.small else [])]
+        selection = [mistake.suite]
+        if options.small:
+            selection += ["-k", mistake.caught_by[0]]
         with tempfile.TemporaryDirectory(prefix="lab-unfinished-") as folder:
             mistakes.plant(mistake, paths.packages_folder() / package, Path(folder))
-            words = [*what, "--world", "sim", "--seeds", "3", "--submission", folder]
-            seconds, failed = zip(*(_run(words) for _ in range(options.rounds)), strict=True)
+            words = [*selection, "--world", "sim", "--seeds", "3", "--submission", folder]
+            seconds, failed = _run_rounds(words, options.rounds)
         yield Figure(f"three seeds of {mistake.suite}, if {mistake.name}", "s", seconds, at_most=SIM_SECONDS)
         yield Figure(f"  failed because {mistake.name}", "tests", failed, at_least=1)
 
@@ -81,12 +92,20 @@ def _unfinished(options: BenchmarkOptions) -> Iterator[Figure]:
 def _textbook(options: BenchmarkOptions) -> Iterator[Figure]:
     """Measure a lab 2 with a textbook Paxos, as students have it. Only a checkout has this code."""
     folder = paths.root() / TEXTBOOK
-    what = ["kvpaxos::test_basic" if options.small else "lab2", "--submission", str(folder)]
-    for name, words in TEXTBOOK_RUNS.items() if folder.is_dir() else ():
+    if not folder.is_dir():
+        return
+    selection = "kvpaxos::test_basic" if options.small else "lab2"
+    for name, words in TEXTBOOK_RUNS.items():
         options.say(f"lab 2 with a textbook Paxos: {name}")
-        seconds, failed = zip(*(_run([*what, *words]) for _ in range(options.rounds)), strict=True)
+        seconds, failed = _run_rounds([selection, "--submission", str(folder), *words], options.rounds)
         yield Figure(f"lab 2 with a textbook Paxos, {name}", "s", seconds)
         yield Figure(f"  of its tests failed, {name}", "tests", failed, at_most=0)
+
+
+def _run_rounds(words: list[str], rounds: int) -> tuple[list[float], list[int]]:
+    """Run `lab test` once in each round. Return the seconds of each run, and its number of tests that did not pass."""
+    runs = [_run(words) for _ in range(rounds)]
+    return [seconds for seconds, _ in runs], [failed for _, failed in runs]
 
 
 def _run(words: list[str]) -> tuple[float, int]:
