@@ -50,7 +50,10 @@ def wait(child, seconds, until, output):
 
 
 if __name__ == "__main__":
-    for name in MODULES.split() + STAFF_MODULES.split() * ("handout" in cli.lab.commands):
+    modules = MODULES.split()
+    if "handout" in cli.lab.commands:
+        modules += STAFF_MODULES.split()
+    for name in modules:
         import_module(f"labs.{name}")
     for name in ("pdb", "unittest"):  # pytest imports these when it starts
         import_module(name)

@@ -192,7 +192,9 @@ class Following:
         else:
             details += [request.term in self.referee.votes]
         term = compare(request.term, state.term)
-        return Situation(type(request).__name__, term, self._effect(request), (state.role, *details * (term >= 0)))
+        if term < 0:  # A request of an old term is refused, whatever its details are.
+            details = []
+        return Situation(type(request).__name__, term, self._effect(request), (state.role, *details))
 
     def _effect(self, request: PeerRequest) -> str:
         """Describe what a request of the current term would change on the disk."""

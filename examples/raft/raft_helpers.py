@@ -136,8 +136,10 @@ class Group:
         self._asked[name] = GetReport(
             report.life, asked.known_applied + len(report.applied), asked.known_leaders + len(report.leaders)
         )
-        for term, leader in [*report.leaders, *[(report.term, name)] * (report.role == "leader")]:
+        for term, leader in report.leaders:
             self.watch.leads(term, leader)
+        if report.role == "leader":
+            self.watch.leads(report.term, name)
         for applied in report.applied:
             with about(servers=[name]):
                 self.watch.applies(name, applied)
@@ -182,8 +184,12 @@ class Group:
             if self.cluster.now() >= again and (leader := self.leader_now()):
                 # A new leader tells the others that an old entry is committed only together with one of its own.
                 placed = await self.submit(leader, "filler" if is_there else command) or 0
-                index, again = index if is_there else placed, self.cluster.now() + TRY * bool(placed)
-            return index * (is_there and all(self.watch.reached.get(name, 0) >= index for name in peers))
+                if not is_there:
+                    index = placed
+                again = self.cluster.now() + TRY if placed else self.cluster.now()
+            if is_there and all(self.watch.reached.get(name, 0) >= index for name in peers):
+                return index
+            return 0
 
         def what() -> str:
             if not index:

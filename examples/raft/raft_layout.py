@@ -38,7 +38,8 @@ class RaftObserver(Observer):
             state = observed[server.name].answers.get("GetState")
             if isinstance(state, State) and server.state != "dead":
                 server.duty, server.detail = state.role, state.in_short()
-                leaders += [(state.term, server.name)] * (state.role == "leader")
+                if state.role == "leader":
+                    leaders.append((state.term, server.name))
         picture.headline = "{1} leads term {0}".format(*max(leaders)) if leaders else "nobody leads"
 
 

@@ -92,7 +92,8 @@ class State(Record):
         """Return the state in one line, with the terms of the newest entries."""
         terms = " ".join(str(entry.term) for entry in self.log[-12:]) or "empty"
         snapshot = f"snapshot to {self.snapshot_index}, " if self.snapshot_index else ""
-        return f"term {self.term}, commit {self.commit_index}, {snapshot}log {'… ' * (len(self.log) > 12)}{terms}"
+        older = "… " if len(self.log) > 12 else ""
+        return f"term {self.term}, commit {self.commit_index}, {snapshot}log {older}{terms}"
 
 
 class GetState(Request[State]):

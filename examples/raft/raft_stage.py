@@ -180,7 +180,7 @@ class Stage:
             for call in await self.calls() if state.role == "candidate" else ():
                 if isinstance(call.request, RequestVote) and call.request.term == state.term and not call.is_answered:
                     await self.answer(call, True)
-            return state.term * (state.role == "leader")
+            return state.term if state.role == "leader" else 0
 
         return await self.cluster.until(leads, 2 * ELECTION_WITHIN, f"{REAL}, which gets all votes, to lead", POLL)
 

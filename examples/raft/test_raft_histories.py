@@ -20,7 +20,8 @@ SUITE = "raft"
 @asynccontextmanager
 async def history(cluster: Cluster, step: str, peers: int) -> AsyncIterator[Leading]:
     """Start a history that needs only the steps up to this one."""
-    async with stage(cluster, peers, disk=step >= "C", snapshot_every=SNAPSHOT_EVERY * (step >= "D")) as it:
+    snapshot_every = SNAPSHOT_EVERY if step >= "D" else 0
+    async with stage(cluster, peers, disk=step >= "C", snapshot_every=snapshot_every) as it:
         yield Leading(Following(Play(it, step)))
 
 

@@ -28,10 +28,10 @@ async def test_slow_links_do_not_stop_the_service(cluster, slow, delay):
     """Every request to these servers is late. The backup must get the data, and take over."""
     await cluster.start("viewserver", "vs")
     ck = await cluster.clerk("ck", viewserver="vs")
-    cluster.tap("vs", Faults(delay=delay * ("vs" in slow)))
+    cluster.tap("vs", Faults(delay=delay if "vs" in slow else 0.0))
     for name in ("pb-1", "pb-2"):
         await cluster.start("pbserver", name, viewserver="vs")
-        cluster.tap(name, Faults(delay=delay * (name in slow)))
+        cluster.tap(name, Faults(delay=delay if name in slow else 0.0))
         await cluster.sleep(20)
         assert await cluster.finishes(cluster.spawn(ck.append("k", name)), 60)
     await cluster.sleep(5)

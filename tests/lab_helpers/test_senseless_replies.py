@@ -111,7 +111,8 @@ def test_senseless_replies_crash_no_test(suite, effort, monkeypatch):
                 liar(Random(f"{item.key} {number}")), item.key, limit=item.grade.within, patience=0.2
             )
             statuses.add(outcome.status)
-            crashes += [f"{item.key}, liar {number}: {outcome.message}"] * (outcome.status == "error")
+            if outcome.status == "error":
+                crashes.append(f"{item.key}, liar {number}: {outcome.message}")
     assert not crashes, "\n".join(crashes)
     assert "failed" in statuses
 

@@ -111,7 +111,8 @@ def test_the_harness_imports_no_lab(file: Path) -> None:
 @pytest.mark.parametrize("package", PACKAGES)
 def test_a_package_of_the_harness_imports_only_those_before_it(package: str) -> None:
     allowed = [f"labs.{each}" for each in ("old_names", *PACKAGES[: PACKAGES.index(package) + 1])]
-    allowed += ["labs.testing"] * (PACKAGES.index(package) > PACKAGES.index("cluster"))
+    if PACKAGES.index(package) > PACKAGES.index("cluster"):
+        allowed.append("labs.testing")
     later = files(f"labs/{package}/**/*.py")
     assert later
     assert not [

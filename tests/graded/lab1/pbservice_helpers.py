@@ -333,7 +333,8 @@ class Service(Asking):
             await self.until_backup()  # without rule A11, a view without a backup may come first
         elif name in (before.primary, before.backup):
             part = "primary" if name == before.primary else "backup"
-            await self.until_replaced(before, f"after {name}, the {part}, was killed{' and restarted' * at_once}")
+            fate = "killed and restarted" if at_once else "killed"
+            await self.until_replaced(before, f"after {name}, the {part}, was {fate}")
         await self.settle()
         if not at_once:
             await self.cluster.restart(name)

@@ -46,7 +46,11 @@ class Replicas(Stage, ABC):
         known = {self.swept_clerk: self.names} | {clerk: [name] for name, clerk in self.at.items()}
         await self.cluster.gather(*(self.start_clerk(*each) for each in known.items()))
         self.confine(self.swept_clerk, self.names[0])
-        for clerk in [self.at[self.names[last]], self.swept_clerk, *[self.at[self.names[last]]] * (last > 0)]:
+        last_clerk = self.at[self.names[last]]
+        writers = [last_clerk, self.swept_clerk]
+        if last > 0:
+            writers.append(last_clerk)
+        for clerk in writers:
             await self.write(clerk)
             await self.finish_all()
         await self.cluster.sleep(MOMENT)  # the others hear of the decision

@@ -43,7 +43,8 @@ async def ballot(
     accepts: dict[str, Message] = {}
     end = cluster.now() + BALLOT_WITHIN * cluster.patience
     while not (accepts and accepts.keys() >= {*votes, *late}) and (request := await requests.next(end - cluster.now())):
-        kinds += [request.method] * (request.method not in kinds)
+        if request.method not in kinds:
+            kinds.append(request.method)
         phase, to = kinds.index(request.method), request.dst[-1]
         if phase == 1 and accepts.setdefault(to, request) is request and to in late:
             continue

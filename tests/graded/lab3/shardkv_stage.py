@@ -86,7 +86,7 @@ class Groups(StoreStage):
         for ck, shard in (stage.ck, stage.other), (stage.reader, stage.shard), (stage.ck, stage.shard):
             await stage.write(ck, service.keys[shard])
             await stage.finish_all()
-        for number in range(3 * large):
+        for number in range(3 if large else 0):
             stage._keys.append(key := f"{stage.key} large {number}")
             await service.put(stage.writer, key, str(number) * 130_000)
         # The messages of the first moves must not be learned as steps of the action. An episode can bear them.
@@ -111,7 +111,9 @@ class Groups(StoreStage):
         is_mid_move = "begins" in episode.meanwhile or "stays" in episode.meanwhile
         factor = 2.0 if is_mid_move else 0.6 if "restarts" in episode.meanwhile else 1.0
         if step.callee == "the_master":  # a server that stalls here falls behind the configurations
-            return factor * self.is_moving * (0.7 if episode.trap == "caller_stalls" and step.is_reply else 0.1)
+            if not self.is_moving:
+                return 0.0
+            return factor * (0.7 if episode.trap == "caller_stalls" and step.is_reply else 0.1)
         if step.caller == step.callee:
             return factor * (0.05 if is_routine else 0.5)
         if episode.is_outage and step.caller != "ck-1" and not step.is_reply:

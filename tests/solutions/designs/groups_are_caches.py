@@ -62,7 +62,8 @@ class Cache:
                 if version > self.versions.get(key, 0):
                     self.values[key], self.versions[key] = value, version
             case ["alone", own] if own[3] in self.values:
-                self.later += [own] * (own[0] != "get")
+                if own[0] != "get":
+                    self.later.append(own)
                 return execute(self.values, self.newest, own)
         return None
 

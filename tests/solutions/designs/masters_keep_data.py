@@ -86,7 +86,7 @@ async def shardkv(host: Host, gid: int, masters: list[str], servers: list[str]) 
         return Shards(
             newest.num,
             [
-                Shard(shard, "serving" if owner == gid else "gone", newest.num, (owner == gid) * keys[shard])
+                Shard(shard, "serving" if owner == gid else "gone", newest.num, keys[shard] if owner == gid else 0)
                 for shard, owner in enumerate(newest.shards)
             ],
         )
