@@ -2,10 +2,10 @@
 
 * `options`: The options of `lab test`. Each is declared only there.
 * `discovery`: Decides what a graded test is, and checks the files of tests before anything runs.
-* `names`: The names of tests. `course_tests` applies those in `course.toml`, and `selection` those of a command.
+* `names`: The names of tests. `course_tests` resolves the names in `course.toml`, and `selection` those in a command.
 * `suites_run`: Starts pytest on the selected tests, and writes the results.
 * `programs`: The built servers of a submission. `build_ahead` builds them before the first test.
-* `variants`: The runs of a test in each world. `order` decides which tests begin.
+* `variants`: The runs of a test in each world. `order` decides which tests run first.
 * `pytest_plugin`: Makes pytest run a graded test in real processes, in the simulation, or in both.
 * `pytest_options`, `pytest_selection`: The options of that plugin, and the tests that it lets plain `pytest` collect.
 * `pytest_entry`: Loads that plugin if plain `pytest` is run on graded tests, and leaves other projects alone.
@@ -21,7 +21,7 @@
 How it works, and why:
 
 * Unfinished code fails with almost any seed. So the first seeds of all tests run first, and a failure ends its test.
-* A sweep runs once to learn its episodes, and then once for each (`labs/cluster/playlist.py`). Only
+* A sweep runs once to learn its episodes, and then once for each episode (`labs/cluster/playlist.py`). Only
   the files of its last run are kept.
 * Tests with real processes mostly wait, so several of them run at the same time on each core.
 * If a test fails on a busy machine, it is repeated while no other test runs. Some failures count at once, because a

@@ -14,7 +14,7 @@ from labs.support.text import printable
 
 
 class BuildAhead:
-    """Shows a failed build once, and at once. The tests of its lab then get their results without a word."""
+    """Reports a failed build immediately, and only once. The tests of that lab get their results, but print nothing."""
 
     def __init__(self, suites: Sequence[Suite], reporter: Reporter) -> None:
         self._suites = suites
@@ -23,10 +23,12 @@ class BuildAhead:
     @pytest.hookimpl(trylast=True)
     def pytest_configure(self, config: pytest.Config) -> None:
         """Build each lab. This runs after the sandbox is prepared, and before pytest-xdist reads its options."""
-        programs, options = config.stash[RUNNER].programs, config.stash[RUNNER].options
-        for package, lab in {suite.package: suite.lab for suite in self._suites}.items():
-            for world in options.worlds:
-                if (program := programs.get(package, world, self._say)).error:
+        runner = config.stash[RUNNER]
+        lab_of_package = {suite.package: suite.lab for suite in self._suites}
+        for package, lab in lab_of_package.items():
+            for world in runner.options.worlds:
+                program = runner.programs.get(package, world, self._say)
+                if program.error:
                     break
             if program.hint:
                 self._say(program.hint, "yellow")
@@ -38,7 +40,7 @@ class BuildAhead:
                 self._say(rest)
                 self._reporter.unbuilt |= {suite.name for suite in self._suites if suite.package == package}
         if len(self._reporter.unbuilt) == len(self._suites):
-            config.option.dist = "no"
+            config.option.dist = "no"  # no test can run, so start no workers
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node: Any) -> None:

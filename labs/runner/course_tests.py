@@ -15,31 +15,34 @@ from labs.scoring.results import Attempt, rounded
 from labs.support.usage import BadUsage
 
 WHOLE_FROM: Final = 50
-"""If a lab has at least this total, its suites get whole numbers. With less, rounding would change their weight."""
+"""If a lab has at least this many points, each of its suites gets a whole number of points.
+
+With fewer points, rounding would change the weight of the suites.
+"""
 
 
 class CourseTests:
     """The settings of a course, with tests in place of their names. Raises `BadUsage` if a name means no test."""
 
-    def __init__(self, chosen: Course) -> None:
-        self._course = chosen
-        settings = chosen.settings
+    def __init__(self, course: Course) -> None:
+        self._course = course
+        settings = course.settings
         self._left_out: set[str] = set()
         self._points: dict[str, float] = {}
-        self._apply(_for_labs_of(chosen))
+        self._apply(_edition_settings(course))
         self._apply(settings)
-        self.checkpoints = {
-            checkpoint: [item for name in names for item in self._kept(name)]
-            for checkpoint, names in settings.checkpoints.items()
-        }
+        self.checkpoints: dict[str, list[GradedItem]] = {}
+        for checkpoint, names in settings.checkpoints.items():
+            self.checkpoints[checkpoint] = [item for name in names for item in self._kept(name)]
 
     def _apply(self, settings: CourseSettings) -> None:
-        """Leave out tests, and then share the points in proportion to those that the tests have had until now."""
+        """Leave out tests, and then assign points. A group of tests shares its points in the current proportions."""
         self._left_out |= {item.id for name in settings.leave_out for item in self._named(name)}
-        needing = (item for name in settings.without_rules for item in self._needing(name))
-        self._left_out |= {item.id for item in needing if not self._stays(item)}
+        for rule in settings.without_rules:
+            self._left_out |= {item.id for item in self._needing(rule) if not self._stays(item)}
         points: dict[str, float] = {}
-        for name in sorted(settings.points, key=lambda name: len(self._kept(name))):
+        narrowest_first = sorted(settings.points, key=lambda name: len(self._kept(name)))
+        for name in narrowest_first:
             self._share(name, settings.points[name], points)
         self._points |= points
 
@@ -73,7 +76,10 @@ class CourseTests:
         )
 
     def _share(self, name: str, total: float, points: dict[str, float]) -> None:
-        """Give these tests `total` points together. Points that a narrower name has set stay as they are."""
+        """Divide `total` among the tests that `name` means, and add the shares to `points`.
+
+        Tests that are already in `points` got their points from a narrower name, and keep them.
+        """
         items = self._kept(name)
         free = [item for item in items if item.id not in points]
         fixed = rounded(sum(points.get(item.id, 0) for item in items))
@@ -85,9 +91,10 @@ class CourseTests:
         points |= shares
 
     def _in_proportion(self, items: list[GradedItem], total: float) -> dict[str, float]:
-        """Divide points among tests, in proportion to those that they have now."""
+        """Divide `total` among the tests, in proportion to their current points."""
         weights = [self.grade(item).points for item in items]
-        weights = weights if any(weights) else [1] * len(items)
+        if not any(weights):
+            weights = [1] * len(items)
         exact = [total * weight / sum(weights) for weight in weights]
         return dict(zip((item.id for item in items), _round_all(exact, rounded), strict=True))
 
@@ -96,25 +103,25 @@ class CourseTests:
     ) -> dict[str, float]:
         """Move less than a point between the suites of a lab, so that each has a whole number.
 
-        Only the tests in `shares` change. If that is not enough, return them as they are.
+        Only the tests in `shares` may change. If that does not give whole numbers, return `shares` unchanged.
         """
         suites = [list(tests) for _, tests in groupby(items, lambda item: item.suite)]
-        now = fixed | shares
-        exact = [sum(now[item.id] for item in tests) for tests in suites]
+        points = fixed | shares
+        exact = [sum(points[item.id] for item in tests) for tests in suites]
         if not float(rounded(sum(exact))).is_integer():
             return shares
         moved: dict[str, float] = {}
         for tests, before, whole in zip(suites, exact, _round_all(exact, round), strict=True):
             free = [item for item in tests if item.id in shares]
-            had = sum(shares[item.id] for item in free)
-            gets = rounded(had + whole - before)
-            if gets < 0 or (gets > 0) != (had > 0):
+            old_share = sum(shares[item.id] for item in free)
+            new_share = rounded(old_share + whole - before)
+            if new_share < 0 or (new_share > 0) != (old_share > 0):
                 return shares
-            moved |= self._in_proportion(free, gets)
+            moved |= self._in_proportion(free, new_share)
         return moved
 
     def _needing(self, rule: str) -> list[GradedItem]:
-        """Return the tests that need a rule. It is dropped for the whole lab, even if its name has only one suite."""
+        """Return the tests of the whole lab that need a rule, even if `rule` names only one suite before its `::`."""
         scope, _, word = rule.partition("::")
         labs = [lab for lab in self._course.labs if scope in (*lab.names, lab.package)]
         if not labs or not RULE.fullmatch(word.upper()):
@@ -126,9 +133,10 @@ class CourseTests:
         return self._named(rule)  # this reports a misspelt rule
 
     def _stays(self, item: GradedItem) -> bool:
-        """Whether a test stays although it names a dropped rule: it is an original one, and checks other rules, too."""
+        """Whether a test stays although it needs a dropped rule. An original test stays unless all its rules go."""
         dropped = self._course.dropped_rules(self._course.known[item.suite.lab])
-        return item.grade.is_original and not (item.grade.rules and dropped.issuperset(item.grade.rules))
+        has_only_dropped_rules = item.grade.rules and dropped.issuperset(item.grade.rules)
+        return item.grade.is_original and not has_only_dropped_rules
 
     def _kept(self, name: str) -> list[GradedItem]:
         kept = [item for item in self._named(name) if not self.is_left_out(item)]
@@ -137,9 +145,11 @@ class CourseTests:
         return kept
 
     def _named(self, name: str) -> list[GradedItem]:
-        scope, there = name.partition("::")[0], [each for lab in self._course.labs for each in sorted(lab.names)]
-        if scope not in (*there, *(lab.package for lab in self._course.labs)):
-            raise self._error(f"{name!r} names no test. {suggestion(scope, there)}")
+        scope = name.partition("::")[0]
+        known_names = [lab_name for lab in self._course.labs for lab_name in sorted(lab.names)]
+        packages = [lab.package for lab in self._course.labs]
+        if scope not in known_names and scope not in packages:
+            raise self._error(f"{name!r} names no test. {suggestion(scope, known_names)}")
         try:
             return named(self._course, name)
         except BadUsage as error:
@@ -155,9 +165,10 @@ def _round_all(values: list[float], round_one: Callable[[float], float]) -> list
     return [rounded(after - before) for before, after in pairwise([0, *sums])]
 
 
-def _for_labs_of(course: Course) -> CourseSettings:
+def _edition_settings(course: Course) -> CourseSettings:
     """Return the edition's settings about tests, without those for labs that the course lacks or has replaced."""
-    scopes = tuple(f"{name}::" for lab in course.labs if lab.edition for name in lab.names)
+    labs = [lab for lab in course.labs if lab.edition]
+    scopes = tuple(f"{name}::" for lab in labs for name in lab.names)
 
     def kept(names: Iterable[str]) -> tuple[str, ...]:
         return tuple(name for name in names if f"{name}::".startswith(scopes))
@@ -175,7 +186,8 @@ def course_tests(course: Course) -> CourseTests:
 
 def _history(lab: Lab) -> bytes | str:
     """Return the code or the module of a lab's history check. In a handout, each lab has its own copy of a file."""
-    return file.read_bytes() if (file := lab.file(lab.history)) else lab.history
+    file = lab.file(lab.history)
+    return file.read_bytes() if file else lab.history
 
 
 def load_course(course: Course) -> None:

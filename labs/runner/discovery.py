@@ -10,6 +10,7 @@ from functools import cache
 from inspect import isclass, isfunction
 from pathlib import Path
 from types import ModuleType
+from typing import Any
 
 from labs.cluster.grading import grade_of
 from labs.course import COURSE, Course, helpers
@@ -53,43 +54,49 @@ def read_tests(course: Course, file: Path) -> GradedFile:
 @cache
 def tests_of(course: Course, module: ModuleType) -> GradedFile:
     """Like `read_tests`, for a file that is imported already."""
-    found = GradedFile(Path(str(module.__file__)), _suite_of(course, module))
-    file = course.id_of_file(found.path)
-    replaced = replacements(course, found.suite, found.path)
-    dropped = course.dropped_rules(course.known[found.suite.lab])
+    content = GradedFile(Path(str(module.__file__)), _suite_of(course, module))
+    file_id = course.id_of_file(content.path)
+    replaced = replacements(course, content.suite, content.path)
+    dropped = course.dropped_rules(course.known[content.suite.lab])
     for name, value in vars(module).items():
         if name in replaced:
             continue
         if (grade := grade_of(value)) is None:
             if _looks_like_a_test(name, value):
-                found.unusable[name] = "is not a function with @graded. Mark it, rename it, or run it with pytest"
+                content.unusable[name] = "is not a function with @graded. Mark it, rename it, or run it with pytest"
             continue
         marks = _marks(module, value)
         if not name.startswith("test"):
-            found.unusable[name] = "has @graded, so its name must begin with test_"
-        elif off := marks & {"skip", "skipif", "xfail"}:
-            found.skipped[name] = f"is marked {min(off)}"
+            content.unusable[name] = "has @graded, so its name must begin with test_"
+        elif disabling_marks := marks & {"skip", "skipif", "xfail"}:
+            content.skipped[name] = f"is marked {min(disabling_marks)}"
         elif "parametrize" in marks:
-            found.unusable[name] = "has parameters. Write one graded test for each case"
+            content.unusable[name] = "has parameters. Write one graded test for each case"
         else:
-            found.items[name] = GradedItem(
-                name, found.path, value, grade, found.suite, f"{file}::{name}", marks, dropped_rules=dropped
+            content.items[name] = GradedItem(
+                name, content.path, value, grade, content.suite, f"{file_id}::{name}", marks, dropped_rules=dropped
             )
-    return found
+    return content
 
 
 def replacements(course: Course, suite: Suite, file: Path) -> dict[str, GradedItem]:
-    """Return the edition's tests by name, if this is one of the lab's own files. They replace tests of that name."""
+    """Return the edition's tests by name. They replace the tests of the same name in `file`.
+
+    The result is empty unless `file` is one of the lab's own files.
+    """
     if file.parent.resolve() != suite.folder:
         return {}
-    return {name: item for other in suite.files_of_edition for name, item in read_tests(course, other).items.items()}
+    items: dict[str, GradedItem] = {}
+    for edition_file in suite.files_of_edition:
+        items |= read_tests(course, edition_file).items
+    return items
 
 
 def why_foreign(course: Course, path: Path) -> str | None:
     """Return an error message if a file or folder of tests is not for this course, or else None. Imports nothing.
 
-    Such tests belong to another edition, or to a lab that the course lacks. A handout has some of the latter if one of
-    its labs reuses them.
+    Such tests belong to another edition, or to a lab that the course lacks. A handout contains tests of such a lab if
+    one of its own labs reuses them.
     """
     path = path.resolve()
     folder = path if path.is_dir() else path.parent
@@ -126,35 +133,43 @@ def _suite_names(course: Course) -> str:
 def _looks_like_a_test(name: str, value: object) -> bool:
     if isclass(value):
         return any(
-            grade_of(member) or (name.startswith("Test") and each.startswith("test"))
-            for each, member in vars(value).items()
+            grade_of(member) or (name.startswith("Test") and member_name.startswith("test"))
+            for member_name, member in vars(value).items()
         )
     return name.startswith("test") and isfunction(value)
 
 
 def _marks(*marked: object) -> frozenset[str]:
     """Return the names of pytest's marks on these modules and functions, except those whose condition is false."""
-    given = (getattr(each, "pytestmark", []) for each in marked)
-    marks = [mark for each in given for mark in (each if isinstance(each, list) else [each])]
-    return frozenset(
-        mark.name
-        for mark in marks
-        if mark.name not in ("skipif", "xfail") or any(mark.args or [mark.kwargs.get("condition", True)])
-    )
+    marks = []
+    for module_or_function in marked:
+        declared = getattr(module_or_function, "pytestmark", [])
+        marks += declared if isinstance(declared, list) else [declared]
+    return frozenset(mark.name for mark in marks if _applies(mark))
+
+
+def _applies(mark: Any) -> bool:
+    """Whether a mark of pytest is in effect. Only `skipif` and `xfail` have conditions."""
+    if mark.name not in ("skipif", "xfail"):
+        return True
+    if mark.args:
+        return any(mark.args)
+    return bool(mark.kwargs.get("condition", True))
 
 
 def _suite_of(course: Course, module: ModuleType) -> Suite:
     """Return the suite that a file names. Raises `BadUsage` unless the manifests agree."""
-    file, named = Path(str(module.__file__)), getattr(module, "SUITE", None)
+    file = Path(str(module.__file__))
+    declared = getattr(module, "SUITE", None)
     owner = _owner(course, file)
     if owner is None:
-        if suite := course.suite_named(str(named)):
+        if suite := course.suite_named(str(declared)):
             return suite
         raise _no_suite(course, file)
-    if named != owner.name and any(map(grade_of, vars(module).values())):
-        says = "has no SUITE" if named is None else f'says SUITE = "{named}"'
+    if declared != owner.name and any(map(grade_of, vars(module).values())):
+        problem = "has no SUITE" if declared is None else f'says SUITE = "{declared}"'
         raise BadUsage(
-            f'{file} {says}, but the manifest of {owner.lab} says "{owner.name}". Write SUITE = "{owner.name}"'
+            f'{file} {problem}, but the manifest of {owner.lab} says "{owner.name}". Write SUITE = "{owner.name}"'
         )
     return owner
 
@@ -162,8 +177,12 @@ def _suite_of(course: Course, module: ModuleType) -> Suite:
 def _owner(course: Course, file: Path) -> Suite | None:
     """Return the suite to which a manifest assigns this file. Hidden tests and students' tests have none."""
     folder = file.parent.resolve()
-    suites = (suite for lab in course.known.values() if folder in (lab.tests, lab.edition) for suite in lab.suites)
-    return next((suite for suite in suites if folder / file.name in suite.files), None)
+    for lab in course.known.values():
+        if folder in (lab.tests, lab.edition):
+            for suite in lab.suites:
+                if folder / file.name in suite.files:
+                    return suite
+    return None
 
 
 def _no_suite(course: Course, file: Path) -> BadUsage:
@@ -176,7 +195,8 @@ def check_tests(course: Course, paths: Iterable[Path], strict: bool) -> None:
 
     Raises `BadUsage`. With `strict`, which is for grades and handouts, only skipped tests may be left out.
     """
-    files = [read_tests(course, path) for path in dict.fromkeys(Path(os.path.abspath(path)) for path in paths)]
+    distinct_paths = dict.fromkeys(Path(os.path.abspath(path)) for path in paths)
+    files = [read_tests(course, path) for path in distinct_paths]
     for file in files:
         if file.suite not in course.suites:
             raise BadUsage(_not_in_course(course, file.path, file.suite))
@@ -201,7 +221,7 @@ def _check_names(course: Course, files: list[GradedFile]) -> None:
         for name in file.items:
             first = seen.setdefault((owner, name), file.path)
             if first != file.path or defined[name] > 1:
-                where = " and ".join(map(str, dict.fromkeys([first, file.path])))
+                where = str(first) if first == file.path else f"{first} and {file.path}"
                 raise BadUsage(f"two tests in {where} are called {name}: rename one of them")
 
 
@@ -213,8 +233,11 @@ def remark(text: str) -> None:
 
 def graded_items(course: Course, suite: Suite) -> dict[str, GradedItem]:
     """Return the graded tests of a suite by name, in the order of their files. Raises `BadUsage`."""
-    files = (read_tests(course, file) for file in suite.files if file.is_file())
-    return {name: item for file in files for name, item in file.items.items()}
+    items: dict[str, GradedItem] = {}
+    for file in suite.files:
+        if file.is_file():
+            items |= read_tests(course, file).items
+    return items
 
 
 def current_id(course: Course, test: str, suite: str) -> str | None:
@@ -223,8 +246,12 @@ def current_id(course: Course, test: str, suite: str) -> str | None:
     Return None if it no longer exists or is skipped. Raises `BadUsage` if a file of the suite has an error.
     """
     path, _, name = test.partition("::")
-    old, known = course.locate(path), course.suite_named(suite)
-    for file in (old, *known.files) if known else ():
-        if file.is_file() and file.parent.resolve() == old.parent.resolve() and name in read_tests(course, file).items:
+    old_file = course.locate(path)
+    known_suite = course.suite_named(suite)
+    if known_suite is None:
+        return None
+    for file in (old_file, *known_suite.files):
+        is_in_same_folder = file.is_file() and file.parent.resolve() == old_file.parent.resolve()
+        if is_in_same_folder and name in read_tests(course, file).items:
             return f"{Path(path).with_name(file.name)}::{name}"
     return None

@@ -53,6 +53,10 @@ The arguments are the id of the test, its failure, and a function that shows the
 """
 RUNNING_LINES: Final = 8
 """The greatest number of running tests that the terminal shows at once."""
+PANEL_MARGINS: Final = 4
+"""The columns that the borders and the padding of a panel take up."""
+NARROWEST_STORY: Final = 40
+"""The story of a failure gets at least this many columns."""
 
 
 class Terminal(Console):
@@ -91,7 +95,7 @@ class Reporter:
         self._course = course
         self._announced = False
         self.animated = console.is_terminal
-        """Whether to show the running tests. That would overwrite the prompt of a debugger."""
+        """Whether to show the running tests. Turn this off for a debugger, whose prompt they would overwrite."""
         self._simplify = simplify
         self._total = total
         self.console = console
@@ -109,8 +113,8 @@ class Reporter:
         """The suites whose build has failed. The user has seen that, so their tests are not shown."""
         self.interrupted = False
         """Whether the user stopped the run early."""
-        self._left = ""
-        """If it stopped between two seeds, how to run the others."""
+        self._seeds_left = ""
+        """If the run was stopped between two seeds, this text says how to run the remaining seeds."""
         self._started = time.monotonic()
         self._running: dict[str, float] = {}
         self._finished = 0
@@ -137,7 +141,9 @@ class Reporter:
     def pytest_sessionstart(self) -> None:
         """In a terminal, start to show the running tests. Elsewhere, each finished test prints a line."""
         if self.animated:
-            self._live = Live(get_renderable=self._now, console=self.console, transient=True, refresh_per_second=5)
+            self._live = Live(
+                get_renderable=self._live_view, console=self.console, transient=True, refresh_per_second=5
+            )
             self._live.start()
 
     @pytest.hookimpl(tryfirst=True)
@@ -149,11 +155,11 @@ class Reporter:
             self._show_results()
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
-        """Remember that the user stopped the run. With `-x`, it also stops after a failure."""
+        """Remember whether the user stopped the run. With `-x`, pytest also calls this hook after a failure."""
         from xdist.dsession import Interrupted as StoppedAfterFailure  # a run without workers need not import it
 
         self.interrupted = not isinstance(excinfo.value, StoppedAfterFailure)
-        self._left = str(excinfo.value) if isinstance(excinfo.value, SeedsLeft) else ""
+        self._seeds_left = str(excinfo.value) if isinstance(excinfo.value, SeedsLeft) else ""
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         """Remember the error if a file of tests cannot be imported."""
@@ -170,10 +176,11 @@ class Reporter:
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Save the result of a test. Pytest reports each phase of a test; one of these reports has the result."""
-        told = getattr(report, "lab", None)
-        if told is not None:
-            self._attempts[report.nodeid] = attempt = msgspec.convert(told, Attempt)
-            if file := next((self.folder / folder_name(report.nodeid)).rglob(REMARK), None):
+        result = getattr(report, "lab", None)
+        if result is not None:
+            self._attempts[report.nodeid] = attempt = msgspec.convert(result, Attempt)
+            test_folder = self.folder / folder_name(report.nodeid)
+            if file := next(test_folder.rglob(REMARK), None):
                 attempt.remark = file.read_text()
         elif report.failed and report.nodeid not in self._attempts:
             self._attempts[report.nodeid] = attempt = self._expected[report.nodeid]
@@ -181,7 +188,8 @@ class Reporter:
             attempt.failure.tidy()
             if report.when not in ("setup", "call", "teardown"):  # its worker died, and so cannot report the end
                 if _was_killed(report):  # by Linux, for example, because other programs needed too much memory
-                    attempt.status, attempt.runs, attempt.undecided = "inconclusive", 1, 1
+                    attempt.status = "inconclusive"
+                    attempt.runs = attempt.undecided = 1
                 self.pytest_runtest_logfinish(report.nodeid)
 
     def pytest_runtest_logfinish(self, nodeid: str) -> None:
@@ -192,11 +200,11 @@ class Reporter:
             jsonlines.append(self.folder / ATTEMPTS, self._attempts[nodeid])
             if self._attempts[nodeid].suite in self.unbuilt:
                 return
-            written = output.read(self.folder / folder_name(nodeid))
-            if self._live is None or written:
-                self._line(self._attempts[nodeid])
-            if written:
-                self.console.print(Text(written), soft_wrap=True)
+            server_output = output.read(self.folder / folder_name(nodeid))
+            if self._live is None or server_output:
+                self._print_line(self._attempts[nodeid])
+            if server_output:
+                self.console.print(Text(server_output), soft_wrap=True)
             self._announce(self._attempts[nodeid])
 
     # --- while it runs -----------------------------------------------------------------------------------------------
@@ -205,26 +213,32 @@ class Reporter:
         """Print the first failure at once, so that the user need not wait for the other tests."""
         if attempt.failure and attempt.status != "inconclusive" and not self._announced:
             self._announced = True
-            more = " (Ctrl-C skips the other tests)" if self._live and self._finished < len(self._expected) else ""
-            text = Text.assemble(("First failure: ", "bold red"), attempt.title, (more, "dim"))
+            hint = " (Ctrl-C skips the other tests)" if self._live and self._finished < len(self._expected) else ""
+            text = Text.assemble(("First failure: ", "bold red"), attempt.title, (hint, "dim"))
             self.console.print(text, Text(f"  {summary.headline(attempt)}"), sep="\n", soft_wrap=True)
 
-    def _line(self, attempt: Attempt) -> None:
-        failed = f", {len(attempt.failed_seeds)} failed" if attempt.failed_seeds else ""
-        rate = f" at {attempt.runs / attempt.seconds:.1f} a second" if attempt.runs > 1 and attempt.seconds else ""
-        episodes = f", {counted(attempt.episodes[0], 'episode')}" if attempt.episodes[1] else ""
+    def _print_line(self, attempt: Attempt) -> None:
+        details = f"{attempt.seconds:.1f} s"
+        if attempt.world == "sim":
+            details += ", 1 seed" if attempt.runs == 1 else f", {attempt.runs} seeds"
+            if attempt.runs > 1 and attempt.seconds:
+                details += f" at {attempt.runs / attempt.seconds:.1f} a second"
+            if attempt.failed_seeds:
+                details += f", {len(attempt.failed_seeds)} failed"
+        played_episodes, known_episodes = attempt.episodes
+        if known_episodes:
+            details += f", {counted(played_episodes, 'episode')}"
         if attempt.missed_episodes:
-            episodes += f", {attempt.missed_episodes} more did not arise"
-        seeds = f", {attempt.runs} seed{'s' * (attempt.runs != 1)}{rate}{failed}" if attempt.world == "sim" else ""
+            details += f", {attempt.missed_episodes} more did not arise"
         self.console.print(
             Text.assemble(
                 (f"{attempt.status:12}", COLOURS[attempt.status]),
-                f" {attempt.world:7} {attempt.suite:11} {attempt.title} ({attempt.seconds:.1f} s{seeds}{episodes})",
+                f" {attempt.world:7} {attempt.suite:11} {attempt.title} ({details})",
             ),
             soft_wrap=True,
         )
 
-    def _now(self) -> RenderableType:
+    def _live_view(self) -> RenderableType:
         now = time.monotonic()
         counts = [("  ", ""), *summary.counts([attempt.status for attempt in self._attempts.values()])]
         head = Text.assemble(
@@ -238,12 +252,13 @@ class Reporter:
         lines = Table.grid(padding=(0, 2))
         running = list(self._running.items())
         for nodeid, started in running[:RUNNING_LINES]:
-            lines.add_row(f"{now - started:5.1f} s", str(folder_name(nodeid)), self._seeds(nodeid, now - started))
+            elapsed = now - started
+            lines.add_row(f"{elapsed:5.1f} s", str(folder_name(nodeid)), self._progress_of(nodeid, elapsed))
         if len(running) > RUNNING_LINES:
             lines.add_row("", f"and {len(running) - RUNNING_LINES} more", "")
         return Group(head, bar, lines)
 
-    def _seeds(self, nodeid: str, elapsed: float) -> str:
+    def _progress_of(self, nodeid: str, elapsed: float) -> str:
         try:
             done, total, failed = (self.folder / folder_name(nodeid) / "progress").read_text().split()
         except (OSError, ValueError):
@@ -262,7 +277,7 @@ class Reporter:
 
     def selected(self, lab: str | None = None) -> list[TestResult]:
         """Return a result for each selected test of all labs or of one lab, even if the test has not run."""
-        blanks = {each.test: each for each in self._expected.values() if lab in (None, each.lab)}
+        blanks = {blank.test: blank for blank in self._expected.values() if lab is None or blank.lab == lab}
         finished = {result.id: result for result in self.results()}
         return [finished.get(test) or assume(blank, "skipped") for test, blank in blanks.items()]
 
@@ -278,29 +293,18 @@ class Reporter:
         """Print the points of each lab, and then the failures."""
         tests = self._tests()
         for lab in dict.fromkeys(attempts[0].lab for attempts in tests):
-            if self._table:
-                of_lab = [attempts for attempts in tests if attempts[0].lab == lab]
-                self.console.print(summary.table_of_tests(lab, of_lab, self.selected(lab), self._total))
-            else:
-                parts = {each.test: each.part for each in self._expected.values()}
-                self.console.print(summary.points_of_parts(lab, parts, self.selected(lab), self._total))
-            if lab in self._out_of_100:
-                self.console.print(summary.out_of_100(lab, self.selected(lab)))
+            self._show_points(lab, [attempts for attempts in tests if attempts[0].lab == lab])
         if self._counts_seeds and (line := summary.seeds(self.attempts())):
             self.console.print(Text(line), soft_wrap=True)
-        simulated = [each for each in self.attempts() if each.world == "sim"]
-        line = summary.sweeps(
-            played=sum(each.episodes[0] for each in simulated),
-            missed=sum(each.missed_episodes for each in simulated),
-            known=sum(each.episodes[1] for each in simulated),
-        )
-        if line and not any(each.failure for each in simulated):
-            self.console.print(Text(line), soft_wrap=True)
+        self._show_sweeps()
         for remark in remarks(self.attempts()):
             self.console.print(Text(f"* {remark}", "yellow"), soft_wrap=True)
-        failed = [attempt for attempts in tests if (attempt := _failed(attempts)) is not None]
-        failed = [attempt for attempt in failed if attempt.suite not in self.unbuilt]
-        shown = self._failures(failed) if failed else None
+        failed = []
+        for attempts in tests:
+            attempt = _first_failed(attempts)
+            if attempt is not None and attempt.suite not in self.unbuilt:
+                failed.append(attempt)
+        shown = self._show_failures(failed) if failed else None
         for problem in self.problems:
             self.console.print(
                 Panel(Text(problem), title="outside of the tests", border_style="red", title_align="left")
@@ -309,24 +313,54 @@ class Reporter:
         if report is not None:
             self.console.print(Text(f"report  {short(report)}"), soft_wrap=True)
         if shown is not None:
-            self._commands(shown)
+            self._show_commands(shown)
+        self._show_counts(tests)
+
+    def _show_points(self, lab: str, tests: list[list[Attempt]]) -> None:
+        """Print the points of a lab. `tests` has the attempts at each of its finished tests."""
+        if self._table:
+            self.console.print(summary.table_of_tests(lab, tests, self.selected(lab), self._total))
+        else:
+            parts = {blank.test: blank.part for blank in self._expected.values()}
+            self.console.print(summary.points_of_parts(lab, parts, self.selected(lab), self._total))
+        if lab in self._out_of_100:
+            self.console.print(summary.out_of_100(lab, self.selected(lab)))
+
+    def _show_sweeps(self) -> None:
+        """Print how many episodes the simulated sweeps have played, unless a simulated test has failed."""
+        simulated = [attempt for attempt in self.attempts() if attempt.world == "sim"]
+        episodes = [attempt.episodes for attempt in simulated]
+        line = summary.sweeps(
+            played=sum(played for played, _ in episodes),
+            missed=sum(attempt.missed_episodes for attempt in simulated),
+            known=sum(known for _, known in episodes),
+        )
+        if line and not any(attempt.failure for attempt in simulated):
+            self.console.print(Text(line), soft_wrap=True)
+
+    def _show_counts(self, tests: list[list[Attempt]]) -> None:
+        """Print how many tests have each status, how long the run took, and where its files are."""
         counts = summary.counts([summarise(attempts).status for attempts in tests])
-        if missing := len(by_test(self._expected.values())) - len(tests):
-            counts += [(f"{', ' if counts else ''}{missing} not run", "yellow")]
-        took = f"{' in' if counts else 'after'} {time.monotonic() - self._started:.1f} s; files in {short(self.folder)}"
+        not_run = len(by_test(self._expected.values())) - len(tests)
+        if not_run:
+            separator = ", " if counts else ""
+            counts.append((f"{separator}{not_run} not run", "yellow"))
+        preposition = " in" if counts else "after"
+        took = f"{preposition} {time.monotonic() - self._started:.1f} s; files in {short(self.folder)}"
         stopped = ("interrupted: ", "red") if self.interrupted else ""
         self.console.print(Text.assemble(stopped, *counts, took), soft_wrap=True)
-        if self._left:
-            self.console.print(Text(self._left), soft_wrap=True)
+        if self._seeds_left:
+            self.console.print(Text(self._seeds_left), soft_wrap=True)
 
-    def _failures(self, failed: list[Attempt]) -> Failure | None:
+    def _show_failures(self, failed: list[Attempt]) -> Failure | None:
         """Show the failure that is best to read first, and return it. List the others by their causes."""
         first = min(failed, key=partial(summary.difficulty, [*self._expected.values()]))
         others = summary.other_failures(failed, first, self.console.width)
         if others:
             self.console.print(Text(summary.begin_with(failed, first), "bold"), soft_wrap=True)
         assert first.failure
-        announced, first.failure = first.failure, self._explained(first)
+        announced = first.failure
+        first.failure = self._explained(first)
         jsonlines.write(self.folder / ATTEMPTS, self.attempts())
         if first.failure.message != announced.message:
             self.console.print(Text("This is a simpler run of that test, which fails, too:"), soft_wrap=True)
@@ -346,9 +380,9 @@ class Reporter:
             test = attempt.test.removesuffix("[sim]")
             with self.console.status("looking for the simplest run that fails") as status, suppress(KeyboardInterrupt):
                 failure = self._simplify(test, failure, status.update) or failure
-        return explain(failure, self._course, max(40, self.console.width - 4))
+        return explain(failure, self._course, max(NARROWEST_STORY, self.console.width - PANEL_MARGINS))
 
-    def _commands(self, failure: Failure) -> None:
+    def _show_commands(self, failure: Failure) -> None:
         """Print what to do next. Inside the panel, long commands would be wrapped, and hard to copy."""
         place = "" if self.folder.parent == runs_folder() else f" {short(self.folder)}"
         self.console.print(Text(f"picture {command()} show{place}"), soft_wrap=True)
@@ -359,7 +393,7 @@ class Reporter:
             self.console.print(Text(f"{SEARCH}\nsearch  {failure.search}"), soft_wrap=True)
 
 
-def _failed(attempts: list[Attempt]) -> Attempt | None:
+def _first_failed(attempts: list[Attempt]) -> Attempt | None:
     """Return the first attempt at a test that failed, or None."""
     return next((attempt for attempt in attempts if attempt.failure), None)
 
@@ -367,6 +401,6 @@ def _failed(attempts: list[Attempt]) -> Attempt | None:
 def _was_killed(report: pytest.TestReport) -> bool:
     """Whether the worker that died during this test was killed. Pytest-xdist has no public way to ask that."""
     with suppress(AttributeError, subprocess.TimeoutExpired):
-        number: int = -report.node.gateway._io.popen.wait(timeout=5)
-        return number > 0 and number not in CRASHES
+        signal_number: int = -report.node.gateway._io.popen.wait(timeout=5)
+        return signal_number > 0 and signal_number not in CRASHES
     return False

@@ -1,6 +1,6 @@
 """Explain an essential test that has hung, before it is repeated. Only the points need the second run.
 
-The text travels as a warning of pytest, because its workers pass those on while a test is still running.
+The text is sent as a pytest warning, because workers forward warnings while a test is still running.
 """
 
 from collections.abc import Callable

@@ -25,7 +25,9 @@ LOG_LINES: Final = 8
 LONGEST_STATEMENT: Final = 100
 """A statement of several lines is only quoted if it has at most this many characters."""
 UNWRITTEN: Final = re.compile("NotImplementedError|is still to be written")
-"""Finds the errors of the skeletons in Python and in Go, in the log of a server."""
+"""Matches the error with which an unwritten part of a skeleton fails, in Python and in Go."""
+_SPACE_INSIDE_BRACKETS: Final = re.compile(r"(?<=[(\[{]) |,? (?=[)\]}])")
+"""Matches a space after an opening bracket, and a space or a comma and a space before a closing bracket."""
 
 
 def failure_of(item: GradedItem, outcome: Outcome, replay: str, folder: str) -> Failure:
@@ -65,7 +67,7 @@ def header_of(
 
 
 def header_of_simulation(item: GradedItem, seed: int, replay: str, go: GoProgram | None) -> Header:
-    """Make the header of a simulated run's trace. `go` has the servers, if they are in Go."""
+    """Make the header of a simulated run's trace. `go` is the program of the servers if they are written in Go."""
     header = header_of(item, "sim", seed, replay, language="go" if go else "python")
     header.go = go.version if go else ""
     return header
@@ -77,9 +79,13 @@ def verdict_of(status: Status, time: float, failure: Failure, answers: Iterable[
     if status == "passed":
         return Event(time, "verdict", body=verdict)
     finding = failure.finding
-    verdict.where, verdict.catches = failure.where, failure.catches
-    verdict.parting, verdict.turning = failure.parting, failure.turning
-    verdict.subject, verdict.symptom, verdict.proof = finding.subject, finding.symptom, list(finding.proof)
+    verdict.where = failure.where
+    verdict.catches = failure.catches
+    verdict.parting = failure.parting
+    verdict.turning = failure.turning
+    verdict.subject = finding.subject
+    verdict.symptom = finding.symptom
+    verdict.proof = list(finding.proof)
     return Event(time, "verdict", body=verdict, text=failure.message)
 
 
@@ -108,31 +114,40 @@ def line_of_test(item: GradedItem, frames: Iterable[Frame]) -> str:
     """Return the last line of the test itself in the traceback, as `at file:line: text`. Empty if there is none."""
     file = Path(inspect.unwrap(item.function).__code__.co_filename)  # a reused test is in the file of another lab
     lines, first = inspect.getsourcelines(item.function)
-    own = [frame.line for frame in frames if frame.file == str(file) and first <= frame.line < first + len(lines)]
-    if not own:
+    test_lines = range(first, first + len(lines))
+    numbers = [frame.line for frame in frames if frame.file == str(file) and frame.line in test_lines]
+    if not numbers:
         return ""
-    statement = _statement(lines, own[-1] - first + 1)
-    return f"at {file.name}:{own[-1]}: {statement}" if statement else f"at {file.name}:{own[-1]}"
+    place = f"at {file.name}:{numbers[-1]}"
+    statement = _statement(lines, numbers[-1] - first + 1)
+    return f"{place}: {statement}" if statement else place
 
 
 def _statement(lines: list[str], number: int) -> str:
     """Return the whole statement at this line of a function, on one line. Return "" if it is too long for that."""
-    is_indented = lines[0][0].isspace()
-    source, number = ("if True:\n" + "".join(lines), number + 1) if is_indented else ("".join(lines), number)
+    source = "".join(lines)
+    if source[0].isspace():  # an indented function can only be parsed inside a block
+        source = "if True:\n" + source
+        number += 1
     statements = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.stmt)]
-    innermost = [node for node in statements if node.lineno <= number <= (node.end_lineno or 0)][-1:]
-    if not innermost:
+    enclosing = [node for node in statements if node.lineno <= number <= (node.end_lineno or 0)]
+    if not enclosing:
         return ""
-    (node,) = innermost
+    node = enclosing[-1]  # `ast.walk` yields the innermost statement last
     last = node.body[0].lineno - 1 if hasattr(node, "body") else node.end_lineno  # only the head of `if` or `for`
-    parts = [line.strip() for line in source.splitlines()[node.lineno - 1 : max(node.lineno, last or 0)]]
-    text = re.sub(r"(?<=[(\[{]) |,? (?=[)\]}])", "", " ".join(parts)) if len(parts) > 1 else parts[0]
-    return text if len(parts) == 1 or (len(text) <= LONGEST_STATEMENT and "#" not in text) else ""
+    last = max(node.lineno, last or 0)
+    parts = [line.strip() for line in source.splitlines()[node.lineno - 1 : last]]
+    if len(parts) == 1:
+        return parts[0]
+    text = _SPACE_INSIDE_BRACKETS.sub("", " ".join(parts))
+    return text if len(text) <= LONGEST_STATEMENT and "#" not in text else ""
 
 
 def _tail(lines: list[str]) -> str:
     left_out = len(lines) - LOG_LINES
-    return "\n".join([f"… {left_out} lines before", *lines[-LOG_LINES:]] if left_out > 0 else lines)
+    if left_out > 0:
+        lines = [f"… {left_out} lines before", *lines[-LOG_LINES:]]
+    return "\n".join(lines)
 
 
 _MARK: Final = re.compile(r"[\d. ]*---")

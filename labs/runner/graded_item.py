@@ -51,28 +51,33 @@ class GradedItem:
         return self._in_this_course(Hint(self.grade.catches, self.grade.rules))
 
     def hint_for(self, finding: Finding) -> str:
-        """Return the hint if it fits this failure. In a sweep, only the hint of the episode does."""
+        """Return the hint that fits this failure, or "". A sweep uses the hint of the episode, not its own."""
         if finding.cause or finding.symptom not in ("wrong", "hang"):
             return ""
         if self.grade.episodes:
             hint = finding.episode or Hint()
+        elif self.grade.symptom in ("", finding.symptom):
+            hint = Hint(self.grade.catches, self.grade.rules)
         else:
-            hint = Hint(self.grade.catches, self.grade.rules) if self.grade.symptom in ("", finding.symptom) else Hint()
-        broken = finding.subject.rules
-        is_about_others = broken and self.grade.rules and set(broken).isdisjoint(hint.rules)
-        return self._in_this_course(Hint("", broken) if is_about_others else hint)
+            hint = Hint()
+        broken_rules = finding.subject.rules
+        if broken_rules and self.grade.rules and set(broken_rules).isdisjoint(hint.rules):
+            hint = Hint("", broken_rules)  # the hint is about other rules, so only name the broken ones
+        return self._in_this_course(hint)
 
     def _in_this_course(self, hint: Hint) -> str:
-        rules = hint.rules if self.grade.rules else ()  # a reused test has none, because its assignment is another one
+        # A reused test has no rules, because it was written for another assignment.
+        rules = hint.rules if self.grade.rules else ()
         return str(Hint(hint.catches, tuple(rule for rule in rules if rule not in self.dropped_rules)))
 
     @property
     def key(self) -> str:
         """The name that means only this test, as in `kvpaxos::test_basic`."""
-        return f"{short(self.file) if self.is_own() else self.suite.name}::{self.name}"
+        scope = short(self.file) if self.is_own() else self.suite.name
+        return f"{scope}::{self.name}"
 
     def is_called(self, word: str) -> bool:
-        """Whether this is the test's function or title."""
+        """Whether `word` is the name of the test's function or its title, in upper or lower case."""
         return word.lower() in (self.name.lower(), self.grade.title.lower())
 
     def playing(self, episode: str | None) -> "GradedItem":
@@ -85,7 +90,8 @@ class GradedItem:
         """Return the job that simulates this test with these seeds. `fields` are other fields of the job."""
         path = [] if fields.get("go") else module_path(options.course, options.submission, self.suite.package)
         job = SimJob(self.suite.package, str(self.file), self.name, list(seeds), list(map(str, path)), options.patience)
-        return replace_fields(job, **{"limit": self.grade.within * options.patience, "episode": self.episode} | fields)
+        defaults = {"limit": self.grade.within * options.patience, "episode": self.episode}
+        return replace_fields(job, **(defaults | fields))
 
     def with_episode(self, message: str, arose: bool = True) -> str:
         """Add the description of the episode, if there is one, to the message of a failure."""
@@ -101,25 +107,25 @@ class GradedItem:
 
     def replay(self, options: TestOptions, world: World, seed: int) -> str:
         """Return the command that repeats a run."""
-        of_processes = ("sandbox", "limits", "reference", "race") if world == "process" else ()
-        return f"{self._test(world)} {self._again(options, seed, *of_processes)}"
+        process_options = ("sandbox", "limits", "reference", "race") if world == "process" else ()
+        return f"{self._test_command(world)} {self._replay_options(options, seed, *process_options)}"
 
     def search(self, options: TestOptions) -> str:
         """Return the command that looks for a seed with which the test fails in the simulation."""
         how_long = "--seeds 500" if self.episode else "--for 2m"  # `--for` cannot play a single episode
-        return f"{self._test('sim')} {how_long} {self._again(options, None)}".rstrip()
+        return f"{self._test_command('sim')} {how_long} {self._replay_options(options, None)}".rstrip()
 
-    def _test(self, world: World) -> str:
+    def _test_command(self, world: World) -> str:
         where = shlex.quote(self.key) if self.is_own() else f"{self.suite.name} -k {self.name}"
         return f"{command()} test {where} --world {world}"
 
     def debug(self, options: TestOptions, seed: int) -> str:
         """Return the command that steps through a run."""
-        return f"{command()} debug {shlex.quote(self.key)} {self._again(options, seed)}"
+        return f"{command()} debug {shlex.quote(self.key)} {self._replay_options(options, seed)}"
 
-    def _again(self, options: TestOptions, seed: int | None, *more: str) -> str:
-        """Return the options with which a command repeats the run of this seed."""
-        submission = options.submission and Path(short(options.submission))
+    def _replay_options(self, options: TestOptions, seed: int | None, *more: str) -> str:
+        """Return the options with which a command repeats the run of this seed. `more` names further options."""
+        submission = Path(short(options.submission)) if options.submission else None
         options = replace(options, seed=seed, submission=submission, episode=self.episode or None)
         return shlex.join(options.words("seed", "submission", "patience", *more, "episode"))
 
@@ -146,19 +152,20 @@ class WorldReport:
     earlier_seconds: float = 0.0
     """The real time of the first seed, if it ran ahead of the others."""
     tally: Tally = field(default_factory=Tally)
-    """Of a sweep: the episodes that it has played."""
+    """If the test is a sweep, the episodes that it has played."""
     repeat: Repeat = ""
 
     @classmethod
     def not_arisen(cls, item: GradedItem, options: TestOptions, world: World, seed: int, folder: Path) -> "WorldReport":
-        """Return the result of an episode that the user has asked for, but whose step did not come."""
+        """Return the result of a run in which the episode that the user asked for did not arise."""
         failure = Failure(item.with_episode(NOT_ARISEN), seed, item.replay(options, world, seed), str(folder))
         return cls("inconclusive", 1, [], failure, undecided=1)
 
     def add(self, run: "WorldReport") -> None:
         """Add the result of another run."""
-        self.failure = next(each.failure for each in (self, run) if each.status == worst([self.status, run.status]))
-        self.status = worst([self.status, run.status])
+        if worst([self.status, run.status]) != self.status:
+            self.status = run.status
+            self.failure = run.failure
         self.runs += run.runs
         self.failed_seeds += run.failed_seeds
         self.undecided += run.undecided

@@ -39,7 +39,7 @@ Take a solution that is right in 40 % of its runs. If one pass were enough, this
 on a busy machine. Because it needs five passes in a row, it passes only 41 %. A correct solution always passes.
 """
 TRIES_OF_AN_EPISODE: Final = 2
-"""If the step of an episode does not come, the episode is tried again. Servers race, so a step can be missing."""
+"""How often an episode is tried until it arises. Servers race, so its step may not occur in every run."""
 PAUSE: Final = 3.0
 """Seconds to wait before a run that failed on a busy machine is repeated."""
 LARGE_TRACE: Final = 1024**2
@@ -53,12 +53,13 @@ WAITING_ROOM: Final = WaitingRoom()
 class ProcessRunner:
     """Runs tests in real processes. They share their keepers (`Keepers`)."""
 
-    def __init__(self, launcher: Launcher, programs: Programs, options: TestOptions, turns: RunLock | None) -> None:
+    def __init__(self, launcher: Launcher, programs: Programs, options: TestOptions, lock: RunLock | None) -> None:
         self.options = options
-        self._recorded_again = 0
+        self._recording_runs = 0
+        """How many failed tests have run again to record all messages."""
         self._room = launcher.most_kept
         """How many more bytes of files this runner may keep."""
-        self._turns = turns
+        self._lock = lock
         self._launcher = launcher
         self._programs = programs
         self._learned: list[str] = []
@@ -75,25 +76,25 @@ class ProcessRunner:
         self._launcher.close()
 
     def _turn(self, alone: bool = False) -> AbstractContextManager[None]:
-        return nullcontext() if self._turns is None else self._turns.taken(alone)
+        return nullcontext() if self._lock is None else self._lock.taken(alone)
 
     def run(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
         """Run the test once. With `--until-confident`, repeat it until it is clear whether it passes reliably."""
         program = self._programs.get(item.suite.package, "process")
-        once = self._sweep if item.grade.episodes else self._conclusively
-        report = once(item, seed, folder)
+        run_once = self._sweep if item.grade.episodes else self._conclusively
+        report = run_once(item, seed, folder)
         if report.failure and program.warning and self.options.sandbox:
             report.failure.message = f"{program.warning}\n{report.failure.message}"
         if not self.options.until_confident:
             return report
         with noting(folder / "progress", MOST_RUNS) as progress:
             while report.status != "error" and not report.undecided:
-                progress.note(len(report.failed_seeds))
                 failed = len(report.failed_seeds)
+                progress.note(failed)
                 report.decision = decide(RunCounts(report.runs - failed, failed, starved=report.starved))
                 if report.decision or report.runs == MOST_RUNS:
                     break
-                report.add(once(item, seed + report.runs, folder / str(report.runs + 1)))
+                report.add(run_once(item, seed + report.runs, folder / str(report.runs + 1)))
         return report
 
     def repeat(self, item: GradedItem, seed: int, folder: Path) -> Status:
@@ -107,18 +108,19 @@ class ProcessRunner:
 
     def _sweep(self, item: GradedItem, seed: int, folder: Path) -> WorldReport:
         """Learn the steps of a sweep, and play its first episodes until one fails. Keep only the last run's files."""
-        room, starved = self._room, 0
+        bytes_left = self._room
+        starved = 0
         report = WorldReport("passed", 1)
 
         def run_episode(name: str) -> playlist.EpisodeRun:
             nonlocal report, starved
             shutil.rmtree(folder, ignore_errors=True)
-            self._room = room
+            self._room = bytes_left
             report = self._conclusively(item.playing(name), seed, folder)
             starved += report.starved
             return playlist.EpisodeRun(report.status == "passed", self._arose)
 
-        if not item.episode and not run_episode("").passed:
+        if not item.episode and not run_episode("").passed:  # the run without an episode learns the steps
             return report
         order = [item.episode] if item.episode else self._learned
         tally = playlist.play(order, item.grade.episodes, run_episode, TRIES_OF_AN_EPISODE)
@@ -129,28 +131,29 @@ class ProcessRunner:
     def _conclusively(self, item: GradedItem, seed: int, folder: Path, explains: bool = True) -> WorldReport:
         """Run the test once. If it fails on a busy machine, repeat it `PROOF` times, while no other test runs.
 
-        Unless `explains` is false or the test has hung, a failure may lead to one more run that records all messages.
+        If `explains` is true, a test that failed without hanging may run once more, to record all messages.
         """
         starved = tried = 0
-        needed = 1
-        while needed and starved < TRIES:
-            if needed == PROOF:
+        passes_needed = 1
+        while passes_needed and starved < TRIES:
+            if passes_needed == PROOF:
                 time.sleep(PAUSE)
                 self._launcher.recover()
             with self._turn(alone=tried > 0):
-                place = folder / f"again-{tried}" if tried else folder
-                failure = Failure("", seed, item.replay(self.options, "process", seed), str(place))
+                run_folder = folder / f"again-{tried}" if tried else folder
+                failure = Failure("", seed, item.replay(self.options, "process", seed), str(run_folder))
                 if self._launcher.shares_ports and not wait_for_ports():
                     status: Status = "inconclusive"
                     failure.message = "the test was not started, because the machine had no free ports."
                 else:
                     WAITING_ROOM.wait()
-                    status = self._once(item, seed, place, failure, self._records_all(item))
+                    status = self._once(item, seed, run_folder, failure, self._records_all(item))
             tried += 1
             if status == "passed":
-                needed -= 1
+                passes_needed -= 1
             elif status == "inconclusive":
-                starved, needed = starved + 1, PROOF
+                starved += 1
+                passes_needed = PROOF
             else:
                 break
         if status == "inconclusive":
@@ -162,8 +165,8 @@ class ProcessRunner:
         lacks_messages = explains and self.options.record is None and not self._records_all(item)
         if status == "failed" and lacks_messages and self.has_hung:
             failure.again = "To see all messages between the servers, add --trace to the replay command."
-        elif status == "failed" and lacks_messages and self._recorded_again < RECORDED_AGAIN:
-            self._recorded_again += 1
+        elif status == "failed" and lacks_messages and self._recording_runs < RECORDED_AGAIN:
+            self._recording_runs += 1
             failure = self._recorded(item, seed, folder, failure)
         return WorldReport(status, 1, [seed], failure, starved=starved)
 
@@ -192,20 +195,22 @@ class ProcessRunner:
             if self.options.repeat or self.options.until_confident:  # the other runs may pass
                 again.search = failure.search
             return again
-        what = {"passed": "passed", "failed": "failed in another way"}.get(status, "gave no verdict")
+        outcome = {"passed": "passed", "failed": "failed in another way"}.get(status, "gave no verdict")
         failure.again = (
-            f"It ran once more to record all messages, and {what}. That run is in {short(folder / events.AGAIN)}"
+            f"It ran once more to record all messages, and {outcome}. That run is in {short(folder / events.AGAIN)}"
         )
         return failure
 
     def _once(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
         """Run the test once. Its files count towards `most_kept`, even if its servers have made the harness fail."""
         try:
-            return run(self._live(item, seed, folder, failure, tap_all))
+            return run(self._run_in_cluster(item, seed, folder, failure, tap_all))
         finally:
             self._keep_if_there_is_room(folder)
 
-    async def _live(self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool) -> Status:
+    async def _run_in_cluster(
+        self, item: GradedItem, seed: int, folder: Path, failure: Failure, tap_all: bool
+    ) -> Status:
         """Run the test in a new cluster, and record it. If it does not pass, write the reason into `failure`."""
         package = item.suite.package
         program = self._programs.get(package, "process")
@@ -220,23 +225,27 @@ class ProcessRunner:
         cluster.language = program.language
         limit = item.grade.within * self.options.patience
         try:
-            played = ProcessRun(item, cluster, self._launcher, folder, failure)
-            status = await played.play(limit)
-            self.has_hung = played.has_hung
-            self._learned, self._arose = cluster.episodes, cluster.episode_arose
+            process_run = ProcessRun(item, cluster, self._launcher, folder, failure)
+            status = await process_run.play(limit)
+            self.has_hung = process_run.has_hung
+            self._learned = cluster.episodes
+            self._arose = cluster.episode_arose
             failure.tidy()
-            failure.message, failure.episode = item.with_episode(failure.message, self._arose), item.episode
+            failure.message = item.with_episode(failure.message, self._arose)
+            failure.episode = item.episode
             if status == "failed":
                 failure.catches = in_words_of(program.language, item.hint_for(failure.finding))
             original_paths = self._launcher.original_paths
-            failure.message, failure.stuck = original_paths(failure.message), original_paths(failure.stuck)
+            failure.message = original_paths(failure.message)
+            failure.stuck = original_paths(failure.stuck)
             failure.logs = {name: original_paths(log) for name, log in failure.logs.items()}
             recorder.add(verdict_of(status, cluster.recorded_until, failure, cluster.last_answers))
         finally:
             recorder.close()
-            cluster.save_history()  # only when `Watch` has ended: a slow disk does not mean that the machine was busy
+            # The `BusynessMeter` has stopped by now, so a slow disk cannot make the machine seem busy.
+            cluster.save_history()
         if self.options.show_output:
-            recorded = events.read(folder / events.FILE)[1]
+            _, recorded = events.read(folder / events.FILE)
             output.write(folder, seed, ((event.t, event.src, event.text) for event in recorded if event.kind == "log"))
         if cluster.remark:
             (folder / REMARK).write_text(cluster.remark)

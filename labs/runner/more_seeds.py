@@ -1,4 +1,4 @@
-"""Without `--seeds`, every test is simulated with one seed. This module shares some time for more."""
+"""Without `--seeds`, every test is simulated with one seed first. Divide a few more seconds among the tests."""
 
 from collections.abc import Mapping
 from typing import Final, TypeVar
@@ -14,7 +14,8 @@ def share(first_seconds: Mapping[T, float], seconds: float, most: int) -> dict[T
 
     The tests get one more seed in turns, the quickest first, until the `seconds` are used up.
     """
-    counts = dict.fromkeys(sorted(first_seconds, key=first_seconds.__getitem__), 1)
+    quickest_first = sorted(first_seconds, key=lambda test: first_seconds[test])
+    counts = dict.fromkeys(quickest_first, 1)
     for _ in range(most - 1):
         for test in counts:
             seconds -= first_seconds[test]

@@ -25,12 +25,12 @@ def named(course: Course, name: str) -> list[GradedItem]:
 
 def existing(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
     """Like `among`, but raise `BadUsage` with a suggestion if the name means none of the tests."""
-    found = among(name, items)
-    if not found and "::" in name:
+    tests = among(name, items)
+    if not tests and "::" in name:
         scope = name.partition("::")[0]
         choices = (f"{scope}::{each}" for each in _choices(items))
         raise BadUsage(f"{name!r} names no test. {suggestion(name, choices)}")
-    return found
+    return tests
 
 
 def among(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
@@ -39,13 +39,21 @@ def among(name: str, items: Sequence[GradedItem]) -> list[GradedItem]:
     if not is_narrower:
         return list(items)
     word = word.lower()
-    return (
-        [item for item in items if item.is_called(word) and item.suite.name == scope]  # a lab may have this name, too
-        or [item for item in items if item.is_called(word) or item.grade.part.lower() == word]
-        or [item for item in items if word in map(str.lower, item.grade.rules)]
-    )
+    # A lab can have the same name as one of its suites. Then the test in that suite wins.
+    in_suite = [item for item in items if item.is_called(word) and item.suite.name == scope]
+    if in_suite:
+        return in_suite
+    by_name_or_part = [item for item in items if item.is_called(word) or item.grade.part.lower() == word]
+    if by_name_or_part:
+        return by_name_or_part
+    return [item for item in items if word in map(str.lower, item.grade.rules)]
 
 
 def _choices(items: Sequence[GradedItem]) -> Iterator[str]:
-    yield from (item.grade.part for item in items)
-    yield from (each for item in items for each in (item.name, item.grade.title, *item.grade.rules))
+    """Yield all words that may follow `::` in a name of these tests."""
+    for item in items:
+        yield item.grade.part
+    for item in items:
+        yield item.name
+        yield item.grade.title
+        yield from item.grade.rules

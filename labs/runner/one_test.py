@@ -31,7 +31,7 @@ class Runner:
         launcher: Launcher | None = None,
     ) -> None:
         self.options = options
-        self._turns = turns
+        self._lock = turns
         launcher = launcher or Launcher(options.course, run, options.lends)
         self.programs = Programs(launcher, options)
         self.processes = ProcessRunner(launcher, self.programs, options, turns)
@@ -58,15 +58,15 @@ class Runner:
         if world == "process":
             report = self.processes.run(item, seeds[0], folder)
         else:
-            with nullcontext() if self._turns is None else self._turns.taken(False):
+            with nullcontext() if self._lock is None else self._lock.taken(alone=False):
                 report = self.simulation.run(item, seeds, folder)
         has_failed = report.failure and report.status == "failed" and report.failure.cause != "not loaded"
         if has_failed and course_tests(self.options.course).grade(item).essential:
             self._repeat(item, world, report, folder)
-        if (failure := report.failure) and (NO_PROMPT in failure.message or "bdb.BdbQuit" in failure.message):
-            failure.replay = item.replay(
-                replace(self.options, sandbox=False, limits=None, reference=None), "sim", failure.seed
-            )
+        failure = report.failure
+        if failure and (NO_PROMPT in failure.message or "bdb.BdbQuit" in failure.message):
+            without_sandbox = replace(self.options, sandbox=False, limits=None, reference=None)
+            failure.replay = item.replay(without_sandbox, "sim", failure.seed)
             failure.message += f"\nFor a pdb prompt, simulate one test with one seed, in a terminal:\n{failure.replay}"
         return report
 
@@ -80,11 +80,16 @@ class Runner:
         if world == "process" and self.processes.has_hung and self.explain_early:
             self.explain_early(item, report.failure)
         seed = report.failure.seed + report.runs
-        status = (self.processes if world == "process" else self.simulation).repeat(item, seed, folder / "repeated")
-        report.repeat = "passed" if status == "passed" else "failed" if status == "failed" else "inconclusive"
-        if report.repeat == "passed" and report.failure.repeats is None:
-            report.failure.repeats = False
-        if report.repeat == "passed" and world == "process":
-            report.failure.search = self.processes.search(item.playing(report.failure.episode), report.failure)
-        if report.repeat == "inconclusive":
+        runner = self.processes if world == "process" else self.simulation
+        status = runner.repeat(item, seed, folder / "repeated")
+        if status == "passed":
+            report.repeat = "passed"
+            if report.failure.repeats is None:
+                report.failure.repeats = False
+            if world == "process":
+                report.failure.search = self.processes.search(item.playing(report.failure.episode), report.failure)
+        elif status == "failed":
+            report.repeat = "failed"
+        else:
+            report.repeat = "inconclusive"
             report.failure.message += "\nThis essential test was repeated, but the second run gave no verdict."

@@ -27,7 +27,7 @@ class _Order(msgspec.Struct):
 def quick_first(course: Course, tests: Mapping[T, GradedItem]) -> list[T]:
     """Order tests for the simulation: lab by lab, as in each lab's `order.toml`.
 
-    Tests that it does not list are new, or the user's own. They come first, except for long tests and sweeps.
+    Tests that the file does not list are new, or the user's own. They come first, except for long tests and sweeps.
     """
     labs = list(dict.fromkeys(item.suite.lab for item in tests.values()))
     files = (lab.folder / FILE for lab in course.labs if lab.name in labs)
@@ -56,8 +56,9 @@ def long_first(tests: Sequence[T], is_long: Callable[[T], bool], workers: int) -
     long = [test for test in tests if is_long(test)]
     short = (test for test in tests if not is_long(test))
     ordered: list[T] = []
-    for left in range(workers, 0, -1):
-        size = (len(tests) - len(ordered)) // left
-        first = long[left - 1 :: workers]
-        ordered += [*first, *islice(short, size - len(first))]
+    for workers_left in range(workers, 0, -1):
+        piece_size = (len(tests) - len(ordered)) // workers_left
+        long_of_piece = long[workers_left - 1 :: workers]
+        ordered += long_of_piece
+        ordered += islice(short, piece_size - len(long_of_piece))
     return ordered

@@ -11,8 +11,12 @@ FILE: Final = "output.txt"
 
 def write(folder: Path, seed: int, lines: Iterable[tuple[float, str, str]]) -> None:
     """Save lines, given as time, server and text, in the order of their times."""
-    text = "".join(f"{time:9.4f}  {name}  {said}\n" for time, name, said in sorted(lines, key=lambda line: line[0]))
-    (folder / FILE).write_text(f"With seed {seed}, the servers wrote" + (f":\n{text}" if text else " nothing.\n"))
+    by_time = sorted(lines, key=lambda line: line[0])
+    output = "".join(f"{time:9.4f}  {server}  {text}\n" for time, server, text in by_time)
+    if output:
+        (folder / FILE).write_text(f"With seed {seed}, the servers wrote:\n{output}")
+    else:
+        (folder / FILE).write_text(f"With seed {seed}, the servers wrote nothing.\n")
 
 
 def read(folder: Path) -> str:

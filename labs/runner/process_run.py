@@ -24,6 +24,8 @@ from labs.support.text import shortened
 
 SHORT_RUN: Final = 3.0
 """A test that gives up within this many seconds has not hung."""
+MOST_TASK_ERRORS: Final = 10
+"""At most this many errors of each server's tasks go into the description of a failure."""
 
 
 class ProcessRun:
@@ -37,30 +39,30 @@ class ProcessRun:
         self._launcher = launcher
         self._folder = folder
         self._failure = failure
-        self._watch = launcher.watch(cluster)
+        self._busyness = launcher.watch(cluster)
         self._lacked_memory = asyncio.Event()
         self.has_hung = False
-        """Whether the test has waited in vain, so that a second run would keep the user waiting, too."""
+        """Whether the test failed after a long wait. A second run would then keep the user waiting, too."""
 
     async def play(self, limit: float) -> Status:
         """Run the test with this time limit in seconds, and return its status."""
-        if not self._launcher.is_trusted:  # pytest would keep all these errors in a file, and there can be very many
-            _forget_tasks(self._lacked_memory)
+        if not self._launcher.is_trusted:  # pytest would save each error of a task in a file, and there can be many
+            _silence_task_errors(self._lacked_memory)
         try:
             async with self._cluster:
-                self._watch.start()
+                self._busyness.start()
                 try:
                     await self._test(limit)
                 except asyncio.CancelledError:
-                    _forget_tasks()
+                    _silence_task_errors()
                     raise
                 except Exception as error:
-                    self._stop_watching()  # the servers could delay what follows
-                    _forget_tasks()
+                    self._stop_measuring()  # the servers could delay what follows
+                    _silence_task_errors()
                     await self._investigate(error)
                     raise
                 finally:
-                    self._stop_watching()
+                    self._stop_measuring()
         except Exception as error:
             status = status_of(error)
             self._failure.message = message_of(error, self._cluster)
@@ -71,8 +73,8 @@ class ProcessRun:
             return self._failed(error) if status == "failed" else self._crashed(error)
         return "passed"
 
-    def _stop_watching(self) -> None:
-        self._watch.stop()
+    def _stop_measuring(self) -> None:
+        self._busyness.stop()
         self._cluster.stop_recording()
 
     async def _test(self, limit: float) -> None:
@@ -122,15 +124,17 @@ class ProcessRun:
     def _failed(self, error: Exception) -> Status:
         """Complete a failure. Return "inconclusive" if a busy machine may have caused it."""
         cluster, failure = self._cluster, self._failure
-        complaint = "" if _always_counts(error) else self._watch.complaint()
+        complaint = "" if _always_counts(error) else self._busyness.complaint()
         # A lab's own check may depend on times, or expect a finished test. So it counts like any assertion of the test.
-        if complaint and not cluster.rules.check and (verdict := linearizability.check(cluster.history)).ok is False:
-            complaint = ""  # no delay explains a wrong answer
-            failure.message += f"\n{verdict.explanation}"
-            failure.finding = describe(NotLinearizable(verdict), cluster)
+        if complaint and not cluster.rules.check:
+            verdict = linearizability.check(cluster.history)
+            if verdict.ok is False:
+                complaint = ""  # no delay explains a wrong answer
+                failure.message += f"\n{verdict.explanation}"
+                failure.finding = describe(NotLinearizable(verdict), cluster)
         if complaint and failure.cause == "not loaded":  # the import may only have been slow
             failure.cause = ""
-        if blame := self._watch.blame():
+        if blame := self._busyness.blame():
             failure.message += f"\n{blame}"
         if complaint:
             failure.message = f"the machine was too busy for a verdict: {complaint}.\nThis happened: {failure.message}"
@@ -140,7 +144,7 @@ class ProcessRun:
         """Return the status of a crash: "inconclusive" if a busy machine or a full disk may have caused it."""
         lacks_space = isinstance(error, OSError) and error.errno in space.FULL
         is_full = lacks_space and (self._launcher.shares_disk or space.is_full(self._folder))
-        is_excused = is_full or (self._watch.complaint() and not isinstance(error, MemoryError))
+        is_excused = is_full or (self._busyness.complaint() and not isinstance(error, MemoryError))
         return "inconclusive" if is_excused else "error"
 
 
@@ -151,10 +155,10 @@ def _always_counts(error: Exception) -> bool:
     return isinstance(error, NotLinearizable | ForbiddenReply | ServerStopped | PackageNotImported)
 
 
-def _forget_tasks(lacked_memory: asyncio.Event | None = None) -> None:
+def _silence_task_errors(lacked_memory: asyncio.Event | None = None) -> None:
     """Do not print the errors of tasks that nobody waits for. After the test, for example, they no longer matter.
 
-    If such an error is a `MemoryError`, set the event.
+    If such an error is a `MemoryError`, set `lacked_memory`.
     """
 
     def note(_: object, context: dict[str, object]) -> None:
@@ -164,13 +168,19 @@ def _forget_tasks(lacked_memory: asyncio.Event | None = None) -> None:
     asyncio.get_running_loop().set_exception_handler(note)
 
 
-def _task_errors(found: dict[str, Snapshot]) -> str:
-    return task_errors.describe((name, shortened(text)) for name in found for text in found[name].errors[:10])
+def _task_errors(snapshots: dict[str, Snapshot]) -> str:
+    errors = []
+    for server, snapshot in snapshots.items():
+        errors += [(server, shortened(text)) for text in snapshot.errors[:MOST_TASK_ERRORS]]
+    return task_errors.describe(errors)
 
 
 async def _stuck(cluster: Cluster, folder: Path) -> str:
     """Write to a file what every server is doing. Return the most useful lines."""
-    now, found = cluster.now(), await stuck.examine(cluster)
-    said = _task_errors(found) + stuck.report(cluster, found, await stuck.ask(cluster, found), now)
-    (folder / stuck.FILE).write_text(said)
-    return stuck.summary(said)
+    now = cluster.now()
+    snapshots = await stuck.examine(cluster)
+    text = _task_errors(snapshots)
+    states = await stuck.ask(cluster, snapshots)
+    text += stuck.report(cluster, snapshots, states, now)
+    (folder / stuck.FILE).write_text(text)
+    return stuck.summary(text)

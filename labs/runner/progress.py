@@ -17,13 +17,13 @@ class _ProgressFile:
         self._file = file
         self._total = total
         self._done = 0
-        self._noted = 0.0
+        self._written_at = 0.0
 
     def note(self, failed: int) -> None:
         """Count one more run. `failed` is the number of failures so far."""
         self._done += 1
-        if time.monotonic() - self._noted >= PROGRESS_EVERY:
-            self._noted = time.monotonic()
+        if time.monotonic() - self._written_at >= PROGRESS_EVERY:
+            self._written_at = time.monotonic()
             self._file.write_text(f"{self._done} {self._total} {failed}")
 
 

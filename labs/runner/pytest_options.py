@@ -26,10 +26,10 @@ def add_options(parser: pytest.Parser) -> None:
     """Add the options of `lab test`. They are named after their fields, because pytest already has a `--trace`."""
     group = parser.getgroup("labs", "graded tests of the distributed-systems labs")
     for name, option in OWN_OPTIONS.items():
-        takes: dict[str, Any] = {"metavar": option.metavar, "choices": getattr(option.type, "choices", None)}
+        settings: dict[str, Any] = {"metavar": option.metavar, "choices": getattr(option.type, "choices", None)}
         if option.default is False:
-            takes = {"action": "store_true"}
-        group.addoption(f"--{name.replace('_', '-')}", dest=f"lab_{name}", help=option.help, **takes)
+            settings = {"action": "store_true"}
+        group.addoption(f"--{name.replace('_', '-')}", dest=f"lab_{name}", help=option.help, **settings)
     group.addoption("--course", dest="lab_course", metavar="PATH", help="A course.toml, or the folder of your own lab.")
     group.addoption("--edition", dest="lab_edition", metavar="NAME", help="The rules and tests of this edition.")
     group.addoption("--prompt-on", metavar="DEVICE", help="The terminal for breakpoint() in a simulated server.")
@@ -45,22 +45,22 @@ def add_options(parser: pytest.Parser) -> None:
 def asked_for(config: pytest.Config) -> TestOptions:
     """Read the options of this session. Raises `BadUsage`."""
     course = _course(config)  # first, because the values of --reference depend on it
-    given: dict[str, Any] = {}
+    values: dict[str, Any] = {}
     for name, option in OWN_OPTIONS.items():
         if (value := config.getoption(f"lab_{name}")) is not None:
             try:
-                given[name] = option.type(value, option)
+                values[name] = option.type(value, option)
             except click.BadParameter as error:
                 raise BadUsage(error.format_message()) from None
-    given["show_output"] |= config.getoption("capture", "") == "no"
-    options = TestOptions(course=course, **given)
+    values["show_output"] |= config.getoption("capture", "") == "no"
+    options = TestOptions(course=course, **values)
     options.check()
     if options.submission is None:
         return options
     # A sandbox opens only the folder that the user has named.
-    around = None if options.sandbox else submission_around(options.course, options.submission)
-    submission = around or options.submission
-    packages(options.course, submission)
+    enclosing = None if options.sandbox else submission_around(options.course, options.submission)
+    submission = enclosing or options.submission
+    packages(options.course, submission)  # called only for its checks, which raise `BadUsage`
     return replace(options, submission=submission.absolute())
 
 

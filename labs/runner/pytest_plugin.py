@@ -36,7 +36,7 @@ from labs.processes.interruption import hide_errors_of_abandoned_generators
 from labs.runner import early_notice, output
 from labs.runner.course_tests import load_course
 from labs.runner.discovery import tests_of
-from labs.runner.graded_item import GradedItem
+from labs.runner.graded_item import GradedItem, WorldReport
 from labs.runner.one_test import Runner
 from labs.runner.options import TestOptions
 from labs.runner.order import long_first
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from labs.sandbox.plan import Sandbox
 
 
-ASKED: Final = pytest.StashKey[TestOptions]()
+TEST_OPTIONS: Final = pytest.StashKey[TestOptions]()
 RUN: Final = pytest.StashKey[Run]()
 RUNNER: Final = pytest.StashKey[Runner]()
 SANDBOX: Final["pytest.StashKey[Sandbox | None]"] = pytest.StashKey()
@@ -73,23 +73,25 @@ def pytest_configure(config: pytest.Config) -> None:
         options = asked_for(config)
         load_course(options.course)
         config.pluginmanager.register(SelectionHooks(config, options))
-        handed: dict[str, Any] | None = getattr(config, "workerinput", None)
-        if handed:
-            run = Run(handed["lab_run"], Path(handed["lab_folder"]), handed["lab_prunable"])
+        worker_input: dict[str, Any] | None = getattr(config, "workerinput", None)
+        if worker_input:
+            run = Run(worker_input["lab_run"], Path(worker_input["lab_folder"]), worker_input["lab_prunable"])
             system.die_with_parent(os.getppid())  # the keepers then stop their servers
         else:
             run = Run.begin(None if options.out is None else str(options.out))
-        confined = _confined(options, handed, run, config.getoption("collectonly")) if options.sandbox else None
+        confined = (
+            _confined_launcher(options, worker_input, run, config.getoption("collectonly")) if options.sandbox else None
+        )
     except BadUsage as error:
         raise pytest.UsageError(str(error)) from None
     config.stash[RUN] = run
     config.stash[SANDBOX] = confined.sandbox if confined else None
-    config.stash[ASKED] = options
+    config.stash[TEST_OPTIONS] = options
     config.stash[RUNNER] = Runner(run.id, options, config.getoption("sim_workers"), RunLock(run.folder), confined)
     if config.getoption("noconftest"):  # plain pytest shows warnings only at the end
         config.stash[RUNNER].explain_early = partial(early_notice.send, config)
-    if handed and "lab_programs" in handed:  # see `build_ahead`
-        config.stash[RUNNER].programs.known = pickle.loads(handed["lab_programs"])
+    if worker_input and "lab_programs" in worker_input:  # see `build_ahead`
+        config.stash[RUNNER].programs.known = pickle.loads(worker_input["lab_programs"])
     if confined and not config.getoption("collectonly"):
         config.pluginmanager.register(_CrashWithoutMemory())
     if terminal := config.getoption("prompt_on"):
@@ -100,7 +102,9 @@ def pytest_configure(config: pytest.Config) -> None:
         signal.signal(signal.SIGTERM, _interrupt)
 
 
-def _confined(options: TestOptions, handed: dict[str, Any] | None, run: Run, collects_only: bool) -> "ConfinedLauncher":
+def _confined_launcher(
+    options: TestOptions, worker_input: dict[str, Any] | None, run: Run, collects_only: bool
+) -> "ConfinedLauncher":
     """Return the launcher for a run in the sandbox.
 
     The process that begins the run prepares and enters the sandbox. Its worker processes are already inside the sandbox
@@ -112,14 +116,15 @@ def _confined(options: TestOptions, handed: dict[str, Any] | None, run: Run, col
     from labs.sandbox.limits import Limits
     from labs.sandbox.plan import Sandbox
 
-    if handed:
-        return ConfinedLauncher(options.course, run.id, msgspec.json.decode(handed["lab_sandbox"], type=Sandbox))
+    if worker_input:
+        return ConfinedLauncher(options.course, run.id, msgspec.json.decode(worker_input["lab_sandbox"], type=Sandbox))
     sandbox = Sandbox.prepare(options.course, Limits.parse(options.limits or ""), run.folder, options.lends or ())
     if not collects_only:
         run.make_folder()
         sandbox.enter()
         sandbox.limit_own_memory()
-        sandbox.close_files(*([options.submission.resolve()] if options.submission else []))
+        secret_paths = [options.submission.resolve()] if options.submission else []
+        sandbox.close_files(*secret_paths)
     return ConfinedLauncher(options.course, run.id, sandbox)
 
 
@@ -130,13 +135,13 @@ def _interrupt(number: int, frame: FrameType | None) -> None:
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_setupnodes() -> None:
-    """Hold Ctrl-C back. Workers inherit this, and so print no traceback if it comes while they start."""
+    """Block Ctrl-C. Workers inherit the block, so they print no traceback if the user presses it while they start."""
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
-    """Let Ctrl-C through, because from here on pytest handles it."""
+    """Unblock Ctrl-C, because from here on pytest handles it."""
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
     return (yield)
 
@@ -167,20 +172,19 @@ def pytest_pycollect_makemodule(module_path: Path, parent: pytest.Collector) -> 
     """With `--noconftest`, which `lab test` uses, import only the files of tests themselves."""
     if not parent.config.getoption("noconftest"):
         return None
-    return _TestFile.from_parent(
-        parent, path=module_path, nodeid=parent.config.stash[ASKED].course.id_of_file(module_path)
-    )
+    course = parent.config.stash[TEST_OPTIONS].course
+    return _TestFile.from_parent(parent, path=module_path, nodeid=course.id_of_file(module_path))
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_pycollect_makeitem(collector: pytest.Collector, name: str) -> list[pytest.Item] | None:
     """With `--noconftest`, collect only the graded tests that `discovery` finds."""
-    return (
-        []
-        if isinstance(collector, _TestFile)
-        and name not in tests_of(collector.config.stash[ASKED].course, collector.obj).items
-        else None
-    )
+    if not isinstance(collector, _TestFile):
+        return None
+    course = collector.config.stash[TEST_OPTIONS].course
+    if name in tests_of(course, collector.obj).items:
+        return None  # pytest collects it as usual
+    return []
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -193,7 +197,7 @@ def pytest_collect_directory(path: Path, parent: pytest.Collector) -> pytest.Dir
 def pytest_start_long_tests_first(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Let each worker begin with essential tests and then long ones, unless the user waits for the first failure.
 
-    If a graded run reaches its time limit before an essential test, the whole suite is limited.
+    If a graded run reaches its time limit before an essential test has run, the points of the whole suite are limited.
     """
     if hasattr(config, "workerinput") and not config.getoption("maxfail"):
         items.sort(key=lambda item: not _is_marked(item, "essential"))
@@ -208,11 +212,12 @@ def _is_marked(item: pytest.Item, *marks: str) -> bool:
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
-    """Share the time for further seeds. Spare the garbage collector all that is loaded: pytest runs it often."""
+    """Divide the time for further seeds among the tests, and make garbage collection cheaper."""
     tests = {item.nodeid.partition("[")[0] for item in session.items if is_graded(item) and not _is_skipped(item)}
     workers = getattr(session.config, "workerinput", {}).get("workercount", 1)
-    session.config.stash[RUNNER].simulation.more_seconds /= max(1, len(tests) / min(workers, quota.cores()))
-    gc.freeze()
+    tests_per_core = len(tests) / min(workers, quota.cores())
+    session.config.stash[RUNNER].simulation.more_seconds /= max(1, tests_per_core)
+    gc.freeze()  # pytest runs the collector often, which can now skip all objects that exist so far
 
 
 # --- running ---------------------------------------------------------------------------------------------------------
@@ -225,17 +230,22 @@ def cluster() -> None:
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Make an item for each world in which a graded test runs. For real processes, make one for each repeat."""
-    ways = variants(metafunc.config.stash[ASKED])
-    if grade_of(metafunc.function) and len(ways) > 1:
-        metafunc.parametrize("cluster", list(ways.values()), ids=list(ways), indirect=True)
+    by_name = variants(metafunc.config.stash[TEST_OPTIONS])
+    if grade_of(metafunc.function) and len(by_name) > 1:
+        metafunc.parametrize("cluster", list(by_name.values()), ids=list(by_name), indirect=True)
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtestloop(session: pytest.Session) -> bool | None:
     """If this process simulates all tests, run the first seed of each before more seeds of any."""
     config, run = session.config, session.config.stash[RUN]
-    shared = hasattr(config, "workerinput") or config.pluginmanager.has_plugin("dsession")
-    if shared or config.stash[ASKED].world != "sim" or config.getoption("collectonly") or session.testsfailed:
+    uses_workers = hasattr(config, "workerinput") or config.pluginmanager.has_plugin("dsession")
+    if (
+        uses_workers
+        or config.stash[TEST_OPTIONS].world != "sim"
+        or config.getoption("collectonly")
+        or session.testsfailed
+    ):
         return None
     items = {
         run.folder / folder_name(item.nodeid): item
@@ -249,8 +259,9 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
         config.hook.pytest_runtest_protocol(item=item, nextitem=None)
     run.make_folder()
     tests = {folder: _graded(item) for folder, item in items.items()}
-    with closing(config.stash[RUNNER].simulation.run_first_seeds(tests, config.stash[ASKED].seeds_from())) as finished:
-        for folder in chain(finished, tests):
+    seeds = config.stash[TEST_OPTIONS].seeds_from()
+    with closing(config.stash[RUNNER].simulation.run_first_seeds(tests, seeds)) as finished:
+        for folder in chain(finished, tests):  # first the tests that need no more seeds, then all others
             if folder in items:
                 config.hook.pytest_runtest_protocol(item=items.pop(folder), nextitem=None)
             if session.shouldfail or session.shouldstop:
@@ -267,7 +278,7 @@ def _may_be_skipped(item: pytest.Item) -> bool:
 
 
 def _graded(item: pytest.Function) -> GradedItem:
-    return graded_item(item.config.stash[ASKED], item)
+    return graded_item(item.config.stash[TEST_OPTIONS], item)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -277,6 +288,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     if grade is None:
         return None
     config = pyfuncitem.config
+    options = config.stash[TEST_OPTIONS]
     run = config.stash[RUN]
     variant = _variant(pyfuncitem)
     run.make_folder()
@@ -284,19 +296,14 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
         sandbox.note(run.folder)
     folder = run.folder / folder_name(pyfuncitem.nodeid)
     started = time.monotonic()
-    seeds = config.stash[ASKED].seeds_from(variant.repeat)
+    seeds = options.seeds_from(variant.repeat)
     report = config.stash[RUNNER].run(_graded(pyfuncitem), variant.world, seeds, folder)
-    if written := output.read(folder):
-        print(written)  # for plain pytest
-    attempt = blank_attempt(config.stash[ASKED], _graded(pyfuncitem), variant)
-    attempt.status, attempt.runs, attempt.seconds = report.status, report.runs, time.monotonic() - started
-    attempt.seconds += report.earlier_seconds
-    attempt.failed_seeds, attempt.failure = report.failed_seeds, report.failure
-    attempt.undecided, attempt.starved, attempt.decision = report.undecided, report.starved, report.decision
-    attempt.repeat, tally = report.repeat, report.tally
-    attempt.episodes, attempt.missed_episodes = (len(tally.played), tally.known), len(tally.missed)
-    is_whole_sweep = grade.episodes and not config.stash[ASKED].episode
-    if is_whole_sweep and report.status == "passed" and tally.played_few(grade.episodes):
+    if server_output := output.read(folder):
+        print(server_output)  # for plain pytest
+    attempt = blank_attempt(options, _graded(pyfuncitem), variant)
+    _fill_in(attempt, report, time.monotonic() - started)
+    is_whole_sweep = grade.episodes and not options.episode
+    if is_whole_sweep and report.status == "passed" and report.tally.played_few(grade.episodes):
         attempt.remark = PLAYED_FEW
     pyfuncitem.stash[ATTEMPT] = attempt
     if attempt.failure is not None:
@@ -304,11 +311,25 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     return True
 
 
+def _fill_in(attempt: Attempt, report: WorldReport, seconds: float) -> None:
+    """Copy the result of a test that has run for `seconds` into its attempt."""
+    attempt.status = report.status
+    attempt.runs = report.runs
+    attempt.seconds = seconds + report.earlier_seconds
+    attempt.failed_seeds = report.failed_seeds
+    attempt.failure = report.failure
+    attempt.undecided = report.undecided
+    attempt.starved = report.starved
+    attempt.decision = report.decision
+    attempt.repeat = report.repeat
+    attempt.episodes = (len(report.tally.played), report.tally.known)
+    attempt.missed_episodes = len(report.tally.missed)
+
+
 def _variant(item: pytest.Function) -> RunVariant:
-    chosen = (
-        item.callspec.params["cluster"] if hasattr(item, "callspec") else RunVariant(item.config.stash[ASKED].worlds[0])
-    )
-    return cast(RunVariant, chosen)
+    if hasattr(item, "callspec"):  # the test has several variants, see `pytest_generate_tests`
+        return cast(RunVariant, item.callspec.params["cluster"])
+    return RunVariant(item.config.stash[TEST_OPTIONS].worlds[0])
 
 
 @pytest.hookimpl(wrapper=True)
@@ -332,12 +353,12 @@ class _CrashWithoutMemory:
     """
 
     def __init__(self) -> None:
-        self._show = sys.excepthook
+        self._previous_hook = sys.excepthook
         sys.excepthook = self._uncaught
 
     def _uncaught(self, kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
         self._crash_after(error)
-        self._show(kind, error, trace)
+        self._previous_hook(kind, error, trace)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_internalerror(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
@@ -353,7 +374,7 @@ class _CrashWithoutMemory:
 def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
     """Stop the keepers and the simulation, however the tests ended."""
     is_worker = hasattr(session.config, "workerinput")
-    if is_worker:  # it ends anyway, and from here on pytest would print a traceback
+    if is_worker:  # a worker ends anyway, and a signal would now make pytest print a traceback
         for number in (signal.SIGINT, signal.SIGTERM):
             signal.signal(number, signal.SIG_IGN)
     if is_worker or exitstatus == pytest.ExitCode.INTERRUPTED:  # a worker's second signal can hide this status
@@ -371,7 +392,7 @@ def pytest_unconfigure(config: pytest.Config) -> None:
         return
     config.stash[RUNNER].close()
     run = config.stash[RUN]
-    if run.folder.exists() and "process" in config.stash[ASKED].worlds:
+    if run.folder.exists() and "process" in config.stash[TEST_OPTIONS].worlds:
         left = leftovers.sweep(run.id, run.folder)
         try:
             if left != leftovers.Leftovers(0, 0):

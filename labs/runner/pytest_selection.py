@@ -44,25 +44,29 @@ class SelectionHooks:
 
     def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
         """In a folder, pass over the files of other editions and labs. They may not even be importable."""
-        return True if collection_path.match("test_*.py") and why_foreign(self._course, collection_path) else None
+        if collection_path.match("test_*.py") and why_foreign(self._course, collection_path):
+            return True
+        return None  # False would overrule the other plugins
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
-        """Select the tests of the course, of `--original` and of a name or title in `-k`."""
-        found = {item: graded_item(self._options, item) for item in items if is_graded(item)}
-        tests: dict[pytest.Item, GradedItem] = {item: test for item, test in found.items() if self._is_wanted(test)}
-        kept = [item for item in items if item in tests or item not in found]
-        if named := called(self._course, list(tests.values()), config.getoption("keyword")):
-            kept = [item for item in kept if tests.get(item) in named]
+        """Keep only the course's tests. `--original` and a name or title in `-k` narrow the selection further."""
+        graded = {item: graded_item(self._options, item) for item in items if is_graded(item)}
+        wanted: dict[pytest.Item, GradedItem] = {item: test for item, test in graded.items() if self._is_wanted(test)}
+        kept = [item for item in items if item in wanted or item not in graded]
+        if named := called(self._course, list(wanted.values()), config.getoption("keyword")):
+            kept = [item for item in kept if wanted.get(item) in named]
             config.option.keyword = ""
         dropped = set(items) - set(kept)
         config.hook.pytest_deselected(items=[item for item in items if item in dropped])
         items[:] = kept
         if self._targets == {_Target(config.rootpath.resolve(), "")}:
-            self._skip_other_labs(tests)
+            self._skip_other_labs(wanted)
 
     def _is_wanted(self, test: GradedItem) -> bool:
-        if (self._options.original and not test.grade.is_original) or (test.episode and not test.grade.episodes):
+        if self._options.original and not test.grade.is_original:
+            return False
+        if test.episode and not test.grade.episodes:
             return False
         return _Target(test.file.resolve(), test.name) in self._targets or is_in_course(self._course, test)
 
@@ -109,9 +113,11 @@ def _refuse_replaced(course: Course, target: _Target) -> None:
     if not (target.test and course.settings.edition):
         return
     for suite in course.suites:
-        new = replacements(course, suite, target.path).get(target.test)
-        if new and target.path in suite.files:
-            raise BadUsage(f"this course has its own version of {new.name}. Run {short(new.file)}::{new.name}")
+        new_test = replacements(course, suite, target.path).get(target.test)
+        if new_test and target.path in suite.files:
+            raise BadUsage(
+                f"this course has its own version of {new_test.name}. Run {short(new_test.file)}::{new_test.name}"
+            )
 
 
 def is_graded(item: pytest.Item) -> TypeGuard[pytest.Function]:

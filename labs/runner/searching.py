@@ -35,17 +35,17 @@ def search(options: TestOptions, seconds: float, simplify: Simplify) -> int:
     """Look for a failure for this many seconds, and explain it. Return the exit status. Raises `BadUsage`."""
     _check(options)
     console = Console(highlight=False, soft_wrap=True)
-    found = _SeedSearch(options)
+    seed_search = _SeedSearch(options)
     try:
         with interruptible(), console.status("") as progress:
-            found.run(time.monotonic() + seconds, progress.update)
+            seed_search.run(time.monotonic() + seconds, progress.update)
     except KeyboardInterrupt:
-        console.print(f"interrupted: {found.summary()}")
+        console.print(f"interrupted: {seed_search.summary()}")
         return INTERRUPTED
-    console.print(found.summary())
-    if found.failed is None:
+    console.print(seed_search.summary())
+    if seed_search.failed is None:
         return PASSED
-    item, outcome = found.failed
+    item, outcome = seed_search.failed
     # With only one seed, a run that cannot be repeated might pass.
     seeds = MANY_SEEDS if outcome.finding == NOT_REPEATABLE else None
     again = replace(options, targets=(f"{item.file}::{item.name}",), keyword=None, seed=outcome.seed, seeds=seeds)
@@ -72,25 +72,26 @@ def _check(options: TestOptions) -> None:
 
 
 def turns(tests: Sequence[str], first: int, sweeps: Collection[str] = ()) -> Iterator[tuple[str, int]]:
-    """Yield the test and the seed of each run, without an end.
+    """Yield the test and the seed of each run, forever.
 
     In each round, all tests run once. The sweeps come last, because one seed of a sweep is many runs. Then the storms,
     attacks and sweeps run `EXTRA` times more. Some rare mistakes are only noticed by these, because the others do not
     combine several faults. Each test counts its own seeds, so that a sweep skips no episode.
     """
     tests = sorted(tests, key=lambda test: test in sweeps)
-    random = [test for test in tests if re.search(r"::.*(storm|attack)", test) or test in sweeps]
+    repeated = [test for test in tests if re.search(r"::.*(storm|attack)", test) or test in sweeps]
+    one_round = tests + repeated * EXTRA
     seeds = {test: count(first) for test in tests}
-    return ((test, next(seeds[test])) for test in cycle([*tests, *random * EXTRA]))
+    return ((test, next(seeds[test])) for test in cycle(one_round))
 
 
 def not_reached(items: Sequence[GradedItem], reached: Collection[str]) -> str:
-    """Name the tests whose keys are not among the `reached` ones. Name a suite if that is true of all its tests."""
+    """Name the tests whose keys are not in `reached`. If no test of a suite was reached, name only the suite."""
     left = [item for item in items if item.key not in reached]
     if not left:
         return ""
-    begun = {item.suite for item in items if item.key in reached}
-    names = dict.fromkeys(item.key if item.suite in begun or item.is_own() else item.suite.name for item in left)
+    begun_suites = {item.suite for item in items if item.key in reached}
+    names = dict.fromkeys(item.key if item.suite in begun_suites or item.is_own() else item.suite.name for item in left)
     return f"{len(left)} of the {len(items)} tests had no turn, so give them more time: {' '.join(names)}"
 
 
@@ -110,8 +111,8 @@ class _SeedSearch:
         self.failed: tuple[GradedItem, Outcome] | None = None
         """The test that failed, and its failed run."""
 
-    def run(self, until: float, told: Callable[[str], object]) -> None:
-        """Run tests on all cores until one fails, or until this time. `told` is called with the progress, in words."""
+    def run(self, until: float, show_progress: Callable[[str], object]) -> None:
+        """Run tests on all cores until one fails, or until `time.monotonic` reaches `until`."""
         with SimWorker(self._options.sim_workers) as workers:
             for job, outcome in workers.run_jobs(self._jobs()):
                 test = f"{job.file}::{job.test}"
@@ -121,7 +122,7 @@ class _SeedSearch:
                     return
                 self._passed.append(test)
                 workers.deadline = until  # only now, so that at least one run ends
-                told(f"{len(self._passed):,} runs passed, {max(0.0, until - time.monotonic()):.0f} s left")
+                show_progress(f"{len(self._passed):,} runs passed, {max(0.0, until - time.monotonic()):.0f} s left")
 
     def _jobs(self) -> Iterator[SimJob]:
         sweeps = [test for test, item in self._items.items() if item.grade.episodes]
@@ -135,14 +136,14 @@ class _SeedSearch:
         reached = {self._items[test].key for test in self._passed}
         tallies = self._tallies.values()
         sweeps = summary.sweeps(
-            played=sum(len(each.played) for each in tallies),
-            missed=sum(len(each.missed) for each in tallies),
-            known=sum(each.known for each in tallies),
+            played=sum(len(tally.played) for tally in tallies),
+            missed=sum(len(tally.missed) for tally in tallies),
+            known=sum(tally.known for tally in tallies),
         )
         end = ", and one failed" if self.failed else ""
         seeds = f"seeds {self._first} to {self._newest}" if self._newest > self._first else f"seed {self._first}"
         runs = f"{len(self._passed):,} runs of {counted(len(reached), 'test')} passed{end}, with {seeds}."
-        left = "" if self.failed else not_reached(list(self._items.values()), reached)
-        if not left:  # otherwise, new seeds would skip the first episodes of the sweeps
+        unreached = "" if self.failed else not_reached(list(self._items.values()), reached)
+        if not unreached:  # otherwise, new seeds would skip the first episodes of the sweeps
             runs += f" To go on with new seeds, add --seed {self._newest + 1}."
-        return "\n".join(filter(None, [runs, sweeps, left]))
+        return "\n".join(line for line in (runs, sweeps, unreached) if line)

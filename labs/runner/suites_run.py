@@ -45,12 +45,12 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
     expected = blank_attempts(options, items)
     workers = _workers(options, len(expected))
     prompt = _prompt(options, len(expected))
-    if in_editor():  # it would stop at its breakpoints in each run of the search
+    if in_editor():  # its debugger would stop at the breakpoints in each run of the search for a simpler failure
         simplify = None
     lab = " ".join(dict.fromkeys(suite.lab for suite in suites))
-    heading = f"{lab}, {options.world} world{'s' if options.world == 'both' else ''}" + (
-        f", {workers.at_once} workers" if workers.at_once > 1 else ""
-    )
+    heading = f"{lab}, both worlds" if options.world == "both" else f"{lab}, {options.world} world"
+    if workers.at_once > 1:
+        heading += f", {workers.at_once} workers"
     if options.sandbox:  # otherwise, pytest's workers would import modules from a current folder with submissions
         os.environ["PYTHONSAFEPATH"] = "1"
     # Pytest captures standard output while a test runs. A copy of the file descriptor still reaches the user.
@@ -59,7 +59,7 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
         report = partial(_report, options, lab)
         total = "total" if are_whole_labs(options.course, items) else "total of these tests"
         out_of_100 = _whole_labs(options.course, items) if options.original and not options.keyword else set()
-        table = options.table or options.until_confident or options.repeat is not None  # it has the pass rates
+        table = options.table or options.until_confident or options.repeat is not None  # it shows the pass rates
         console = Terminal(file=terminal, width=width)
         reporter = Reporter(
             console,
@@ -73,7 +73,8 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
             options.seeds_by_time,
             options.course,
         )
-        reporter.animated &= not prompt
+        if prompt:
+            reporter.animated = False
         os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # an installed plugin could skip, repeat or stop tests
         notice = EarlyNotice(lambda text: console.out(printable(text), highlight=False))
         plugins = [reporter, BuildAhead(suites, reporter), notice]
@@ -81,9 +82,10 @@ def run(options: TestOptions, simplify: Simplify | None = None) -> int:
         if options.coverage:
             reporter.console.out(_coverage(options, suites, reporter.folder), highlight=False)
     results = reporter.results()
-    found = _summary(options, lab, reporter)
-    for file in filter(None, (reporter.folder / RESULT, options.json)):
-        file.write_bytes(msgspec.json.format(msgspec.json.encode(found), indent=2) + b"\n")
+    encoded = msgspec.json.format(msgspec.json.encode(_run_result(options, lab, reporter)), indent=2) + b"\n"
+    (reporter.folder / RESULT).write_bytes(encoded)
+    if options.json:
+        options.json.write_bytes(encoded)
     if reporter.interrupted:
         return INTERRUPTED
     if not options.sandbox and any(result.cause == "not built" for result in results):
@@ -95,9 +97,9 @@ def _check_folders(options: TestOptions, items: list[GradedItem]) -> None:
     """Raise `BadUsage` if two tests would start real servers in the same folder, and so disturb each other."""
     if options.world == "sim" or options.workers in (0, 1):
         return
-    users: dict[PurePosixPath, GradedItem] = {}
+    by_folder: dict[PurePosixPath, GradedItem] = {}
     for item in items:
-        first = users.setdefault(folder_name(item.id), item)
+        first = by_folder.setdefault(folder_name(item.id), item)
         if first is not item:
             raise BadUsage(f"two tests in {first.file} and {item.file} are called {item.name}: rename one of them")
 
@@ -116,12 +118,17 @@ def _check_language(options: TestOptions, items: list[GradedItem]) -> None:
 
 def _whole_labs(course: Course, items: list[GradedItem]) -> set[str]:
     """Return the labs whose original tests are all among these, unless an edition has replaced some."""
-    labs = {item.suite.lab for item in items} - {
-        item.suite.lab for item in items if item.file.parent == item.suite.edition
-    }
-    there = (item for suite in course.suites if suite.lab in labs for item in graded_items(course, suite).values())
-    wanted = (item for item in there if item.grade.is_original and not course_tests(course).is_left_out(item))
-    return labs - {item.suite.lab for item in wanted if item not in items}
+    changed_by_edition = {item.suite.lab for item in items if item.file.parent == item.suite.edition}
+    labs = {item.suite.lab for item in items} - changed_by_edition
+    incomplete = set()
+    for suite in course.suites:
+        if suite.lab not in labs:
+            continue
+        for item in graded_items(course, suite).values():
+            is_wanted = item.grade.is_original and not course_tests(course).is_left_out(item)
+            if is_wanted and item not in items:
+                incomplete.add(item.suite.lab)
+    return labs - incomplete
 
 
 def _prompt(options: TestOptions, tests: int) -> list[str]:
@@ -133,14 +140,14 @@ def _prompt(options: TestOptions, tests: int) -> list[str]:
 def _coverage(options: TestOptions, suites: list[Suite], folder: Path) -> str:
     from labs.simulation import line_coverage  # it takes long to import
 
-    names = {suite.package for suite in suites}
-    tested = [
-        (module_path(options.course, options.submission, name) or [packages_folder()])[0] / name for name in names
-    ]
+    tested = []
+    for package in {suite.package for suite in suites}:
+        code_folders = module_path(options.course, options.submission, package) or [packages_folder()]
+        tested.append(code_folders[0] / package)
     return line_coverage.report(folder, tested)
 
 
-def _summary(options: TestOptions, lab: str, reporter: Reporter) -> RunResult:
+def _run_result(options: TestOptions, lab: str, reporter: Reporter) -> RunResult:
     tests = reporter.selected()
     return RunResult(
         version=VERSION,
@@ -173,7 +180,7 @@ def _report(options: TestOptions, lab: str, reporter: Reporter) -> Path | None:
     from labs.report.gathering import run_of
     from labs.report.showing import FILE, write
 
-    run = run_of(reporter.folder.resolve(), _summary(options, lab, reporter), attempts)
+    run = run_of(reporter.folder.resolve(), _run_result(options, lab, reporter), attempts)
     try:
         return write(reporter.folder / FILE, run)
     except BadUsage as error:  # for example, the disk is full. The results are still shown
@@ -183,8 +190,8 @@ def _report(options: TestOptions, lab: str, reporter: Reporter) -> Path | None:
 
 def _check_outputs(options: TestOptions) -> None:
     """Raise `BadUsage` if the results could not be written to the chosen places."""
-    for file in filter(None, (options.json, options.junit)):
-        if not file.absolute().parent.is_dir():
+    for file in (options.json, options.junit):
+        if file and not file.absolute().parent.is_dir():
             raise BadUsage(f"cannot write {file}: there is no folder {file.absolute().parent}")
     out = options.out
     if out is not None and out.exists() and (not out.is_dir() or any(out.iterdir())):
@@ -213,16 +220,16 @@ def selected(options: TestOptions) -> list[GradedItem]:
     course, submission = options.course, options.submission
     offered = course.packages if submission is None else packages(course, submission)
     items = select_for(options)
-    for suite in dict.fromkeys(item.suite for item in items) if submission else ():
-        if suite.package not in offered:
-            raise BadUsage(
-                f"there is no {suite.package} in the submission {submission}. "
-                f"To begin with it: {command()} new {suite.lab} {submission}"
-            )
-        assert submission
-        check_offered(course, submission, suite.package, options.world)
-        if unused := unused_changes(course, submission, suite.package):
-            remark(unused)
+    if submission:
+        for suite in dict.fromkeys(item.suite for item in items):
+            if suite.package not in offered:
+                raise BadUsage(
+                    f"there is no {suite.package} in the submission {submission}. "
+                    f"To begin with it: {command()} new {suite.lab} {submission}"
+                )
+            check_offered(course, submission, suite.package, options.world)
+            if unused := unused_changes(course, submission, suite.package):
+                remark(unused)
     options.check()
     _check_language(options, items)
     load_course(course)
@@ -249,12 +256,17 @@ def _workers(options: TestOptions, tests: int) -> _Workers:
     Tests in real processes mostly wait, so several of them run on each core. The processes of the simulation share
     the first seeds of all tests, and then the other seeds of each test. So even a single test uses all cores.
     """
-    usable = max(1, int(quota.cores()))
+    cores = max(1, int(quota.cores()))
     if options.world == "sim":
-        return _Workers(0, options.sim_workers)
-    wanted = min(tests, quota.tests_at_once(quota.TESTS_PER_CORE)) if options.workers is None else options.workers
-    workers = wanted if wanted > 1 or options.workers is not None else 0
-    return _Workers(workers, max(1, usable // max(1, workers)) if options.world == "both" else 1)
+        return _Workers(tests=0, seeds=options.sim_workers)
+    workers = options.workers
+    if workers is None:
+        wanted = min(tests, quota.tests_at_once(quota.TESTS_PER_CORE))
+        workers = wanted if wanted > 1 else 0
+    if options.world != "both":
+        return _Workers(tests=workers, seeds=1)
+    cores_per_worker = cores // max(1, workers)
+    return _Workers(tests=workers, seeds=max(1, cores_per_worker))
 
 
 def _arguments(options: TestOptions, items: list[GradedItem], workers: _Workers) -> list[str]:
@@ -268,12 +280,22 @@ def _arguments(options: TestOptions, items: list[GradedItem], workers: _Workers)
     if workers.tests:
         arguments += ["-p", "xdist.plugin"]
         # Each worker begins in another part of the list. So tests that mostly wait run beside tests that compute a lot.
-        arguments += [] if options.first else ["--dist", "worksteal"]
+        if not options.first:
+            arguments += ["--dist", "worksteal"]
         if options.sandbox:  # servers can crash a worker, and that must not end the run
             arguments += ["--max-worker-restart", "1000"]
     if options.junit is not None:
         arguments += ["--junit-xml", str(options.junit)]
     if options.record is not None:
         arguments += ["--record", str(options.record)]
-    same = replace(options, targets=tuple(f"{item.file}::{item.name}" for item in items), keyword=None, table=False)
-    return [*arguments, *replace(same, workers=workers.tests or None, json=None, junit=None, record=None).words()]
+    for_pytest = replace(
+        options,
+        targets=tuple(f"{item.file}::{item.name}" for item in items),
+        keyword=None,
+        table=False,
+        workers=workers.tests or None,
+        json=None,
+        junit=None,
+        record=None,
+    )
+    return arguments + for_pytest.words()

@@ -59,10 +59,12 @@ def out_of_100(lab: str, selected: list[TestResult]) -> Text:
 
 def seeds(attempts: list[Attempt]) -> str:
     """Say with how many seeds the simulated tests have passed, and how to get more. Empty if none has passed."""
-    runs = [attempt.runs for attempt in attempts if (attempt.world, attempt.status) == ("sim", "passed")]
+    runs = [attempt.runs for attempt in attempts if attempt.world == "sim" and attempt.status == "passed"]
     if not runs:
         return ""
-    count = f"{min(runs)} to " * (min(runs) < max(runs)) + counted(max(runs), "seed")
+    count = counted(max(runs), "seed")
+    if min(runs) < max(runs):
+        count = f"{min(runs)} to {count}"
     return f"Each passed test ran with {count}. More seeds find rarer mistakes: add --seeds 200, or --for 5m."
 
 
@@ -106,7 +108,7 @@ def table_of_tests(lab: str, tests: list[list[Attempt]], selected: list[TestResu
 
 
 def panel(attempt: Attempt) -> Panel:
-    """Return a failure with its story. If there is none, show the end of each server's log instead."""
+    """Return a panel with a failure and its story. Without a story, it shows the end of each server's log."""
     failure = attempt.failure
     assert failure
     parts: list[RenderableType] = [Text(failure.message)]
@@ -141,8 +143,12 @@ def headline(attempt: Attempt) -> str:
     assert attempt.failure
     if panic := _PANIC.search(attempt.failure.message):
         return panic[0]
-    lines = attempt.failure.message.rpartition(_TRACEBACK)[2].strip("\n").splitlines()
-    return next((line for line in lines if line[:1].strip() and not line.endswith(":")), lines[0] if lines else "")
+    _, _, text = attempt.failure.message.rpartition(_TRACEBACK)  # without a traceback, this is the whole message
+    lines = text.strip("\n").splitlines()
+    for line in lines:
+        if line and not line[0].isspace() and not line.endswith(":"):
+            return line
+    return lines[0] if lines else ""
 
 
 def _signature(attempt: Attempt) -> tuple[str, str]:
@@ -151,9 +157,9 @@ def _signature(attempt: Attempt) -> tuple[str, str]:
 
 
 def difficulty(selected: list[Attempt], attempt: Attempt) -> tuple[object, ...]:
-    """Order failures from the best to begin with to the worst.
+    """Return a sort key by which the failure that is best to begin with comes first.
 
-    Tests that could not run come first, and those without a verdict or with a second run that went otherwise come last.
+    Tests that could not run come first. Tests without a verdict, and failures that did not repeat, come last.
     The others are ordered by their part of the assignment. In a part, a failure that is known to repeat comes first,
     and then the simple ones: the test's own scenario has begun, it is no episode, and its trace is short.
     """
@@ -173,7 +179,9 @@ def begin_with(failed: list[Attempt], first: Attempt) -> str:
     assert first.failure
     verb = "do not pass" if any(each.status == "inconclusive" for each in failed) else "fail"
     line = f"{len(failed)} tests {verb}. Begin with this one."
-    return f"{line} It has failed in a second run, too." if first.world == "process" and first.failure.repeats else line
+    if first.world == "process" and first.failure.repeats:
+        line += " It has failed in a second run, too."
+    return line
 
 
 def other_failures(failed: list[Attempt], first: Attempt, width: int) -> list[str]:
@@ -184,41 +192,51 @@ def other_failures(failed: list[Attempt], first: Attempt, width: int) -> list[st
             alike.setdefault(_signature(attempt), []).append(attempt)
     groups = sorted(alike.values(), key=len, reverse=True)
     rows = []
-    for one, *rest in groups[:OTHERS]:
-        is_same = _signature(one) == _signature(first) and headline(one) == headline(first)
-        line = f"  {name_of(one)}{f' and {len(rest)} more' if rest else ''}: "
-        line += "fails in the same way" if is_same else headline(one)
+    for example, *rest in groups[:OTHERS]:
+        is_same = _signature(example) == _signature(first) and headline(example) == headline(first)
+        more = f" and {len(rest)} more" if rest else ""
+        line = f"  {name_of(example)}{more}: "
+        line += "fails in the same way" if is_same else headline(example)
         rows += textwrap.wrap(line, width, subsequent_indent="    ", max_lines=ROWS_OF_OTHERS, placeholder=" …")
-    if groups[OTHERS:]:
-        rows.append(f"  … and {sum(map(len, groups[OTHERS:]))} more")
+    unlisted = sum(len(group) for group in groups[OTHERS:])
+    if unlisted:
+        rows.append(f"  … and {unlisted} more")
     return rows
 
 
 def name_of(attempt: Attempt) -> str:
     """Return the short name of a test, as in `kvpaxos::test_basic`. A test of one's own is named by its file."""
     file, _, name = attempt.test.removesuffix(f"[{attempt.world}]").rpartition("::")
-    return f"{attempt.suite if Path(file).stem.startswith(f'test_{attempt.suite}') else short(root() / file)}::{name}"
+    if Path(file).stem.startswith(f"test_{attempt.suite}"):
+        return f"{attempt.suite}::{name}"
+    return f"{short(root() / file)}::{name}"
 
 
 def counts(statuses: list[Status]) -> list[tuple[str, str]]:
     """For each status, return a text that says how often it occurs, and the colour of this text."""
-    said = [
-        (f"{count} {status}{'s' if status == 'error' and count > 1 else ''}", COLOURS[status])
-        for status in COLOURS
-        if (count := statuses.count(status))
-    ]
-    return [part for number, each in enumerate(said) for part in ([(", ", "")] if number else []) + [each]]
+    parts: list[tuple[str, str]] = []
+    for status, colour in COLOURS.items():
+        count = statuses.count(status)
+        if not count:
+            continue
+        if parts:
+            parts.append((", ", ""))
+        word = "errors" if status == "error" and count > 1 else status
+        parts.append((f"{count} {word}", colour))
+    return parts
 
 
 def _verdict(attempts: list[Attempt], result: TestResult) -> Text:
-    said = result.status + ("*" if remarks(attempts) else "")
+    text = result.status + ("*" if remarks(attempts) else "")
     if result.runs > 1 and attempts[0].world == "sim":
-        said += f" (seed {result.failed_seeds[0]})" if result.failed_seeds else f" ({result.runs} seeds)"
+        text += f" (seed {result.failed_seeds[0]})" if result.failed_seeds else f" ({result.runs} seeds)"
     elif result.runs > 1:
-        said += f" ({result.passes} of {result.runs} passed)"
+        text += f" ({result.passes} of {result.runs} passed)"
         if result.interval:
             low, high = result.interval
-            said += f"\n{low:.0%} to {high:.0%}" + (f", {result.decision}" if result.decision else "")
+            text += f"\n{low:.0%} to {high:.0%}"
+            if result.decision:
+                text += f", {result.decision}"
     if result.starved:
-        said += f"\n{result.starved} more failed while the machine was too busy"
-    return Text(said, COLOURS[result.status])
+        text += f"\n{result.starved} more failed while the machine was too busy"
+    return Text(text, COLOURS[result.status])

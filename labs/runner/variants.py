@@ -18,13 +18,17 @@ class RunVariant(NamedTuple):
 
 def variants(options: TestOptions) -> dict[str, RunVariant]:
     """Return the variants by name. If there is only one, its name is empty."""
-    found = {}
+    by_name = {}
     for world in options.worlds:
         repeats = (options.repeat or 1) if world == "process" else 1
         for repeat in range(repeats):
-            name = [world] * (len(options.worlds) > 1) + [str(repeat + 1)] * (repeats > 1)
-            found["-".join(name)] = RunVariant(world, repeat)
-    return found
+            name_parts: list[str] = []
+            if len(options.worlds) > 1:
+                name_parts.append(world)
+            if repeats > 1:
+                name_parts.append(str(repeat + 1))
+            by_name["-".join(name_parts)] = RunVariant(world, repeat)
+    return by_name
 
 
 def blank_attempt(options: TestOptions, item: GradedItem, variant: RunVariant) -> Attempt:
@@ -42,8 +46,9 @@ def blank_attempt(options: TestOptions, item: GradedItem, variant: RunVariant) -
 
 def blank_attempts(options: TestOptions, items: Iterable[GradedItem]) -> dict[str, Attempt]:
     """Return an empty result for each variant of these tests, by pytest's id."""
-    return {
-        f"{item.id}[{name}]" if name else item.id: blank_attempt(options, item, variant)
-        for item in items
-        for name, variant in variants(options).items()
-    }
+    attempts = {}
+    for item in items:
+        for name, variant in variants(options).items():
+            nodeid = f"{item.id}[{name}]" if name else item.id
+            attempts[nodeid] = blank_attempt(options, item, variant)
+    return attempts

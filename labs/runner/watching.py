@@ -29,7 +29,7 @@ from labs.runner import suites_run
 from labs.runner.course_tests import course_tests
 from labs.runner.options import TestOptions
 from labs.scoring import points
-from labs.scoring.results import RESULT, Attempt, RunResult, assume
+from labs.scoring.results import RESULT, Attempt, RunResult, Status, assume
 from labs.support.paths import packages_folder, python_path, runs_folder, short
 from labs.support.usage import INTERRUPTED, BadUsage, handled
 
@@ -55,7 +55,7 @@ class WatchPlan:
         """The tests that have not run since the last change."""
 
     def begin_with(self, failed: Iterable[str]) -> None:
-        """Let the tests run first that failed before the watch began."""
+        """Begin with these tests, which failed before the watch began."""
         self.failed = set(failed).intersection(self.tests)
 
     def change(self) -> None:
@@ -64,15 +64,21 @@ class WatchPlan:
 
     def next(self) -> list[str]:
         """Return the tests of the next run. The list is empty if no test has to run before the next change."""
-        again = [test for test in self.tests if test in self._due & self.failed]
-        return again or ([] if self.failed else [test for test in self.tests if test in self._due])
+        due = [test for test in self.tests if test in self._due]
+        if self.failed:  # the other tests wait until these pass
+            return [test for test in due if test in self.failed]
+        return due
 
     def note(self, results: Mapping[str, bool]) -> None:
         """Save results: for each test, whether it passed."""
-        self._due -= set(results)
-        self._passed = self._passed - set(results) | {test for test, passed in results.items() if passed}
-        self.failed -= {test for test, passed in results.items() if passed}
-        self.failed |= {test for test, passed in results.items() if not passed}
+        for test, has_passed in results.items():
+            self._due.discard(test)
+            if has_passed:
+                self._passed.add(test)
+                self.failed.discard(test)
+            else:
+                self._passed.discard(test)
+                self.failed.add(test)
 
     def give_up(self) -> None:
         """Run nothing more until the next change, because a run ended without results."""
@@ -80,11 +86,13 @@ class WatchPlan:
 
     def total(self) -> str:
         """Return the points of all tests, by their newest results."""
-        results = [
-            assume(blank, "passed" if test in self._passed else "failed" if test in self.failed else "skipped")
-            for test, blank in self._blanks.items()
-        ]
+        results = [assume(blank, self._status(test)) for test, blank in self._blanks.items()]
         return f"{points.total(results)} of {points.max_points(results)} points"
+
+    def _status(self, test: str) -> Status:
+        if test in self._passed:
+            return "passed"
+        return "failed" if test in self.failed else "skipped"
 
     def verdict(self) -> str:
         """Summarise the results in one line."""
@@ -105,15 +113,15 @@ def watch(options: TestOptions) -> int:
             raise BadUsage(f"--{option} does not work with --watch, which runs the tests many times")
     items = suites_run.selected(options)
     blanks = {item.id: course_tests(options.course).blank(item) for item in items}
-    own = dict.fromkeys(item.suite.package for item in items)
-    borrowed = [package for each in own for package in options.course.borrows(each)]
-    folders = watched(options.course, options.submission, dict.fromkeys([*own, *borrowed]))
+    own_packages = dict.fromkeys(item.suite.package for item in items)
+    borrowed = [package for own_package in own_packages for package in options.course.borrows(own_package)]
+    folders = watched(options.course, options.submission, dict.fromkeys([*own_packages, *borrowed]))
     console = Console(highlight=False, soft_wrap=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    with tempfile.TemporaryDirectory(prefix="lab-watch-") as place:
+    with tempfile.TemporaryDirectory(prefix="lab-watch-") as temporary:
         plan = WatchPlan(blanks)
         plan.begin_with(failed_last(options))
-        watcher = _Watcher(options, plan, folders, console, Path(place) / "result.json")
+        watcher = _Watcher(options, plan, folders, console, Path(temporary) / "result.json")
         try:
             watcher.go_on()
             for changes in watchfiles.watch(
@@ -133,25 +141,35 @@ def watch(options: TestOptions) -> int:
 
 
 def watched(course: Course, submission: Path | None, packages: Iterable[str]) -> list[Path]:
-    """Return the folders to watch: the tested packages, or the whole submission if it has a `lab.toml`."""
+    """Return the paths to watch: the tested packages, and `lab.toml` if there is one.
+
+    If a package has a command in `lab.toml`, or is in `course.given`, the whole submission is watched instead.
+    """
     programs = commands(course, submission) if submission else {}
     folders: list[Path] = []
     for package in packages:
-        if submission and package in (*programs, *course.given):
+        if submission and (package in programs or package in course.given):
             return [submission]
-        places = [*module_path(course, submission, package), packages_folder()]
-        folders += [place / package for place in places if (place / package).is_dir()][:1]
-    return folders + [file for file in [submission and submission / FILE] if file and file.is_file()]
+        for parent in [*module_path(course, submission, package), packages_folder()]:
+            if (parent / package).is_dir():
+                folders.append(parent / package)
+                break
+    if submission and (submission / FILE).is_file():
+        folders.append(submission / FILE)
+    return folders
 
 
 def failed_last(options: TestOptions) -> list[str]:
     """Return the tests whose newest result for this submission, among the runs in `runs`, is a failure."""
     passed: dict[str, bool] = {}
-    for found in map(_read, sorted(runs_folder().glob(f"[0-9]*/{RESULT}"))):
-        if found and (found.submission and Path(found.submission).resolve()) == (
-            options.submission and options.submission.resolve()
-        ):
-            passed |= _passed(found)
+    submission = options.submission.resolve() if options.submission else None
+    for file in sorted(runs_folder().glob(f"[0-9]*/{RESULT}")):
+        result = _read(file)
+        if result is None:
+            continue
+        tested = Path(result.submission).resolve() if result.submission else None
+        if tested == submission:
+            passed |= _passed(result)
     return [test for test, has_passed in passed.items() if not has_passed]
 
 
@@ -162,10 +180,10 @@ def _read(file: Path) -> RunResult | None:
         return None
 
 
-def _passed(found: RunResult) -> dict[str, bool]:
+def _passed(result: RunResult) -> dict[str, bool]:
     """Return for each test whether it has passed. A test that runs in both worlds has to pass in both."""
     passed: dict[str, bool] = {}
-    for test in found.tests:
+    for test in result.tests:
         name = test.id.partition("[")[0]
         passed[name] = passed.get(name, True) and test.status == "passed"
     return passed
@@ -178,8 +196,10 @@ def syntax_errors(folders: Iterable[Path]) -> Iterator[str]:
             try:
                 ast.parse(file.read_bytes(), str(file))
             except SyntaxError as error:
-                column = max(0, min(error.offset or 1, len(error.text or "") + 1) - 1)
-                line = (error.text or "").rstrip("\n").expandtabs()
+                text = error.text or ""
+                offset = error.offset or 1  # Python counts from 1
+                column = max(0, min(offset - 1, len(text)))
+                line = text.rstrip("\n").expandtabs()
                 yield f"{short(file)}, line {error.lineno}: {error.msg}\n    {line}\n    {' ' * column}^"
             except (ValueError, RecursionError, MemoryError) as error:
                 yield f"{short(file)}: {error or type(error).__name__}"
@@ -191,51 +211,56 @@ class _Watcher:
     """Runs the tests, at most one run at a time, and tells the user what happens."""
 
     def __init__(
-        self, options: TestOptions, plan: WatchPlan, folders: list[Path], console: Console, results: Path
+        self, options: TestOptions, plan: WatchPlan, folders: list[Path], console: Console, result_file: Path
     ) -> None:
         self._options = options
         self._plan = plan
         self._folders = folders
         self._console = console
-        self._results = results
+        self._result_file = result_file
         self._run: subprocess.Popen[bytes] | None = None
 
     def changed(self, files: list[Path]) -> None:
         """Stop the current run and start another one, because these files have changed."""
         self.stop()
-        self._note()
+        self._save_results()
         self._plan.change()
-        self.go_on(f"{short(files[0])} has changed" + (f", and {len(files) - 1} more" if len(files) > 1 else ""))
+        reason = f"{short(files[0])} has changed"
+        if len(files) > 1:
+            reason += f", and {len(files) - 1} more"
+        self.go_on(reason)
 
     def look(self) -> None:
         """If the current run is over, save its results and start the next one."""
         if self._run is not None and self._run.poll() is not None:
             self._run = None
-            if not self._note():
+            if not self._save_results():
                 self._plan.give_up()
             self.go_on()
 
-    def go_on(self, why: str = "") -> None:
+    def go_on(self, reason: str = "") -> None:
         """Start the next run. If there is none, show the results so far and wait for a change."""
         tests = self._plan.next()
         if not tests:
-            self._say(f"{self._plan.total()}; {self._plan.verdict()}; {self._waits()}")
+            self._say(f"{self._plan.total()}; {self._plan.verdict()}; {self._watching_text()}")
             return
-        if why and self._console.is_terminal:
+        if reason and self._console.is_terminal:
             self._console.clear()
-        wrong = list(syntax_errors(self._folders))
-        if wrong:
+        errors = list(syntax_errors(self._folders))
+        if errors:
             self._plan.give_up()
-            self._say("\n\n".join(wrong), "red")
-            self._say(f"Python cannot parse the code, so no tests were run; {self._waits()}")
+            self._say("\n\n".join(errors), "red")
+            self._say(f"Python cannot parse the code, so no tests were run; {self._watching_text()}")
             return
-        which = "" if len(tests) == len(self._plan.tests) else "the rest: "
+        heading = f"{reason}; " if reason else ""
         if self._plan.failed:
-            which = "first what failed last: "
-        self._say(f"{why and why + '; '}{which}{len(tests)} of {len(self._plan.tests)} tests")
-        self._results.unlink(missing_ok=True)
+            heading += "first what failed last: "
+        elif len(tests) != len(self._plan.tests):
+            heading += "the rest: "
+        self._say(f"{heading}{len(tests)} of {len(self._plan.tests)} tests")
+        self._result_file.unlink(missing_ok=True)
         targets = tuple(str(self._options.course.locate(test)) for test in tests)
-        options = replace(self._options, targets=targets, keyword=None, json=self._results)
+        options = replace(self._options, targets=targets, keyword=None, json=self._result_file)
         with held_back():
             self._run = subprocess.Popen(
                 [sys.executable, "-P", "-m", "labs", "test", *options.words()],
@@ -257,14 +282,14 @@ class _Watcher:
             self._run.wait()
         self._run = None
 
-    def _note(self) -> bool:
+    def _save_results(self) -> bool:
         """Save the results of the last run. Return False if there are none."""
-        found = _read(self._results)
-        if found is not None:
-            self._plan.note(_passed(found))
-        return found is not None
+        result = _read(self._result_file)
+        if result is not None:
+            self._plan.note(_passed(result))
+        return result is not None
 
-    def _waits(self) -> str:
+    def _watching_text(self) -> str:
         return f"watching {', '.join(map(short, self._folders))}, Ctrl-C ends it"
 
     def _say(self, text: str, colour: str = "bold") -> None:

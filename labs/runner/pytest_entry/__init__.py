@@ -29,9 +29,10 @@ def pytest_load_initial_conftests(early_config: pytest.Config, parser: pytest.Pa
     """Load the plugin if the command line leads to a graded test."""
     targets = _targets(early_config, parser, args)
     is_named = any(target.startswith(("labs.graded", "labs.tutorial")) for target in targets)  # with --pyargs
-    if is_named or any(_is_graded(file) for target in targets for file in _test_files(target, early_config)):
+    files = (file for target in targets for file in _test_files(target, early_config))
+    if is_named or any(_is_graded(file) for file in files):
         early_config.pluginmanager.import_plugin("labs.runner.pytest_plugin")
-        # Pytest looks for conftest.py in these places, and has so far taken the `sim` of `--world sim` for one.
+        # Pytest looks for conftest.py in these paths. Until now, it has mistaken the `sim` of `--world sim` for a path.
         early_config.known_args_namespace.file_or_dir = parser.parse_known_args(args).file_or_dir
 
 
@@ -42,9 +43,10 @@ def _targets(config: pytest.Config, parser: pytest.Parser, args: list[str]) -> l
     words = [word for word in (*known.file_or_dir, *unknown) if word not in options]
     # A word after an unknown option may be its value, as in `--submission mine`.
     values = {word for before, word in pairwise(args) if before in options and "=" not in before}
-    if values.issuperset(words):
+    if values.issuperset(words):  # perhaps no word is a path, so add the places where pytest looks by default
         patterns = config.getini("testpaths") if config.invocation_params.dir == config.rootpath else []
-        words += [path for pattern in patterns for path in glob.glob(pattern, recursive=True)] or ["."]
+        test_paths = [path for pattern in patterns for path in glob.glob(pattern, recursive=True)]
+        words += test_paths or ["."]
     return [word.partition("::")[0] for word in words]
 
 
@@ -54,14 +56,18 @@ def _test_files(target: str, config: pytest.Config) -> Iterator[Path]:
 
     def is_searched(folder: Path) -> bool:
         is_environment = os.path.exists(folder / "pyvenv.cfg") or os.path.exists(folder / "conda-meta")
-        return not (is_environment or str(folder) in ignored or any(map(folder.match, config.getini("norecursedirs"))))
+        if is_environment or str(folder) in ignored:
+            return False
+        return not any(folder.match(pattern) for pattern in config.getini("norecursedirs"))
 
     if target.endswith(".py"):
         yield Path(target)
     for parent, folders, names in os.walk(os.path.abspath(target)):
         folders[:] = [name for name in folders if is_searched(Path(parent, name))]
         files = (Path(parent, name) for name in names if name.endswith(".py"))
-        yield from (file for file in files if any(map(file.match, config.getini("python_files"))))
+        for file in files:
+            if any(file.match(pattern) for pattern in config.getini("python_files")):
+                yield file
 
 
 def _is_graded(file: Path) -> bool:
