@@ -51,29 +51,34 @@ class RunCounts(NamedTuple):
     @property
     def rate(self) -> float | None:
         """The number of passes, divided by the number of passes and failures. None if there were neither."""
-        return self.passed / (self.passed + self.failed) if self.passed + self.failed else None
+        decided = self.passed + self.failed
+        return self.passed / decided if decided else None
 
 
-def interval(tally: RunCounts) -> tuple[float, float] | None:
+def interval(counts: RunCounts) -> tuple[float, float] | None:
     """Return the 95 % confidence interval of the pass rate. None if no run passed or failed.
 
     A run that failed on a busy machine makes the interval wider: the lower end counts it as a failure, and the upper
     end ignores it.
     """
-    if tally.rate is None:
+    if counts.rate is None:
         return None
-    return _wilson(tally.passed, tally.failed + tally.starved)[0], _wilson(tally.passed, tally.failed)[1]
+    low, _ = _wilson(counts.passed, counts.failed + counts.starved)
+    _, high = _wilson(counts.passed, counts.failed)
+    return low, high
 
 
 def _wilson(passed: int, failed: int) -> tuple[float, float]:
-    runs, square = passed + failed, DEVIATIONS**2
+    runs = passed + failed
+    square = DEVIATIONS**2
     middle = (passed + square / 2) / (runs + square)
-    half = DEVIATIONS / (runs + square) * sqrt(passed * failed / runs + square / 4)
-    low, high = middle - half, middle + half
-    return (0.0 if passed == 0 else low), (1.0 if failed == 0 else high)
+    half_width = DEVIATIONS / (runs + square) * sqrt(passed * failed / runs + square / 4)
+    low = 0.0 if passed == 0 else middle - half_width
+    high = 1.0 if failed == 0 else middle + half_width
+    return low, high
 
 
-def decide(tally: RunCounts) -> Decision:
+def decide(counts: RunCounts) -> Decision:
     """Decide by Wald's test whether a test is reliable. Return "" if more runs are needed.
 
     Some runs may have failed only because the machine was busy. A test is called reliable only if it passes often
@@ -81,33 +86,38 @@ def decide(tally: RunCounts) -> Decision:
     runs are ignored.
     """
     enough = log((1 - ERROR) / ERROR)
-    if _evidence(tally.passed, tally.failed + tally.starved) >= enough:
+    if _evidence(counts.passed, counts.failed + counts.starved) >= enough:
         return "reliable"
-    return "unreliable" if _evidence(tally.passed, tally.failed) <= -enough else ""
+    return "unreliable" if _evidence(counts.passed, counts.failed) <= -enough else ""
 
 
 def _evidence(passed: int, failed: int) -> float:
+    """Return the logarithm of how much more likely these runs are for a reliable test than for an unreliable one."""
     return passed * log(RELIABLE / UNRELIABLE) + failed * log((1 - RELIABLE) / (1 - UNRELIABLE))
 
 
-def judge(policy: Policy, tally: RunCounts) -> tuple[Literal["passed", "failed", "inconclusive"], float]:
+def judge(policy: Policy, counts: RunCounts) -> tuple[Literal["passed", "failed", "inconclusive"], float]:
     """Return the verdict on a test, and its share of the points.
 
     If the inconclusive runs could have changed the result, the test is inconclusive, too, and gets no points.
     """
     if policy == "weighted":
-        if tally.undecided:
+        if counts.undecided:
             return "inconclusive", 0.0
-        return ("failed" if tally.failed else "passed"), tally.rate or 0.0
-    passes = _passes(policy, tally)
-    if passes != _passes(policy, RunCounts(tally.passed + tally.undecided, tally.failed)):
+        share = counts.rate or 0.0
+        return ("failed", share) if counts.failed else ("passed", share)
+    passes = _passes(policy, counts)
+    best_case = RunCounts(counts.passed + counts.undecided, counts.failed)
+    if passes != _passes(policy, best_case):
         return "inconclusive", 0.0
     return ("passed", 1.0) if passes else ("failed", 0.0)
 
 
-def _passes(policy: Policy, tally: RunCounts) -> bool:
+def _passes(policy: Policy, counts: RunCounts) -> bool:
     """Whether the test passes if inconclusive runs count as failures."""
-    failed = tally.failed + tally.undecided
+    failed = counts.failed + counts.undecided
     if policy == "best":
-        return tally.passed > 0
-    return tally.passed > failed if policy == "majority" else not failed
+        return counts.passed > 0
+    if policy == "majority":
+        return counts.passed > failed
+    return failed == 0

@@ -29,7 +29,7 @@ class SuiteScore:
 
     @property
     def failed_essential(self) -> list[TestResult]:
-        """The essential tests that limit the suite. In a grade, these are also those that did not run."""
+        """The essential tests that limit the suite. In a grade, this includes essential tests that did not run."""
         return [test for test in self.tests if test.limits_suite]
 
     @property
@@ -68,10 +68,13 @@ def percent(points: Points, maximum: Points) -> float:
 
 def limits(tests: Iterable[TestResult]) -> list[str]:
     """Explain why the total is less than the sum of the tests' points, with one text for each limited suite."""
-    return [
-        f"{score.suite} gives {score.points:g} points instead of {score.earned:g}, "
-        f'because the essential test "{score.failed_essential[0].title}" '
-        f"{'fails' if score.failed_essential[0].status == 'failed' else 'did not run'}, which limits it to half"
-        for score in by_suite(tests)
-        if score.points < score.earned
-    ]
+    texts = []
+    for score in by_suite(tests):
+        if score.points < score.earned:
+            essential = score.failed_essential[0]
+            problem = "fails" if essential.status == "failed" else "did not run"
+            texts.append(
+                f"{score.suite} gives {score.points:g} points instead of {score.earned:g}, "
+                f'because the essential test "{essential.title}" {problem}, which limits it to half'
+            )
+    return texts

@@ -28,7 +28,7 @@ REMARK: Final = "remark.txt"
 VERSION: Final = 1
 """The version of the format of `RunResult`. Increase it when a field changes its meaning or is removed."""
 WORST_FIRST: Final[tuple[Status, ...]] = ("error", "failed", "inconclusive", "skipped", "passed")
-
+_WORST_REPEAT_FIRST: Final[tuple[Repeat, ...]] = ("failed", "inconclusive", "passed", "")
 
 SEARCH: Final = "Real processes do not repeat exactly. To look for a seed that fails every time:"
 CATCHES: Final = "This test catches:"
@@ -49,7 +49,7 @@ class Failure(msgspec.Struct):
     debug: str = ""
     """The command that steps through this run. Empty outside of the simulation."""
     where: str = ""
-    """The line of the test that failed, as `file:line`, and its text."""
+    """The line of the test that failed, as `at file:line: text`."""
     catches: str = ""
     """The mistakes that the test is there to catch. Empty if they do not fit this failure."""
     logs: dict[str, str] = {}
@@ -59,15 +59,16 @@ class Failure(msgspec.Struct):
     parting: str = ""
     """A random delay or fault without which the run passes, as in `RunVerdict`."""
     turning: int = 0
-    """If that concerns a message, the id of its call."""
+    """If `parting` is the delay or the fault of a message, the id of that message's call."""
     story: list[str] = []
     """What happened in the run (`labs/story`), below a heading. Only the failure that is shown first has a story."""
     table: list[str] = []
     """The lab's state table at the end, below a heading. Only the failure that is shown first has one."""
     again: str = ""
-    """A failed test runs again to record all messages. If the second run fails in another way, this is its failure.
+    """A note about the second run, in which a failed test records all messages. Empty in the simulation.
 
-    Empty in the simulation.
+    It says how the second run ended if it did not fail in the same way. If the test hung and so had no second run, the
+    note says how to record the messages.
     """
     cause: Cause = ""
     episode: str = ""
@@ -75,10 +76,10 @@ class Failure(msgspec.Struct):
     search: str = ""
     """The command that looks for a failing seed in the simulation. Only for real processes.
 
-    Empty if the failure seems to repeat there.
+    Empty if a search would be of no use, for example because the failure has repeated in real processes.
     """
     finding: Finding = Finding()
-    """The exception that has ended the run. It is empty if there was none, as after a build that has failed."""
+    """The exception that ended the run. It is empty if there was none, for example after a failed build."""
     repeats: bool | None = None
     """Whether a second run has failed in the same way. None if there was no second run."""
 
@@ -88,15 +89,17 @@ class Failure(msgspec.Struct):
         def tidied(text: str, most: int = LONGEST) -> str:
             return shortened(printable(shortened(text, most)), most)  # escaping makes a text up to six times as long
 
-        self.message, self.stuck = tidied(self.message), tidied(self.stuck)
+        self.message = tidied(self.message)
+        self.stuck = tidied(self.stuck)
         self.logs = {name: tidied(log, min(LONGEST, ALL_LOGS // len(self.logs))) for name, log in self.logs.items()}
 
     def text(self) -> str:
         """Return the whole failure as plain text."""
         logs = [f"--- {name}\n{tail}" for name, tail in self.logs.items()]
-        parts = [self.message, self.where, self.catches and f"{CATCHES} {self.catches}", self.stuck, *logs]
-        parts += [self.again, f"files:  {self.folder}", f"replay: {self.replay}"]
-        parts += [self.search and f"{SEARCH} {self.search}"]
+        catches = f"{CATCHES} {self.catches}" if self.catches else ""
+        search = f"{SEARCH} {self.search}" if self.search else ""
+        parts = [self.message, self.where, catches, self.stuck, *logs]
+        parts += [self.again, f"files:  {self.folder}", f"replay: {self.replay}", search]
         return "\n".join(part for part in parts if part)
 
     @property
@@ -137,9 +140,9 @@ class Attempt(msgspec.Struct):
     """Whether a failure limits the points of the suite, see `labs.scoring.points`."""
     repeat: Repeat = ""
     episodes: tuple[int, int] = 0, 0
-    """Of a sweep: how many episodes were played, and how many there are."""
+    """If the test is a sweep: how many episodes were played, and how many there are."""
     missed_episodes: int = 0
-    """Of a sweep: how many more episodes were tried, but did not arise."""
+    """If the test is a sweep: how many more episodes were tried, but did not arise."""
 
 
 class TestResult(msgspec.Struct):
@@ -172,7 +175,7 @@ class TestResult(msgspec.Struct):
     @property
     def is_unclear(self) -> bool:
         """Whether the test has no verdict, or it is unknown whether its failure limits the suite."""
-        return self.status == "inconclusive" or (self.status, self.repeat) == ("failed", "inconclusive")
+        return self.status == "inconclusive" or (self.status == "failed" and self.repeat == "inconclusive")
 
     @property
     def limits_suite(self) -> bool:
@@ -209,9 +212,11 @@ def summarise(attempts: list[Attempt]) -> TestResult:
     """Combine all attempts at a test into its result. There must be at least one attempt."""
     first = attempts[0]
     tally = tally_of(attempts)
-    between = interval(tally)
+    bounds = interval(tally)
     status, share = _verdict(attempts, tally)
-    failure = next((attempt.failure for attempt in attempts if attempt.status == status and attempt.failure), None)
+    failures = [attempt.failure for attempt in attempts if attempt.status == status and attempt.failure]
+    failure = failures[0] if failures else None
+    decisions = [attempt.decision for attempt in attempts if attempt.decision]
     return TestResult(
         id=first.test,
         title=first.title,
@@ -222,17 +227,21 @@ def summarise(attempts: list[Attempt]) -> TestResult:
         runs=sum(attempt.runs for attempt in attempts),
         passes=tally.passed,
         pass_rate=None if tally.rate is None else round(tally.rate, 4),
-        interval=between and (round(between[0], 4), round(between[1], 4)),
-        decision=next((attempt.decision for attempt in attempts if attempt.decision), ""),
+        interval=None if bounds is None else (round(bounds[0], 4), round(bounds[1], 4)),
+        decision=decisions[0] if decisions else "",
         starved=sum(attempt.starved for attempt in attempts),
         failed_seeds=sorted(seed for attempt in attempts for seed in attempt.failed_seeds),
         seconds=round(sum(attempt.seconds for attempt in attempts), 3),
-        message="\n".join(filter(None, (failure.message, failure.stuck))) if failure else "",
+        message=_message_of(failure) if failure else "",
         replay=failure.replay if failure else "",
         essential=first.essential,
         cause=failure.cause if failure else "",
-        repeat=min((each.repeat for each in attempts), key=("failed", "inconclusive", "passed", "").index),
+        repeat=min((attempt.repeat for attempt in attempts), key=_WORST_REPEAT_FIRST.index),
     )
+
+
+def _message_of(failure: Failure) -> str:
+    return "\n".join(part for part in (failure.message, failure.stuck) if part)
 
 
 def assume(blank: Attempt, status: Status) -> TestResult:
@@ -245,8 +254,9 @@ def tally_of(attempts: Iterable[Attempt]) -> RunCounts:
     passed = failed = undecided = starved = 0
     for attempt in attempts:
         passed += attempt.runs - len(attempt.failed_seeds) - attempt.undecided
-        never_begun = not attempt.runs and attempt.status in ("failed", "error")
-        failed += len(attempt.failed_seeds) + never_begun
+        failed += len(attempt.failed_seeds)
+        if not attempt.runs and attempt.status in ("failed", "error"):  # it could not even begin a run
+            failed += 1
         undecided += attempt.undecided
         starved += attempt.starved
     return RunCounts(passed, failed, undecided, starved)
@@ -262,15 +272,21 @@ def _verdict(attempts: list[Attempt], tally: RunCounts) -> tuple[Status, float]:
     """Return the status of a test, and its share of the points."""
     status = worst(attempt.status for attempt in attempts)
     if attempts[0].policy == "all":
-        return status, float(status == "passed")
+        return status, 1.0 if status == "passed" else 0.0
     judged, share = judge(attempts[0].policy, tally)
-    return (status if judged == "failed" else judged), share
+    if judged == "failed":  # `judge` does not distinguish an error from a failure
+        return status, share
+    return judged, share
 
 
 def remarks(attempts: Iterable[Attempt]) -> list[str]:
     """Return each remark of these attempts once, with the number of tests that it concerns."""
-    counted = Counter({attempt.test: attempt.remark for attempt in attempts if attempt.remark}.values())
-    return [f"in {count} test{'s' * (count > 1)}, {remark}" for remark, count in counted.items()]
+    remark_of_test = {attempt.test: attempt.remark for attempt in attempts if attempt.remark}
+    lines = []
+    for remark, count in Counter(remark_of_test.values()).items():
+        noun = "tests" if count > 1 else "test"
+        lines.append(f"in {count} {noun}, {remark}")
+    return lines
 
 
 def read_attempts(file: Path) -> list[Attempt]:
@@ -280,10 +296,10 @@ def read_attempts(file: Path) -> list[Attempt]:
 
 def by_test(attempts: Iterable[Attempt]) -> list[list[Attempt]]:
     """Group the attempts by test."""
-    found: dict[str, list[Attempt]] = {}
+    groups: dict[str, list[Attempt]] = {}
     for attempt in attempts:
-        found.setdefault(attempt.test, []).append(attempt)
-    return list(found.values())
+        groups.setdefault(attempt.test, []).append(attempt)
+    return list(groups.values())
 
 
 def folder_name(nodeid: str) -> PurePosixPath:
