@@ -1,1 +1,1 @@
-"""Helpers that all other packages use, for paths, suites, submissions, exit statuses, text and pages."""
+"""Helpers that all other packages use, for paths, files, the folders of runs, exit statuses, text and pages."""

@@ -21,13 +21,24 @@ LEFTOVERS: Final = ("~", "#", ".bak", ".orig", ".pyc")
 
 def matching(folder: Path, patterns: Iterable[str] = ("**/*",)) -> dict[Path, Path]:
     """Return the files that match a pattern, by their paths in the folder. Skip hidden files and `LEFTOVERS`."""
-    found: dict[Path, Path] = {}
+    files: dict[Path, Path] = {}
     for pattern in patterns:
-        parts = Path(pattern).parts
-        if not parts or any(part in ("/", "..") or ("**" in part and part != "**") for part in parts):
+        if not _is_valid(pattern):
             raise BadUsage(f"{pattern!r} is no pattern for files inside {folder}. Write one such as 'pictures/*.svg'")
-        found |= {file.relative_to(folder): file for file in sorted(folder.glob(pattern)) if file.is_file()}
-    return {name: file for name, file in found.items() if "/." not in f"/{name}" and not file.name.endswith(LEFTOVERS)}
+        files |= {file.relative_to(folder): file for file in sorted(folder.glob(pattern)) if file.is_file()}
+    return {name: file for name, file in files.items() if not _is_hidden(name) and not file.name.endswith(LEFTOVERS)}
+
+
+def _is_valid(pattern: str) -> bool:
+    """Whether `Path.glob` accepts this pattern, and the pattern stays inside the folder."""
+    parts = Path(pattern).parts
+    if not parts or "/" in parts or ".." in parts:
+        return False
+    return all(part == "**" for part in parts if "**" in part)
+
+
+def _is_hidden(path: Path) -> bool:
+    return any(part.startswith(".") for part in path.parts)
 
 
 def copy_all(files: dict[Path, Path], folder: Path) -> None:

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 @contextmanager
 def no_collection() -> Iterator[None]:
-    """Within this `with` block, do not look for garbage in cycles."""
+    """Within this `with` block, do not collect reference cycles."""
     was_on = gc.isenabled()
     gc.disable()
     try:

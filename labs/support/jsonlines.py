@@ -7,13 +7,16 @@ and the next writer removes it.
 import os
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TypeVar
+from typing import Final, TypeVar
 
 import msgspec
 
 from common import platforms
 
 T = TypeVar("T")
+
+_BLOCK: Final = 4096
+"""The search for the last newline reads this many bytes at a time."""
 
 
 def append(file: Path, value: object, lasting: bool = False) -> None:
@@ -47,12 +50,13 @@ def _cut_torn_line(descriptor: int) -> None:
     """Remove an incomplete last line. Only the end of the file is read."""
     size = end = os.fstat(descriptor).st_size
     while end:
-        start = max(0, end - 4096)
+        start = max(0, end - _BLOCK)
         block = os.pread(descriptor, end - start, start)
-        at = block.rfind(b"\n")
-        if at >= 0:
-            if start + at + 1 < size:
-                os.ftruncate(descriptor, start + at + 1)
+        newline = block.rfind(b"\n")
+        if newline >= 0:
+            complete_size = start + newline + 1
+            if complete_size < size:
+                os.ftruncate(descriptor, complete_size)
             return
         end = start
     if size:

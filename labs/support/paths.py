@@ -38,8 +38,12 @@ def python_path() -> str:
     If they are installed, the checkout stays out of it. Staff may have put submissions there, and Python imports some
     names just to see whether they exist.
     """
-    is_needed = packages_folder().resolve() in (Path(folder).resolve() for folder in sys.path)
-    return os.pathsep.join(filter(None, [str(packages_folder()) if is_needed else "", os.environ.get("PYTHONPATH")]))
+    entries = []
+    if packages_folder().resolve() in (Path(folder).resolve() for folder in sys.path):
+        entries.append(str(packages_folder()))
+    if inherited := os.environ.get("PYTHONPATH"):
+        entries.append(inherited)
+    return os.pathsep.join(entries)
 
 
 def lab_folders() -> list[Path]:
@@ -51,13 +55,13 @@ def lab_folders() -> list[Path]:
 
 def editions() -> dict[Path, str]:
     """Return the name of each edition, by its `course.toml`."""
-    files = (file for folder in lab_folders() for file in folder.glob("course.toml"))
-    # Staff may keep a course of their own among our labs. An edition names itself.
-    return {
-        file.resolve(): name
-        for file in files
-        if f'edition = "{(name := file.parent.name)}"'.encode() in file.read_bytes()
-    }
+    names = {}
+    for folder in lab_folders():
+        for file in folder.glob("course.toml"):
+            # Staff may keep a course of their own among our labs. Only an edition names its own folder as the edition.
+            if f'edition = "{folder.name}"'.encode() in file.read_bytes():
+                names[file.resolve()] = folder.name
+    return names
 
 
 def runs_folder() -> Path:
@@ -68,11 +72,16 @@ def runs_folder() -> Path:
 def command() -> str:
     """Return the `lab` command as the user has to type it in the current folder, with the chosen course."""
     script = os.path.relpath(root() / "lab")
-    program = "lab" if not is_checkout() else script if os.sep in script else f"./{script}"
-    course = os.environ.get(COURSE_VARIABLE)
-    if course and (edition := editions().get(Path(course))):
-        return shlex.join([program, "--edition", edition])
-    return shlex.join([program, "--course", short(Path(course))] if course else [program])
+    if not is_checkout():
+        words = ["lab"]
+    elif os.sep in script:
+        words = [script]
+    else:
+        words = [f"./{script}"]
+    if course := os.environ.get(COURSE_VARIABLE):
+        edition = editions().get(Path(course))
+        words += ["--edition", edition] if edition else ["--course", short(Path(course))]
+    return shlex.join(words)
 
 
 def short(path: Path) -> str:

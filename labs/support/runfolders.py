@@ -16,7 +16,9 @@ from labs.support.usage import BadUsage
 KEPT: Final = 20
 """How many runs keep their folders. Older folders are deleted."""
 MOST_BYTES: Final = 200 * 10**6
-"""Older folders are also deleted if all together have more bytes. The newest run and the one before it always stay."""
+"""Older folders are also deleted if all folders together have more bytes than this."""
+ALWAYS_KEPT: Final = 2
+"""This many of the newest runs keep their folders, however large they are."""
 MARKER: Final = ".made-by-lab"
 """This file marks run folders that the user did not choose. Only these may be deleted. A run locks its file."""
 
@@ -36,9 +38,12 @@ class Run(NamedTuple):
     def begin(cls, out: str | None) -> "Run":
         """Return a new run. Its folder is created by the first test that needs it."""
         name = f"{datetime.now().astimezone():%Y%m%d-%H%M%S}-{secrets.token_hex(2)}"
-        # `lab grade` starts many runs in the same second. At its end, a run kills all processes that have its id.
+        # The id must be unique, because a run kills all processes with its id when it ends. It gets more random digits
+        # than the name, since `lab grade` starts many runs in the same second.
         id_ = f"{name}{secrets.token_hex(6)}"
-        return cls(id_, Path(out).absolute()) if out else cls(id_, runs_folder() / name, prunable=True)
+        if out:
+            return cls(id_, Path(out).absolute())
+        return cls(id_, runs_folder() / name, prunable=True)
 
     def make_folder(self) -> None:
         """Create the folder. If it is in `runs`, also set the link `runs/latest`, and delete old runs."""
@@ -67,13 +72,13 @@ def find_run(name: str) -> Path:
 def prune(folder: Path) -> None:
     """Delete all but the newest runs. Keep runs that are in progress, and folders that the user chose."""
     markers = sorted((marker for marker in folder.glob(f"*/{MARKER}") if not marker.parent.is_symlink()), reverse=True)
-    total = 0
+    total_bytes = 0
     for number, marker in enumerate(markers):
         try:
             with marker.open("r+b") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                total += _size(marker.parent, lock)
-                if number >= KEPT or (number > 1 and total > MOST_BYTES):
+                total_bytes += _size(marker.parent, lock)
+                if number >= KEPT or (number >= ALWAYS_KEPT and total_bytes > MOST_BYTES):
                     shutil.rmtree(marker.parent, ignore_errors=True)
         except OSError:  # the run is in progress, or another process deletes the folder
             continue
@@ -83,7 +88,9 @@ def _size(run: Path, marker: IO[bytes]) -> int:
     """Return the bytes of a finished run. They are counted only once, and then written into its marker."""
     if (noted := marker.read()).isdigit():
         return int(noted)
-    size = sum(os.lstat(os.path.join(parent, name)).st_size for parent, _, names in os.walk(run) for name in names)
+    size = 0
+    for parent, _, names in os.walk(run):
+        size += sum(os.lstat(os.path.join(parent, name)).st_size for name in names)
     marker.write(b"%d" % size)
     return size
 

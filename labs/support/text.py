@@ -16,27 +16,30 @@ BEFORE: Final = 40
 """How many characters are shown before the first difference between two values."""
 
 
-_OBEYED: Final = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
+_UNPRINTABLE: Final = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
 """Characters that must be escaped. Control characters can move the cursor, change a terminal's title, or reverse the
 direction of text. Surrogates cannot be written to a file as UTF-8."""
 
 
 def printable(text: str) -> str:
     """Escape all characters that could control a terminal, except line ends and tabs."""
-    return _OBEYED.sub(lambda found: ascii(found[0])[1:-1], text)
+    return _UNPRINTABLE.sub(lambda match: ascii(match[0])[1:-1], text)  # the slice removes the quotes
 
 
 def shortened(text: str, most: int = LONGEST) -> str:
     """Remove the middle of a text that is too long."""
-    half = (most - 3) // 2
-    return text if len(text) <= most else f"{text[:half]}\n…\n{text[-half:]}"
+    if len(text) <= most:
+        return text
+    gap = "\n…\n"
+    half = (most - len(gap)) // 2
+    return text[:half] + gap + text[-half:]
 
 
 def visible(text: str) -> str:
     """Escape all unprintable characters, including line ends, so that a text from others cannot control a terminal."""
     if text.isprintable():
         return text
-    return "".join(each if each.isprintable() else each.encode("unicode_escape").decode() for each in text)
+    return "".join(char if char.isprintable() else char.encode("unicode_escape").decode() for char in text)
 
 
 def readable(name: str) -> str:
@@ -55,18 +58,32 @@ def shown(value: object, start: int = 0) -> str:
     part = shown_part(text, start)
     if not isinstance(value, str):
         return part
-    return f'"{part}"' + f" ({len(text)} characters)" * (len(part) < len(text))
+    if len(part) < len(text):
+        return f'"{part}" ({len(text)} characters)'
+    return f'"{part}"'
 
 
 def counted(number: int, thing: str) -> str:
     """Return a number with its noun, as in "1 test" and "2 histories"."""
-    many = re.sub("(?<![aeiou])y$", "ie", thing) + ("es" if thing.endswith("s") else "s")
-    return f"{number:,} {thing if number == 1 else many}"
+    noun = thing if number == 1 else _plural(thing)
+    return f"{number:,} {noun}"
+
+
+def _plural(noun: str) -> str:
+    if noun.endswith("s"):
+        return noun + "es"
+    return re.sub("(?<![aeiou])y$", "ie", noun) + "s"  # "histories", but "keys"
 
 
 def shown_part(text: str, start: int = 0) -> str:
     """Return the part of `text` that begins at `start`. Leave out the end if it is too long."""
-    return "…" * (start > 0) + text[start : start + SHOWN] + "…" * (start + SHOWN < len(text))
+    end = start + SHOWN
+    part = text[start:end]
+    if start > 0:
+        part = "…" + part
+    if end < len(text):
+        part += "…"
+    return part
 
 
 def params_text(params: bytes | msgspec.Raw) -> str:
@@ -82,26 +99,26 @@ def params_text(params: bytes | msgspec.Raw) -> str:
         return f"{size} bytes"
 
 
-def contrast(came: object, expected: object) -> tuple[str, str]:
+def contrast(actual: object, expected: object) -> tuple[str, str]:
     """Format two different values. If they are long strings, show the part where the difference begins."""
-    start = _start_of_contrast(came, expected)
-    return shown(came, start), shown(expected, start)
+    start = _start_of_contrast(actual, expected)
+    return shown(actual, start), shown(expected, start)
 
 
-def differing_parts(came: object, expected: object) -> list[str]:
+def differing_parts(actual: object, expected: object) -> list[str]:
     """Return the parts of two strings that `contrast` shows. Other values have none."""
-    start = _start_of_contrast(came, expected)
-    return [value[start : start + SHOWN] for value in (came, expected) if isinstance(value, str)]
+    start = _start_of_contrast(actual, expected)
+    return [value[start : start + SHOWN] for value in (actual, expected) if isinstance(value, str)]
 
 
-def _start_of_contrast(came: object, expected: object) -> int:
-    if isinstance(came, str) and isinstance(expected, str) and max(len(came), len(expected)) > SHOWN:
-        return max(0, first_difference(came, expected) - BEFORE)
+def _start_of_contrast(actual: object, expected: object) -> int:
+    if isinstance(actual, str) and isinstance(expected, str) and max(len(actual), len(expected)) > SHOWN:
+        return max(0, first_difference(actual, expected) - BEFORE)
     return 0
 
 
 def first_difference(one: str, other: str) -> int:
-    """Return the index of the first character that differs."""
+    """Return the index of the first character that differs, by a binary search for the longest common prefix."""
     low, high = 0, min(len(one), len(other))
     while low < high:
         middle = (low + high + 1) // 2
