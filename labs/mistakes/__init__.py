@@ -2,9 +2,10 @@
 
 * `planting`: The command `lab mistakes`. It measures all mistakes and shows the results.
 * `fairness`: The command `lab freedoms`. Changes that the rules allow must keep all points.
+* `demo`: The command `lab demo`. It shows one mistake that the tests of 2015 miss.
 * `trial`: Puts one mistake into a copy, and runs tests on it. The project's own wrong solutions use it, too.
 * `measuring`: Counts how often tests notice a mistake, in a pool of processes.
-* `ordering`: `--order` finds the tests that are quick and notice most, which the simulation then runs first.
+* `ordering`: `--order` finds the quick tests that notice the most mistakes. The simulation then runs them first.
 * `odds`: Computes how certain a measured rate is.
 * `matrix`: The results, as JSON. `matrix_table`, `heatmap` and `document` show them.
 

@@ -1,6 +1,5 @@
 """Write the tables of mistakes as Markdown, for `lab mistakes --markdown`."""
 
-from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Final
 
@@ -32,17 +31,21 @@ SURE: Final = f""" With {1 - odds.DOUBT:.0%}
 OTHER_WORLD: Final = "* **In {where}** shows the rate and the seconds there.\n"
 
 
-def document(course: Course, came: Matrix, kinds: Mapping[str, MistakeKind], command: str) -> str:
+def document(course: Course, matrix: Matrix, kinds: Mapping[str, MistakeKind], command: str) -> str:
     """Return the page. It names the command that made it, and lists the kinds without a mistake, with the reason."""
-    first, *others = came.worlds or ["sim"]
-    seeds, sure = (OF_SEEDS, f"{SURE}.") if first == "sim" else (f", in {WHERE[first]}", "")
-    head = HEAD.format(command=command, seeds=seeds, sure=sure)
-    parts = [head + "".join(OTHER_WORLD.format(where=WHERE[world]) for world in others), _summary(came)]
+    first, *others = matrix.worlds or ["sim"]
+    if first == "sim":
+        head = HEAD.format(command=command, seeds=OF_SEEDS, sure=f"{SURE}.")
+    else:
+        head = HEAD.format(command=command, seeds=f", in {WHERE[first]}", sure="")
+    for world in others:
+        head += OTHER_WORLD.format(where=WHERE[world])
+    parts = [head, _summary(matrix)]
     for suite in course.suites:
-        these = [each for each in came.mistakes if each.suite == suite.name]
-        if these:
-            parts.append(f"## {suite.title}\n\n{_table(came, these)}")
-    left_out = _left_out(kinds, came.mistakes)
+        mistakes = [mistake for mistake in matrix.mistakes if mistake.suite == suite.name]
+        if mistakes:
+            parts.append(f"## {suite.title}\n\n{_table(matrix, mistakes)}")
+    left_out = _left_out(kinds, matrix.mistakes)
     if left_out:
         parts.append(
             "## Kinds without a mistake here\n\nMistakes of these kinds cannot be put into the reference solution, or"
@@ -51,73 +54,75 @@ def document(course: Course, came: Matrix, kinds: Mapping[str, MistakeKind], com
     return "\n".join(parts)
 
 
-def _summary(came: Matrix) -> str:
-    counts = Counter(each.in_2015 for each in came.mistakes)
-    rows = [
-        f"| {said or 'not known'} | {counts[said]} | {sum(e.sure for e in came.mistakes if e.in_2015 == said)} |"
-        for said in ("always", "sometimes", "never", "")
-    ]
+def _summary(matrix: Matrix) -> str:
+    rows = []
+    for label in ("always", "sometimes", "never", ""):
+        mistakes = [mistake for mistake in matrix.mistakes if mistake.in_2015 == label]
+        noticed = sum(mistake.sure for mistake in mistakes)
+        rows.append(f"| {label or 'not known'} | {len(mistakes)} | {noticed} |")
     table = (
         f"| the suite of 2015 noticed it | mistakes | of them noticed here |\n|---|--:|--:|\n{_lines(rows)}"
-        f"| all | {len(came.mistakes)} | {sum(each.sure for each in came.mistakes)} |\n"
+        f"| all | {len(matrix.mistakes)} | {sum(each.sure for each in matrix.mistakes)} |\n"
     )
-    return "\n".join([table, *(_sums(came, world) for world in came.worlds)])
+    return "\n".join([table, *(_sums(matrix, world) for world in matrix.worlds)])
 
 
-def _sums(came: Matrix, world: World) -> str:
+def _sums(matrix: Matrix, world: World) -> str:
     """Summarise the results of one world in a paragraph."""
-    there = [each.worlds[world] for each in came.mistakes if world in each.worlds]
-    runs = [each.runs for each in came.reference if each.world == world]
-    failed = sum(each.failed for each in came.reference if each.world == world)
+    results = [mistake.worlds[world] for mistake in matrix.mistakes if world in mistake.worlds]
+    noticed = sum(result.caught for result in results)
+    runs = [test.runs for test in matrix.reference if test.world == world]
+    failed = sum(test.failed for test in matrix.reference if test.world == world)
     least = min(runs, default=0)
-    times, where = "seed" if world == "sim" else "run", f"In {WHERE[world]}"
+    unit = "seed" if world == "sim" else "run"
+    if least != 1:
+        unit += "s"
     return (
-        f"{where} {sum(each.caught for each in there)} of {len(there)} mistakes were noticed. The reference failed in"
-        f" {failed} of {sum(runs)} runs of the same tests, each with {least} {times}{'s' * (least != 1)} or more.\n"
+        f"In {WHERE[world]} {noticed} of {len(results)} mistakes were noticed. The reference failed in"
+        f" {failed} of {sum(runs)} runs of the same tests, each with {least} {unit} or more.\n"
     )
 
 
-def _table(came: Matrix, mistakes: Iterable[MistakeResult]) -> str:
-    others = came.worlds[1:]
-    heads = ["mistake", "kind", "2015", "noticed by", "rate", "seconds", *(f"in {WHERE[each]}" for each in others)]
-    rows = []
-    for each in mistakes:
-        first, world = next(iter(each.worlds.items()))
-        tests = "<br>".join(
-            f"`{test.test}` {test.caught} of {test.runs}" for test in world.tests if test.named or test.caught
-        )
-        doubt = ""
-        if first == "sim" and not each.sure:
-            doubt = f" (**{100 * world.probability:.0f} % with {odds.SEEDS} seeds**)"
-        rate = f"{100 * world.rate:.3g} %{doubt}" if world.tests else "unknown: the machine was too busy"
-        cells = [
-            f"**{each.name}**. {each.why}",
-            each.kind,
-            each.in_2015,
-            tests,
-            rate,
-            f"{world.seconds:.1f}" if world.caught else "",
-        ]
-        cells += [_in_short(each.worlds.get(other)) for other in others]
+def _table(matrix: Matrix, mistakes: Iterable[MistakeResult]) -> str:
+    other_worlds = matrix.worlds[1:]
+    headings = ["mistake", "kind", "2015", "noticed by", "rate", "seconds"]
+    headings += [f"in {WHERE[world]}" for world in other_worlds]
+    alignments = ["--:" if heading in ("rate", "seconds") else "---" for heading in headings]
+    rows = [f"| {' | '.join(headings)} |", f"|{'|'.join(alignments)}|"]
+    for mistake in mistakes:
+        cells = _cells(mistake) + [_in_short(mistake.worlds.get(world)) for world in other_worlds]
         rows.append(f"| {' | '.join(cells)} |")
-    right = {"rate", "seconds"}
-    return f"| {' | '.join(heads)} |\n|{'|'.join('--:' if head in right else '---' for head in heads)}|\n{_lines(rows)}"
+    return _lines(rows)
 
 
-def _in_short(came: WorldResult | None) -> str:
-    if came is None:
+def _cells(mistake: MistakeResult) -> list[str]:
+    """Return the cells that describe a mistake and its result in the first of its worlds."""
+    world, result = next(iter(mistake.worlds.items()))
+    tests = [f"`{test.test}` {test.caught} of {test.runs}" for test in result.tests if test.named or test.caught]
+    if result.tests:
+        rate = f"{100 * result.rate:.3g} %"
+        if world == "sim" and not mistake.sure:
+            rate += f" (**{100 * result.probability:.0f} % with {odds.SEEDS} seeds**)"
+    else:
+        rate = "unknown: the machine was too busy"
+    seconds = f"{result.seconds:.1f}" if result.caught else ""
+    return [f"**{mistake.name}**. {mistake.why}", mistake.kind, mistake.in_2015, "<br>".join(tests), rate, seconds]
+
+
+def _in_short(result: WorldResult | None) -> str:
+    if result is None:
         return ""
-    if not came.tests:
+    if not result.tests:
         return "unknown: the machine was too busy"
-    return f"{100 * came.rate:.0f} %, {came.seconds:.1f} s" if came.caught else "no"
+    return f"{100 * result.rate:.0f} %, {result.seconds:.1f} s" if result.caught else "no"
 
 
 def _left_out(kinds: Mapping[str, MistakeKind], mistakes: Iterable[MistakeResult]) -> str:
-    there = {mistake.kind for mistake in mistakes}
+    used_kinds = {mistake.kind for mistake in mistakes}
     rows = [
         f"* **{name}**, {kind.what}: {kind.left_out}"
         for name, kind in kinds.items()
-        if name not in there and kind.left_out
+        if name not in used_kinds and kind.left_out
     ]
     return _lines(rows)
 

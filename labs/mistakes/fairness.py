@@ -71,7 +71,7 @@ class Candidate:
     freedoms: list[Freedom]
     tests: list[GradedItem]
     not_passed: dict[str, TrialRun] = field(default_factory=dict)
-    """By the key of the test."""
+    """The run of each test that did not pass, by the key of the test."""
     error: str = ""
     """Why the tests could not run."""
     waiting: int = 0
@@ -88,14 +88,15 @@ def run(options: FreedomsOptions) -> int:
     if options.sandbox and options.seeds:
         raise BadUsage("--seeds is for the simulation. Leave out --seeds or --sandbox")
     candidates, left_out = _candidates(options)
-    kept = Run.begin(None)
+    kept_run = Run.begin(None)  # its folder gets the solutions that did not pass
     with interruptible(), TemporaryDirectory(prefix="lab-freedoms-") as folder:
         try:
-            _run_all(options, candidates, Path(folder), kept)
+            _run_all(options, candidates, Path(folder), kept_run)
         finally:
             leftovers.sweep(Path(folder).name, Path(folder))
     good = sum(len(each.freedoms) for each in candidates if not each.error and not each.not_passed)
-    print(f"{good} of {counted(sum(len(each.freedoms) for each in candidates), 'freedom')} kept all points.")
+    total = sum(len(each.freedoms) for each in candidates)
+    print(f"{good} of {counted(total, 'freedom')} kept all points.")
     for reason, number in left_out.items():
         print(f"Left out: {counted(number, 'freedom')} {reason}.")
     if any(each.has_lost for each in candidates):
@@ -118,7 +119,8 @@ def _candidates(options: FreedomsOptions) -> tuple[list[Candidate], Counter[str]
                 left_out[reason] += 1
             else:
                 usable.append(freedom)
-        groups = combine(usable, course, lab) if options.sandbox or options.together else [[each] for each in usable]
+        runs_together = options.sandbox or options.together
+        groups = combine(usable, course, lab) if runs_together else [[freedom] for freedom in usable]
         candidates += [Candidate(lab, group, affected_tests(merged(group), course, lab)) for group in groups]
     if not candidates:
         raise BadUsage(f"this names only freedoms {' or '.join(left_out)}")
@@ -138,7 +140,9 @@ def _obstacle(freedom: Freedom, course: Course, lab: Lab) -> str:
 def _chosen(options: FreedomsOptions) -> dict[Lab, list[Freedom]]:
     """Return the freedoms that the targets name, by lab. Raises `BadUsage` if a target names none."""
     course = options.course
-    rows = [(course.known[lab], each) for lab, table in load_all(course, options.folder).items() for each in table]
+    rows: list[tuple[Lab, Freedom]] = []
+    for lab_name, table in load_all(course, options.folder).items():
+        rows += [(course.known[lab_name], freedom) for freedom in table]
     if not rows:
         where = short(options.folder or course.labs[0].mistakes)
         raise BadUsage(f"found no tables of freedoms. Write FREEDOMS = [Freedom(…), …] into a file in {where}")
@@ -153,6 +157,7 @@ def _chosen(options: FreedomsOptions) -> dict[Lab, list[Freedom]]:
 
 
 def _is_meant(target: str, lab: Lab, freedom: Freedom, course: Course) -> bool:
+    """Whether a target names this freedom: by its lab, package or suite, or else by a part of its name."""
     if any(target in (*each.names, each.package) for each in course.labs):
         return target in (lab.name, lab.package, *_suites(freedom, lab))
     return target.lower() in freedom.name.lower()
@@ -173,7 +178,8 @@ def is_allowed(freedom: Freedom, course: Course, lab: Lab) -> bool:
 def affected_tests(freedom: Freedom, course: Course, lab: Lab) -> list[GradedItem]:
     """Return the course's tests of the suites that a freedom affects. Raises `BadUsage`."""
     suites = [suite.name for suite in lab.suites]
-    for name in sorted(set(freedom.suites).difference(suites)):
+    if unknown := set(freedom.suites).difference(suites):
+        name = min(unknown)
         raise BadUsage(f"the freedom {freedom.name!r}: {lab.name} has no suite {name!r}, only {', '.join(suites)}")
     return [item for item in _tests(course, lab.name) if item.suite.name in _suites(freedom, lab)]
 
@@ -186,10 +192,15 @@ def _tests(course: Course, lab: str) -> list[GradedItem]:
 # --- running ---------------------------------------------------------------------------------------------------------
 
 
-def _run_all(options: FreedomsOptions, candidates: list[Candidate], folder: Path, kept: Run) -> None:
+def _run_all(options: FreedomsOptions, candidates: list[Candidate], folder: Path, kept_run: Run) -> None:
     """Run all tests inside `folder`. Print the result of each solution as soon as it is complete."""
     sandbox = Sandbox.prepare(options.course, Limits(), folder) if options.sandbox else None
-    workers = options.workers or (quota.tests_at_once(quota.TESTS_PER_CORE) if sandbox else max(1, int(quota.cores())))
+    if options.workers:
+        workers = options.workers
+    elif sandbox:
+        workers = quota.tests_at_once(quota.TESTS_PER_CORE)
+    else:
+        workers = max(1, int(quota.cores()))
     with measuring.worker_pool(workers, folder, sandbox) as pool:
         pending: dict[Future[dict[str, TrialRun] | str], Candidate] = {}
         for candidate in candidates:
@@ -205,13 +216,13 @@ def _run_all(options: FreedomsOptions, candidates: list[Candidate], folder: Path
                 candidate.not_passed |= result
             candidate.waiting -= 1
             if not candidate.waiting:
-                _show(options, candidate, kept, candidates.index(candidate) + 1)
+                _show(options, candidate, kept_run, candidates.index(candidate) + 1)
             elif sys.stdout.isatty():
                 print(f"{done} of {len(pending)} tests\r", end="", flush=True)
 
 
 def _jobs(options: FreedomsOptions, candidate: Candidate) -> list[FreedomJob]:
-    """In the simulation, one job runs all tests, because each job has to import the lab."""
+    """Return the jobs of a solution. In the simulation, one job runs all tests, because each job imports the lab."""
     job = partial(FreedomJob, candidate.lab.name, merged(candidate.freedoms))
     seeds = range(1, (options.seeds or 1) + 1)
     if options.sandbox:
@@ -227,9 +238,9 @@ def do(job: FreedomJob) -> dict[str, TrialRun] | str:
     try:
         with redirect_stdout(StringIO()), measuring.trial_in_worker(write, job.world) as solution:  # tests may print
             for test in job.tests:
-                for each in solution.run(select_one(course, test), job.seeds, until_failure=True, digests=False):
-                    if each.status != "passed":
-                        not_passed[test] = each
+                for trial_run in solution.run(select_one(course, test), job.seeds, until_failure=True, digests=False):
+                    if trial_run.status != "passed":
+                        not_passed[test] = trial_run
     except ValueError as error:
         return str(error)
     return not_passed
@@ -238,22 +249,31 @@ def do(job: FreedomJob) -> dict[str, TrialRun] | str:
 # --- showing ---------------------------------------------------------------------------------------------------------
 
 
-def _show(options: FreedomsOptions, candidate: Candidate, kept: Run, number: int) -> None:
+def _show(options: FreedomsOptions, candidate: Candidate, kept_run: Run, number: int) -> None:
     """Print the result of a solution. If a test did not pass, keep the solution, so that the user can repeat it."""
-    verdict = "LOSES POINTS" if candidate.has_lost else "inconclusive" if candidate.not_passed else "keeps all points"
     names = [each.name for each in candidate.freedoms]
     title = names[0] if len(names) == 1 else "\n  + ".join([f"{len(names)} freedoms together", *names])
-    print(f"{'cannot run' if candidate.error else verdict}: {candidate.lab.name}, {title}", flush=True)
+    print(f"{_verdict(candidate)}: {candidate.lab.name}, {title}", flush=True)
     if candidate.error:
         print(f"  {candidate.error}", flush=True)
         return
     if not candidate.not_passed:
         return
-    kept.make_folder()
-    submission = kept.folder / f"freedom-{number}"
+    kept_run.make_folder()
+    submission = kept_run.folder / f"freedom-{number}"
     write_solution(merged(candidate.freedoms), options.course, candidate.lab, submission)
-    again = TestOptions(course=options.course, submission=submission, sandbox=options.sandbox)
-    for item in (item for item in candidate.tests if item.key in candidate.not_passed):
-        result = candidate.not_passed[item.key]
-        print(f"  {item.key} {result.status}: {measuring.gist(result.message)}")
-        print(f"    {item.replay(again, 'process' if options.sandbox else 'sim', result.seed)}", flush=True)
+    replay_options = TestOptions(course=options.course, submission=submission, sandbox=options.sandbox)
+    for item in candidate.tests:
+        if item.key in candidate.not_passed:
+            result = candidate.not_passed[item.key]
+            print(f"  {item.key} {result.status}: {measuring.gist(result.message)}")
+            replay = item.replay(replay_options, "process" if options.sandbox else "sim", result.seed)
+            print(f"    {replay}", flush=True)
+
+
+def _verdict(candidate: Candidate) -> str:
+    if candidate.error:
+        return "cannot run"
+    if candidate.has_lost:
+        return "LOSES POINTS"
+    return "inconclusive" if candidate.not_passed else "keeps all points"

@@ -19,16 +19,18 @@ Row = tuple[MistakeResult, WorldResult, list[NoticeRate | None]]
 
 
 def page(matrix: Matrix) -> str:
-    """Return the page."""
+    """Return the page, with a heat map for each lab and world."""
+    maps = []
+    for lab in dict.fromkeys(mistake.lab for mistake in matrix.mistakes):
+        for world in matrix.worlds:
+            mistakes = [mistake for mistake in matrix.mistakes if mistake.lab == lab and world in mistake.worlds]
+            tests, rows = _map(mistakes, world)
+            maps.append((lab, world, tests, rows))
     return render(
         "mistakes/heatmap.html",
         title="Mistakes and tests",
         matrix=matrix,
-        maps=[
-            (lab, world, *_map([each for each in matrix.mistakes if each.lab == lab and each.worlds.get(world)], world))
-            for lab in dict.fromkeys(each.lab for each in matrix.mistakes)
-            for world in matrix.worlds
-        ],
+        maps=maps,
         labels=LABELS,
         where=WHERE,
         odds=odds,
@@ -38,14 +40,16 @@ def page(matrix: Matrix) -> str:
 
 def _map(mistakes: list[MistakeResult], world: World) -> tuple[list[str], list[Row]]:
     """Return the names of the tests, grouped by suite, and a row for each mistake."""
-    suites: dict[str, dict[str, None]] = {}
+    names_by_suite: dict[str, list[str]] = {}
     for mistake in mistakes:
         for test in mistake.worlds[world].tests:
-            suites.setdefault(test.suite, {})[test.test] = None
-    names = [name for suite in suites.values() for name in suite]
+            of_suite = names_by_suite.setdefault(test.suite, [])
+            if test.test not in of_suite:
+                of_suite.append(test.test)
+    names = [name for of_suite in names_by_suite.values() for name in of_suite]
     rows = []
     for mistake in mistakes:
         result = mistake.worlds[world]
-        results = {test.test: test for test in result.tests}
-        rows.append((mistake, result, [results.get(name) for name in names]))
+        rates = {test.test: test for test in result.tests}
+        rows.append((mistake, result, [rates.get(name) for name in names]))
     return names, rows

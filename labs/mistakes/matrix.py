@@ -53,7 +53,11 @@ class WorldResult(msgspec.Struct):
 
     def is_sure(self, world: World) -> bool:
         """Whether the mistake is noticed reliably. One run in the sandbox gives the grade, so all runs must notice."""
-        return {"sandbox": self.rate == 1.0, "sim": self.probability > odds.SURE, "process": self.caught}[world]
+        if world == "sandbox":
+            return self.rate == 1.0
+        if world == "sim":
+            return self.probability > odds.SURE
+        return self.caught
 
 
 class MistakeResult(msgspec.Struct):
@@ -97,6 +101,7 @@ class ReferenceResult(msgspec.Struct):
     runs: int
     failed: int
     said: str
+    """The message of the first failure."""
 
 
 class Matrix(msgspec.Struct):
@@ -115,44 +120,42 @@ class Matrix(msgspec.Struct):
 
 
 def matrix(
-    subjects: Iterable[MeasuredCase],
+    cases: Iterable[MeasuredCase],
     kinds: Mapping[str, MistakeKind],
     interrupted: bool,
     earlier: Iterable[Matrix] = (),
 ) -> Matrix:
-    """Combine the results of these subjects with earlier results.
+    """Combine the results of these cases with earlier results.
 
     If a mistake was measured several times, use only the latest result.
     """
-    came = Matrix([], [], [], interrupted)
-    known: dict[tuple[str, str, str], MistakeResult] = {}
+    combined = Matrix([], [], [], interrupted)
+    entries: dict[tuple[str, str, str], MistakeResult] = {}
     reference: dict[tuple[str, str, str, World], ReferenceResult] = {}
     for other in earlier:
-        came.interrupted = came.interrupted or other.interrupted
+        combined.interrupted = combined.interrupted or other.interrupted
         reference |= {(each.lab, each.suite, each.test, each.world): each for each in other.reference}
-        for found in other.mistakes:
-            same = known.setdefault((found.lab, found.suite, found.name), found)
-            same.worlds |= found.worlds
-    for subject in subjects:
-        tallies = [tally for tally in subject.tallies.values() if tally.runs]
-        if subject.mistake is None:
-            for each in tallies:
-                reference[subject.lab, each.suite, each.test, subject.world] = ReferenceResult(
-                    each.test, each.suite, subject.lab, subject.world, each.runs, each.caught, each.said
+        for result in other.mistakes:
+            entry = entries.setdefault((result.lab, result.suite, result.name), result)
+            entry.worlds |= result.worlds
+    for case in cases:
+        tallies = [tally for tally in case.tallies.values() if tally.runs]
+        if case.mistake is None:
+            for tally in tallies:
+                reference[case.lab, tally.suite, tally.test, case.world] = ReferenceResult(
+                    tally.test, tally.suite, case.lab, case.world, tally.runs, tally.caught, tally.said
                 )
-        elif tallies or subject.error or not interrupted:  # otherwise the run was interrupted before this case
-            mistake = subject.mistake
-            entry = known.setdefault(
-                (subject.lab, subject.suite, mistake.name), _unmeasured(subject.lab, subject.suite, mistake, kinds)
-            )
-            entry.error = subject.error
-            entry.worlds[subject.world] = _world_result(tallies)
-    came.mistakes = list(known.values())
-    came.reference = list(reference.values())
-    came.worlds = [world for world in WORLDS if any(world in entry.worlds for entry in came.mistakes)]
-    for entry in came.mistakes:
+        elif tallies or case.error or not interrupted:  # otherwise the run was interrupted before this case
+            blank = _unmeasured(case.lab, case.suite, case.mistake, kinds)
+            entry = entries.setdefault((case.lab, case.suite, case.mistake.name), blank)
+            entry.error = case.error
+            entry.worlds[case.world] = _world_result(tallies)
+    combined.mistakes = list(entries.values())
+    combined.reference = list(reference.values())
+    combined.worlds = [world for world in WORLDS if any(world in entry.worlds for entry in combined.mistakes)]
+    for entry in combined.mistakes:
         _sum_up(entry)
-    return came
+    return combined
 
 
 def _unmeasured(lab: str, suite: str, mistake: Mistake, kinds: Mapping[str, MistakeKind]) -> MistakeResult:
@@ -178,7 +181,11 @@ def _sum_up(entry: MistakeResult) -> None:
     """Compute the fields that depend on `entry.worlds`."""
     entry.worlds = {world: entry.worlds[world] for world in WORLDS if world in entry.worlds}
     first, result = next(iter(entry.worlds.items()))
-    entry.caught, entry.by, entry.rate, entry.seconds = result.caught, result.by, result.rate, result.seconds
+    entry.caught = result.caught
+    entry.by = result.by
+    entry.rate = result.rate
+    entry.seconds = result.seconds
+    # Real processes without the sandbox count only if no other world was used.
     counting = [world for world in entry.worlds if world != "process" or world == first]
     entry.sure = all(entry.worlds[world].is_sure(world) for world in counting) and not entry.error
 

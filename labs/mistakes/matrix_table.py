@@ -7,94 +7,108 @@ from rich.table import Table
 from rich.text import Text
 
 from labs.mistakes import odds
-from labs.mistakes.matrix import WHERE, Matrix, MistakeResult, NoticeRate
+from labs.mistakes.matrix import WHERE, Matrix, MistakeResult, NoticeRate, WorldResult
 from labs.mistakes.measuring import World
 
-SHOWN: list[tuple[float, str]] = [(0.9, "green"), (0.3, "cyan"), (0.0, "yellow")]
+RATE_COLOURS: list[tuple[float, str]] = [(0.9, "green"), (0.3, "cyan"), (0.0, "yellow")]
 """The colours of tests. Each colour begins at the rate beside it."""
 
 
-def tables(came: Matrix) -> Iterator[RenderableType]:
+def tables(matrix: Matrix) -> Iterator[RenderableType]:
     """Yield the tables of all suites, then the problems, then a summary."""
-    for world in came.worlds:
-        here = [each for each in came.mistakes if world in each.worlds]
-        for suite in dict.fromkeys(each.suite for each in here):
-            yield _table(suite, world, [each for each in here if each.suite == suite])
-    yield from _remarks(came)
-    yield _summary(came)
+    for world in matrix.worlds:
+        mistakes = [each for each in matrix.mistakes if world in each.worlds]
+        for suite in dict.fromkeys(each.suite for each in mistakes):
+            yield _table(suite, world, [each for each in mistakes if each.suite == suite])
+    yield from _remarks(matrix)
+    yield _summary(matrix)
 
 
 def _table(suite: str, world: World, mistakes: list[MistakeResult]) -> Table:
     table = Table(title=f"{suite} ({world})", title_justify="left", title_style="bold")
     table.add_column("Mistake", ratio=4)
     has_kinds = any(mistake.kind for mistake in mistakes)
-    for heading in ("Kind", "2015") if has_kinds else ():
-        table.add_column(heading)
+    if has_kinds:
+        table.add_column("Kind")
+        table.add_column("2015")
     table.add_column("Noticed by", ratio=5, overflow="fold")
     table.add_column("Rate", justify="right")
     table.add_column("Seconds", justify="right")
     table.add_column(f"{odds.SEEDS} seeds" if world == "sim" else "Points lost", justify="right")
     for mistake in mistakes:
-        came = mistake.worlds[world]
-        tests = Text("\n").join(_test(each) for each in came.tests if each.named or each.caught)
-        cells: list[RenderableType] = [mistake.name, *[mistake.kind, mistake.in_2015] * has_kinds, tests]
-        rate = _percent(came.rate) if came.caught else "never" if came.tests else "unknown"
-        cells.append(Text(rate, _colour(came.rate)))
-        cells.append(f"{came.seconds:.1f}" if came.caught else "")
-        if world == "sim":
-            low = came.probability <= odds.SURE
-            cells.append(
-                Text(f"{100 * came.probability:.1f} %" if low else f"> {100 * odds.SURE:g} %", "red" if low else "")
-            )
-        else:
-            cells.append(f"{came.points:g}")
+        result = mistake.worlds[world]
+        cells: list[RenderableType] = [mistake.name]
+        if has_kinds:
+            cells += [mistake.kind, mistake.in_2015]
+        cells.append(Text("\n").join(_test(test) for test in result.tests if test.named or test.caught))
+        cells.append(Text(_rate(result), _colour(result.rate)))
+        cells.append(f"{result.seconds:.1f}" if result.caught else "")
+        cells.append(_probability(result) if world == "sim" else f"{result.points:g}")
         table.add_row(*cells)
     return table
 
 
-def _test(came: NoticeRate) -> Text:
-    name = came.test.removeprefix("test_")
-    return Text.assemble(name, (f"  {came.caught} of {came.runs}", _colour(came.rate)))
+def _rate(result: WorldResult) -> str:
+    if result.caught:
+        return _percent(result.rate)
+    return "never" if result.tests else "unknown"
+
+
+def _probability(result: WorldResult) -> Text:
+    if result.probability <= odds.SURE:
+        return Text(f"{100 * result.probability:.1f} %", "red")
+    return Text(f"> {100 * odds.SURE:g} %")
+
+
+def _test(test: NoticeRate) -> Text:
+    name = test.test.removeprefix("test_")
+    return Text.assemble(name, (f"  {test.caught} of {test.runs}", _colour(test.rate)))
 
 
 def _colour(rate: float) -> str:
-    return next((colour for least, colour in SHOWN if rate > 0 and rate >= least), "red")
+    if rate > 0:
+        for least, colour in RATE_COLOURS:
+            if rate >= least:
+                return colour
+    return "red"
 
 
 def _percent(rate: float) -> str:
     return f"{100 * rate:.0f} %" if rate >= 0.1 else f"{100 * rate:.1f} %"
 
 
-def _remarks(came: Matrix) -> Iterator[Text]:
-    for each in came.mistakes:
-        if each.error:
-            yield Text(f"{each.lab}: the mistake {each.name!r} could not be made: {each.error}", "red")
-        elif not each.was_measured:
+def _remarks(matrix: Matrix) -> Iterator[Text]:
+    for entry in matrix.mistakes:
+        if entry.error:
+            yield Text(f"{entry.lab}: the mistake {entry.name!r} could not be made: {entry.error}", "red")
+        elif not entry.was_measured:
             yield Text(
-                f"{each.lab}: nobody knows whether the mistake {each.name!r} is noticed: each run was inconclusive,"
+                f"{entry.lab}: nobody knows whether the mistake {entry.name!r} is noticed: each run was inconclusive,"
                 " for the machine was too busy. Measure it again when less else runs, or more often (--repeat)",
                 "red",
             )
-        elif not each.sure:
-            yield Text(f"{each.lab}: the mistake {each.name!r} is not noticed reliably: {each.why}", "red")
-    for test in came.reference:
+        elif not entry.sure:
+            yield Text(f"{entry.lab}: the mistake {entry.name!r} is not noticed reliably: {entry.why}", "red")
+    for test in matrix.reference:
         if test.failed:
-            said = f"{test.failed} of {test.runs} runs ({test.world}): {test.said}"
-            yield Text(f"{test.lab}: the reference failed {test.suite}/{test.test} in {said}", "red")
+            details = f"{test.failed} of {test.runs} runs ({test.world}): {test.said}"
+            yield Text(f"{test.lab}: the reference failed {test.suite}/{test.test} in {details}", "red")
 
 
-def _summary(came: Matrix) -> Text:
-    sure = sum(each.sure for each in came.mistakes)
-    failed = sum(test.failed for test in came.reference)
-    runs = sum(test.runs for test in came.reference)
-    missed = sum(each.sure and each.in_2015 in ("sometimes", "never") for each in came.mistakes)
-    others = {
-        world: sum(world in each.worlds and each.worlds[world].caught for each in came.mistakes)
-        for world in came.worlds[1:]
-    }
-    return Text.assemble(
-        (f"{sure} of {len(came.mistakes)} mistakes noticed", "green" if sure == len(came.mistakes) else "red"),
-        f", {missed} of them of a kind that the suites of 2015 let through" * bool(missed) + "; ",
-        *(f"{count} in {WHERE[world]}, too; " for world, count in others.items()),
-        (f"the reference failed in {failed} of {runs} runs", "red" if failed else "green"),
-    )
+def _summary(matrix: Matrix) -> Text:
+    mistakes = matrix.mistakes
+    sure = sum(mistake.sure for mistake in mistakes)
+    parts: list[str | tuple[str, str]] = [
+        (f"{sure} of {len(mistakes)} mistakes noticed", "green" if sure == len(mistakes) else "red")
+    ]
+    missed_in_2015 = sum(mistake.sure and mistake.in_2015 in ("sometimes", "never") for mistake in mistakes)
+    if missed_in_2015:
+        parts.append(f", {missed_in_2015} of them of a kind that the suites of 2015 let through")
+    parts.append("; ")
+    for world in matrix.worlds[1:]:
+        noticed = sum(mistake.worlds[world].caught for mistake in mistakes if world in mistake.worlds)
+        parts.append(f"{noticed} in {WHERE[world]}, too; ")
+    failed = sum(test.failed for test in matrix.reference)
+    runs = sum(test.runs for test in matrix.reference)
+    parts.append((f"the reference failed in {failed} of {runs} runs", "red" if failed else "green"))
+    return Text.assemble(*parts)

@@ -38,6 +38,8 @@ FIRST: Final = 10
 """The number of seeds with which each test starts."""
 PIECE: Final = 50
 """The maximum number of seeds in each later job."""
+LONGEST_GIST: Final = 300
+"""The results keep at most this many characters of a failure's message."""
 
 
 # --- tallies ---------------------------------------------------------------------------------------------------------
@@ -76,10 +78,12 @@ class NoticeCount:
         """Add a run. If it gave no verdict because the machine was too busy, only its time counts."""
         if self.first is None:
             self.seconds += run.seconds
-        self.runs += run.status != "inconclusive"
-        self.caught += run.noticed
-        if run.noticed and self.first is None:
-            self.first, self.said = run.seed, gist(run.message)
+        if run.status != "inconclusive":
+            self.runs += 1
+        if run.noticed:
+            self.caught += 1
+            if self.first is None:
+                self.first, self.said = run.seed, gist(run.message)
 
     def add(self, later: "NoticeCount") -> None:
         """Add later runs."""
@@ -114,7 +118,7 @@ class MeasuredCase:
     world: World
     seeds: int
     tallies: dict[str, NoticeCount]
-    """By the key of the test."""
+    """The results of each test, by its key."""
     error: str = ""
     """Why the mistake could not be put into the code, or "" if it could."""
     suite: str = ""
@@ -139,25 +143,32 @@ class MeasuredCase:
         return jobs
 
     def take(self, job: MeasuringJob, came: Sequence[NoticeCount] | str) -> list[MeasuringJob]:
-        """Add the results of a job, or its error. Return the next jobs."""
+        """Add the outcome of a job, and return the next jobs. `came` has a count for each test, or is an error."""
         self.waiting -= 1
         if isinstance(came, str):
             self.error = came
             return []
         for test, tally in zip(job.tests, came, strict=True):
             self.tallies[test].add(tally)
-        runs = job.seeds.stop - 1
-        rest = [test for test in job.tests if runs < self.seeds and not self._is_settled(self.tallies[test])]
-        jobs = [self._job(rest, runs, min(runs, PIECE))] if rest else []
-        self.waiting += len(jobs)
-        return jobs
+        seeds_done = job.seeds.stop - 1
+        if seeds_done >= self.seeds:
+            return []
+        unsettled = [test for test in job.tests if not self._is_settled(self.tallies[test])]
+        if not unsettled:
+            return []
+        self.waiting += 1
+        return [self._job(unsettled, seeds_done, min(seeds_done, PIECE))]  # double the seeds, but add at most `PIECE`
 
     def _job(self, tests: list[str], before: int, count: int) -> MeasuringJob:
+        """Return a job with up to `count` seeds, which follow the first `before` seeds."""
         seeds = range(before + 1, min(before + count, self.seeds) + 1)
         return MeasuringJob(self.lab, self.package, self.mistake, tuple(tests), self.world, seeds)
 
     def _is_settled(self, tally: NoticeCount) -> bool:
-        return self.mistake is not None and (not tally.named or odds.is_known(tally.caught, tally.runs))
+        """Whether a test needs no more seeds. The unchanged reference always gets all seeds."""
+        if self.mistake is None:
+            return False
+        return not tally.named or odds.is_known(tally.caught, tally.runs)
 
 
 # --- in the worker processes -----------------------------------------------------------------------------------------
@@ -213,10 +224,12 @@ def do(job: MeasuringJob) -> list[NoticeCount] | str:
     tallies = []
     try:
         with trial_in_worker(write, job.world) as planted:
-            for item in (select_one(course, test) for test in job.tests):
-                tallies.append(NoticeCount(item.name, item.suite.name, named=False))
+            for test in job.tests:
+                item = select_one(course, test)
+                tally = NoticeCount(item.name, item.suite.name, named=False)
                 for run in planted.run(item, job.seeds, first_twice=len(job.seeds) >= MANY_SEEDS):
-                    tallies[-1].note(run)
+                    tally.note(run)
+                tallies.append(tally)
     except ValueError as error:
         return str(error)
     return tallies
@@ -224,37 +237,43 @@ def do(job: MeasuringJob) -> list[NoticeCount] | str:
 
 def gist(message: str) -> str:
     """Return the first line of a message."""
-    return message.strip().partition("\n")[0][:300]
+    first_line = message.strip().partition("\n")[0]
+    return first_line[:LONGEST_GIST]
 
 
-# --- subjects --------------------------------------------------------------------------------------------------------
+# --- the cases to measure --------------------------------------------------------------------------------------------
 
 
 def subjects(
     course: Course, lab: str, mistakes: Sequence[Mistake], world: World, seeds: int, all_tests: bool
 ) -> list[MeasuredCase]:
-    """Return a case for each mistake. Also return a case for each test that runs it on the unchanged reference."""
+    """Return a case for each mistake. For each of their tests, also return a case on the unchanged reference."""
     package = course.known[lab].package
-    found = [MeasuredCase(lab, package, each, world, seeds, {}, suite=suite_of(course, lab, each)) for each in mistakes]
-    for subject, mistake in zip(found, mistakes, strict=True):
+    cases = []
+    all_tallies: dict[str, NoticeCount] = {}
+    for mistake in mistakes:
+        case = MeasuredCase(lab, package, mistake, world, seeds, {}, suite=suite_of(course, lab, mistake))
         try:
-            subject.tallies = _tallies(course, lab, mistake, all_tests)
+            case.tallies = _tallies(course, lab, mistake, all_tests)
         except ValueError as error:
-            subject.error = str(error)
-    tests = {test: tally for subject in found for test, tally in subject.tallies.items()}
-    return found + [
-        MeasuredCase(lab, package, None, world, seeds, {test: replace(tally, named=True)})
-        for test, tally in tests.items()
-    ]
+            case.error = str(error)
+        cases.append(case)
+        all_tallies |= case.tallies
+    for test, tally in all_tallies.items():
+        cases.append(MeasuredCase(lab, package, None, world, seeds, {test: replace(tally, named=True)}))
+    return cases
 
 
 def suite_of(course: Course, lab: str, mistake: Mistake) -> str:
-    """Return the suite of a mistake: the one named like its folder, or else the first with a test that it names."""
+    """Return the suite of a mistake: the one named like its folder, or else the first with a test that it names.
+
+    If there is neither, return the lab's first suite.
+    """
     suites = course.known[lab].suites
-    named = [suite for suite in suites if suite.name == mistake.suite]
-    return (named or [each for each in suites if graded_items(course, each).keys() & mistake.caught_by] or suites)[
-        0
-    ].name
+    if any(suite.name == mistake.suite for suite in suites):
+        return mistake.suite
+    with_named_test = [suite for suite in suites if graded_items(course, suite).keys() & mistake.caught_by]
+    return with_named_test[0].name if with_named_test else suites[0].name
 
 
 def expected_tests(course: Course, lab: str, mistake: Mistake) -> list[GradedItem]:
@@ -263,24 +282,28 @@ def expected_tests(course: Course, lab: str, mistake: Mistake) -> list[GradedIte
     A test without its suite is looked for in the suite of the mistake first, then in its lab, and then in the lab's
     optional parts, because suites may have tests of the same name.
     """
-    own = suite_of(course, lab, mistake)
+    own_suite = suite_of(course, lab, mistake)
     suites = [suite for suite in course.suites if suite.package == course.known[lab].package]
-    suites.sort(key=lambda suite: (suite.name != own, suite.lab != lab))
+    suites.sort(key=lambda suite: (suite.name != own_suite, suite.lab != lab))
     items = [item for suite in suites for item in graded_items(course, suite).values()]
-    found = []
+    expected = []
     for test in mistake.caught_by:
         try:
-            found += named(course, test) if "::" in test else [next(item for item in items if item.is_called(test))]
+            if "::" in test:
+                expected += named(course, test)
+            else:
+                expected.append(next(item for item in items if item.is_called(test)))
         except (BadUsage, StopIteration):
             raise ValueError(f"{lab} has no graded test {test}") from None
-    return found
+    return expected
 
 
 def _tallies(course: Course, lab: str, mistake: Mistake, all_tests: bool) -> dict[str, NoticeCount]:
     expected = expected_tests(course, lab, mistake)
     suites = dict.fromkeys(item.suite for item in expected) if all_tests else []
     others = [item for suite in suites for item in graded_items(course, suite).values()]
-    return {
-        item.key: NoticeCount(item.name, item.suite.name, item in expected, course_tests(course).grade(item).points)
-        for item in [*expected, *others]
-    }
+    tallies = {}
+    for item in expected + others:
+        points = course_tests(course).grade(item).points
+        tallies[item.key] = NoticeCount(item.name, item.suite.name, named=item in expected, points=points)
+    return tallies

@@ -13,6 +13,8 @@ SURE: Final = 0.99
 """The probability that these seeds show a mistake must be at least this high."""
 DOUBT: Final = 0.05
 """The probability that the true rate is lower than the computed bound."""
+_BISECTIONS: Final = 50
+"""How often the search for that bound halves its interval."""
 
 
 def least_rate(caught: int, runs: int) -> float:
@@ -20,7 +22,7 @@ def least_rate(caught: int, runs: int) -> float:
     if caught == 0:
         return 0.0
     low, high = 0.0, caught / runs
-    for _ in range(50):
+    for _ in range(_BISECTIONS):
         middle = (low + high) / 2
         if _at_least(caught, runs, middle) < DOUBT:
             low = middle
@@ -33,10 +35,12 @@ def _at_least(caught: int, runs: int, rate: float) -> float:
     """Return the probability that at least `caught` of `runs` runs notice the mistake, if the true rate is `rate`."""
     if rate <= 0.0:
         return 0.0
-    less = sum(
-        math.exp(_log_choose(runs, k) + k * math.log(rate) + (runs - k) * math.log1p(-rate)) for k in range(caught)
-    )
-    return 1.0 - less
+    return 1.0 - sum(_exactly(fewer, runs, rate) for fewer in range(caught))
+
+
+def _exactly(caught: int, runs: int, rate: float) -> float:
+    """Return the probability that exactly `caught` of `runs` runs notice the mistake (binomial distribution)."""
+    return math.exp(_log_choose(runs, caught) + caught * math.log(rate) + (runs - caught) * math.log1p(-rate))
 
 
 def _log_choose(n: int, k: int) -> float:
@@ -50,4 +54,6 @@ def probability(caught: int, runs: int, seeds: int = SEEDS) -> float:
 
 def is_known(caught: int, runs: int) -> bool:
     """Whether the rate is high enough, and known within a factor of two. Then no more runs are needed."""
-    return 2 * least_rate(caught, runs) >= caught / runs > 0 and probability(caught, runs) > SURE
+    rate = caught / runs
+    is_precise = rate > 0 and 2 * least_rate(caught, runs) >= rate
+    return is_precise and probability(caught, runs) > SURE

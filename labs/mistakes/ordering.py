@@ -1,7 +1,8 @@
 """`lab mistakes --order`: choose the order in which the simulation runs a lab's tests, and save it in `order.toml`.
 
-The next test is always the one that adds most for its processor time on the reference solution. A test adds its topics:
-the mistakes that name it in the tables, its rules, and its file. A topic counts less each time that it comes again.
+Each test has topics: the mistakes that name it in the tables, its rules, and its file. The next test is always the one
+whose topics are worth most per second of processor time on the reference solution. A topic is worth less with each
+earlier test that has it.
 """
 
 from collections import Counter
@@ -31,11 +32,12 @@ HEADING: Final = "# The simulation runs the tests in this order. Written by `lab
 def run(course: Course, names: Sequence[str]) -> int:
     """Write the order of these labs. Return the exit status. Raises `BadUsage`."""
     labs = {lab.name: lab for lab in course.labs}
-    if not names or not labs.keys() >= set(names):
+    if not names or any(name not in labs for name in names):
         raise BadUsage(f"--order needs the names of whole labs. Choose from {', '.join(labs)}")
     mistakes = load_all(course)
     for name in names:
-        tests, file = _order(course, labs[name], mistakes.get(name, [])), labs[name].folder / FILE
+        tests = _order(course, labs[name], mistakes.get(name, []))
+        file = labs[name].folder / FILE
         try:
             file.write_text(HEADING.format(name) + tomli_w.dumps({"tests": tests}), encoding="utf-8")
         except OSError as error:
@@ -59,14 +61,18 @@ def best_first(topics: Mapping[str, Collection[str]], seconds: Mapping[str, floa
 
 
 def _order(course: Course, lab: Lab, mistakes: Sequence[Mistake]) -> list[str]:
-    """Begin with the first test of each suite. If nothing works yet, its failure is the easiest to read."""
+    """Return the keys of a lab's tests, in order.
+
+    The first test of each suite comes first. If nothing works yet, its failure is the easiest to read.
+    """
     suites = [list(graded_items(course, suite).values()) for suite in lab.suites]
     items = [item for suite in suites for item in suite]
     topics = {item.key: [item.file.name, *item.grade.rules] for item in items}
     for mistake in mistakes:
         try:
             for item in expected_tests(course, lab.name, mistake):
-                topics.get(item.key, []).append(mistake.name)
+                if item.key in topics:
+                    topics[item.key].append(mistake.name)
         except ValueError as error:
             raise BadUsage(f"{mistake.name!r}: {error}") from None
     with SimWorker() as worker:

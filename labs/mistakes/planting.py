@@ -3,7 +3,6 @@
 import shlex
 import sys
 import time
-from collections.abc import Callable
 from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Future, ProcessPoolExecutor, wait
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass
@@ -82,80 +81,89 @@ def run(options: MistakesOptions) -> int:
     _check_options(options)
     _check_outputs(options)
     course = options.course
-    earlier = [*map(_read, options.add)]
-    there, kinds = _tables(course, options.folder), load_kinds(course, options.folder)
-    chosen = choose(options.course, there, options.targets)
+    earlier = [_read(file) for file in options.add]
+    all_mistakes = _tables(course, options.folder)
+    kinds = load_kinds(course, options.folder)
+    chosen = choose(options.course, all_mistakes, options.targets)
     console = Terminal(width=None if sys.stdout.isatty() else WIDTH)
-    found: list[MeasuredCase] = []
+    cases: list[MeasuredCase] = []
     interrupted = False
     with interruptible():
         try:
             for world in options.worlds:
-                these = [
-                    subject
-                    for lab, mistakes in chosen.items()
-                    for subject in measuring.subjects(
-                        options.course, lab, mistakes, world, _runs(options, world), options.all_tests
+                cases_of_world = []
+                for lab, mistakes in chosen.items():
+                    cases_of_world += measuring.subjects(
+                        course, lab, mistakes, world, _runs(options, world), options.all_tests
                     )
-                ]
-                found += these
-                Measurement(course, console, world, these, options.workers).run()
+                cases += cases_of_world
+                Measurement(course, console, world, cases_of_world, options.workers).run()
         except KeyboardInterrupt:
             interrupted = True
-    came = matrix(found, kinds, interrupted, earlier)
-    for table in tables(came):
+    results = matrix(cases, kinds, interrupted, earlier)
+    for table in tables(results):
         console.print(table)
-    _write(options, came, kinds, there)
+    _write(options, results, kinds, all_mistakes)
     if interrupted:
         console.print(Text("interrupted: what was measured before is what you see", "red"))
         return INTERRUPTED
-    return PASSED if came.is_good else FAILED
+    return PASSED if results.is_good else FAILED
 
 
 def _tables(course: Course, folder: Path | None) -> dict[str, list[Mistake]]:
     """Return the mistakes of each lab. Raises `BadUsage` if there are none."""
-    if there := load_all(course, folder):
-        return there
+    if all_mistakes := load_all(course, folder):
+        return all_mistakes
     lab = course.labs[0]
     where = f"{folder}/{lab.name}.py" if folder else f"a file in {short(lab.mistakes)}"
     raise BadUsage(f"found no tables of mistakes. Write MISTAKES = [Mistake(…), …] into {where}")
 
 
-def choose(course: Course, there: dict[str, list[Mistake]], targets: tuple[str, ...]) -> dict[str, list[Mistake]]:
+def choose(
+    course: Course, all_mistakes: dict[str, list[Mistake]], targets: tuple[str, ...]
+) -> dict[str, list[Mistake]]:
     """Select the mistakes that match the targets, by lab. Raises `BadUsage` if there is no mistake for a target."""
-    unknown = [target for target in targets if not _meant(course, there, target)]
+    unknown = [target for target in targets if not _meant(course, all_mistakes, target)]
     if unknown and unknown[0] in course.known:
         raise BadUsage(f"{unknown[0]} has no table of mistakes in {short(course.known[unknown[0]].mistakes)}")
     if unknown and "::" in unknown[0]:
         raise BadUsage(f"no table has a mistake that {unknown[0]} must notice")
     if unknown:
         raise BadUsage(f"expected a lab, a suite, a kind such as VS1, or words of a mistake's name, got {unknown[0]!r}")
-    meant = {id(mistake) for target in targets for mistake in _meant(course, there, target)}
-    chosen = {lab: [m for m in mistakes if not targets or id(m) in meant] for lab, mistakes in there.items()}
-    return {lab: mistakes for lab, mistakes in chosen.items() if mistakes}
+    meant_ids = {id(mistake) for target in targets for mistake in _meant(course, all_mistakes, target)}
+    chosen: dict[str, list[Mistake]] = {}
+    for lab, mistakes in all_mistakes.items():
+        for mistake in mistakes:
+            if not targets or id(mistake) in meant_ids:
+                chosen.setdefault(lab, []).append(mistake)
+    return chosen
 
 
-def _meant(course: Course, there: dict[str, list[Mistake]], target: str) -> list[Mistake]:
+def _meant(course: Course, all_mistakes: dict[str, list[Mistake]], target: str) -> list[Mistake]:
     """Return the mistakes that a target names. The name of a lab includes its optional parts.
 
-    A name of tests means the mistakes that they must notice.
+    If the target names tests, it means the mistakes that these tests must notice.
     """
-    found = []
+    meant = []
     tests = select(course, [target]) if "::" in target or target.startswith("test_") else []
-    for name, mistakes in there.items():
+    for name, mistakes in all_mistakes.items():
         lab = course.known[name]
-        is_whole = target in (name, lab.package, (course.lab_of(lab.package) or lab).name)
+        main_lab = course.lab_of(lab.package) or lab
+        is_whole_lab = target in (name, lab.package, main_lab.name)
         for mistake in mistakes:
             names = (mistake.suite, measuring.suite_of(course, name, mistake), mistake.student_bug)
             with suppress(ValueError):  # measuring reports a name that means no test
                 if tests and any(each in tests for each in expected_tests(course, name, mistake)):
-                    found.append(mistake)
-            found += [mistake] if is_whole or target in names or target in mistake.name else []
-    return found
+                    meant.append(mistake)
+            if is_whole_lab or target in names or target in mistake.name:
+                meant.append(mistake)
+    return meant
 
 
 def _runs(options: MistakesOptions, world: World) -> int:
-    return (options.seeds or odds.SEEDS) if world == "sim" else (options.repeat or 1)
+    if world == "sim":
+        return options.seeds or odds.SEEDS
+    return options.repeat or 1
 
 
 def _check_options(options: MistakesOptions) -> None:
@@ -168,8 +176,8 @@ def _check_options(options: MistakesOptions) -> None:
 
 
 def _check_outputs(options: MistakesOptions) -> None:
-    for file in filter(None, (options.json, options.html, options.markdown)):
-        if not file.absolute().parent.is_dir():
+    for file in (options.json, options.html, options.markdown):
+        if file and not file.absolute().parent.is_dir():
             raise BadUsage(f"expected a folder to write {file} into, but there is no {file.absolute().parent}")
 
 
@@ -186,23 +194,34 @@ def _read(file: Path) -> Matrix:
 
 
 def _write(
-    options: MistakesOptions, came: Matrix, kinds: dict[str, MistakeKind], there: dict[str, list[Mistake]]
+    options: MistakesOptions, results: Matrix, kinds: dict[str, MistakeKind], all_mistakes: dict[str, list[Mistake]]
 ) -> None:
     if options.json:
-        options.json.write_bytes(msgspec.json.format(msgspec.json.encode(came), indent=2) + b"\n")
+        options.json.write_bytes(msgspec.json.format(msgspec.json.encode(results), indent=2) + b"\n")
     if options.html:
-        options.html.write_text(page(came))
+        options.html.write_text(page(results))
     if options.markdown:
-        words = [*map(shlex.quote, options.targets)]
-        words += [f"--world {options.world}"] * (options.world not in (None, "sim")) + ["--sandbox"] * options.sandbox
-        words += [f"--seeds {options.seeds}"] * bool(options.seeds) + [f"--repeat {options.repeat}"] * bool(
-            options.repeat
-        )
-        words += ["--all-tests"] * options.all_tests + [f"--add {file.name}" for file in options.add]
-        measured = {(each.lab, each.name) for each in came.mistakes}
-        all_mistakes = {(lab, each.name) for lab, mistakes in there.items() for each in mistakes}
-        all_kinds = kinds if all_mistakes <= measured else {}  # kinds that were not measured would seem to be missing
-        options.markdown.write_text(document(options.course, came, all_kinds, " ".join(["lab mistakes", *words])))
+        measured = {(mistake.lab, mistake.name) for mistake in results.mistakes}
+        known = {(lab, mistake.name) for lab, mistakes in all_mistakes.items() for mistake in mistakes}
+        all_kinds = kinds if known <= measured else {}  # kinds that were not measured would seem to be missing
+        options.markdown.write_text(document(options.course, results, all_kinds, _command(options)))
+
+
+def _command(options: MistakesOptions) -> str:
+    """Return the command that the Markdown page names as its source."""
+    words = ["lab mistakes"] + [shlex.quote(target) for target in options.targets]
+    if options.world not in (None, "sim"):
+        words.append(f"--world {options.world}")
+    if options.sandbox:
+        words.append("--sandbox")
+    if options.seeds:
+        words.append(f"--seeds {options.seeds}")
+    if options.repeat:
+        words.append(f"--repeat {options.repeat}")
+    if options.all_tests:
+        words.append("--all-tests")
+    words += [f"--add {file.name}" for file in options.add]
+    return " ".join(words)
 
 
 # --- measuring -------------------------------------------------------------------------------------------------------
@@ -212,20 +231,21 @@ class Measurement:
     """Runs all jobs of one world in a pool of processes."""
 
     def __init__(
-        self, course: Course, console: Terminal, world: World, subjects: list[MeasuredCase], workers: int | None
+        self, course: Course, console: Terminal, world: World, cases: list[MeasuredCase], workers: int | None
     ) -> None:
         self._course = course
         self._console = console
         self._world = world
-        self._subjects = subjects
-        self._workers = workers or max(1, int(cores() * (1 if world == "sim" else 2)))
+        self._cases = cases
+        workers_per_core = 1 if world == "sim" else 2  # tests in real processes mostly wait
+        self._workers = workers or max(1, int(cores() * workers_per_core))
         self._runs = 0
         self._began = time.monotonic()
 
     def run(self) -> None:
         """Run all jobs. Each result is stored in its `MeasuredCase` at once, in case the run is interrupted."""
         live = (
-            Live(get_renderable=self._now, console=self._console, transient=True, refresh_per_second=4)
+            Live(get_renderable=self._live_view, console=self._console, transient=True, refresh_per_second=4)
             if self._console.is_terminal
             else nullcontext()
         )
@@ -238,66 +258,71 @@ class Measurement:
             print(left.sentence())
 
     def _do_all(self, folder: Path) -> None:
-        sandbox = (
-            Sandbox.prepare(self._course, Limits(), folder, lends=tuple(self._course.known))
-            if self._world == "sandbox"
-            else None
-        )
+        sandbox = None
+        if self._world == "sandbox":
+            sandbox = Sandbox.prepare(self._course, Limits(), folder, lends=tuple(self._course.known))
         with measuring.worker_pool(self._workers, folder, sandbox) as pool:
             self._work(pool)
 
     def _work(self, pool: ProcessPoolExecutor) -> None:
         pending: dict[Future[list[NoticeCount] | str], tuple[MeasuredCase, MeasuringJob]] = {}
 
-        def submit(subject: MeasuredCase, jobs: list[MeasuringJob]) -> None:
+        def submit(case: MeasuredCase, jobs: list[MeasuringJob]) -> None:
             with held_back():  # `submit` starts the workers
-                pending.update({pool.submit(measuring.do, job): (subject, job) for job in jobs})
+                pending.update({pool.submit(measuring.do, job): (case, job) for job in jobs})
 
-        for subject in self._subjects:
-            submit(subject, subject.begin())
+        for case in self._cases:
+            submit(case, case.begin())
         while pending:
             done, _ = wait(pending, timeout=0.5, return_when=FIRST_COMPLETED)
             for future in done:
-                subject, job = pending.pop(future)
+                case, job = pending.pop(future)
                 try:
-                    came = future.result()
+                    result = future.result()
                 except BrokenExecutor:
                     raise RuntimeError("a process that measured has died: out of memory?") from None
-                self._runs += sum(tally.runs for tally in came) if not isinstance(came, str) else 0
-                submit(subject, subject.take(job, came))
-                if not subject.waiting and not self._console.is_terminal:
-                    self._line(subject)
+                if not isinstance(result, str):  # a string is an error
+                    self._runs += sum(tally.runs for tally in result)
+                submit(case, case.take(job, result))
+                if not case.waiting and not self._console.is_terminal:
+                    self._print_line(case)
 
-    def _line(self, subject: MeasuredCase) -> None:
-        tallies = subject.tallies.values()
-        if subject.mistake is None:
+    def _print_line(self, case: MeasuredCase) -> None:
+        tallies = case.tallies.values()
+        if case.mistake is None:
             (tally,) = tallies
             if tally.caught:
                 self._console.print(f"the reference failed {tally.test} with seed {tally.first}: {tally.said}")
             return
         caught = ", ".join(f"{tally.test} {tally.caught} of {tally.runs}" for tally in tallies if tally.caught)
-        none = "not noticed" if any(tally.runs for tally in tallies) else "every run was inconclusive"
-        self._console.print(
-            f"{subject.lab} {subject.mistake.name}: {subject.error or caught or none}",
-            soft_wrap=True,
-            markup=False,
-            highlight=False,
-        )
+        if case.error:
+            outcome = case.error
+        elif caught:
+            outcome = caught
+        elif any(tally.runs for tally in tallies):
+            outcome = "not noticed"
+        else:
+            outcome = "every run was inconclusive"
+        self._console.print(f"{case.lab} {case.mistake.name}: {outcome}", soft_wrap=True, markup=False, highlight=False)
 
-    def _now(self) -> RenderableType:
+    def _live_view(self) -> RenderableType:
         elapsed = time.monotonic() - self._began
-        mistakes = [subject for subject in self._subjects if subject.mistake]
-        reference = [subject for subject in self._subjects if not subject.mistake]
-        over: Callable[[list[MeasuredCase]], int] = lambda these: sum(not subject.waiting for subject in these)  # noqa: E731
-        uncaught = sum(
-            not subject.waiting and not any(tally.caught for tally in subject.tallies.values()) for subject in mistakes
-        )
+        mistakes = [case for case in self._cases if case.mistake]
+        reference = [case for case in self._cases if not case.mistake]
+        finished_mistakes = [case for case in mistakes if not case.waiting]
+        finished_tests = [case for case in reference if not case.waiting]
+        uncaught = sum(not _was_noticed(case) for case in finished_mistakes)
         head = Text.assemble(
             (f"mistakes, {self._world} world", "bold"),
-            f"  {over(mistakes)} of {len(mistakes)}, reference {over(reference)} of {len(reference)} tests",
+            f"  {len(finished_mistakes)} of {len(mistakes)}, reference {len(finished_tests)} of {len(reference)} tests",
             f"  {self._runs} runs, {self._runs / max(elapsed, 0.1):.0f} a second  {elapsed:.0f} s",
             (f"  {uncaught} not noticed", "red") if uncaught else "",
         )
         bar = Table.grid()  # without the table, no line break would follow the progress bar
-        bar.add_row(ProgressBar(total=max(len(self._subjects), 1), completed=over(self._subjects), width=60))
+        finished = len(finished_mistakes) + len(finished_tests)
+        bar.add_row(ProgressBar(total=max(len(self._cases), 1), completed=finished, width=60))
         return Group(head, bar)
+
+
+def _was_noticed(case: MeasuredCase) -> bool:
+    return any(tally.caught for tally in case.tallies.values())

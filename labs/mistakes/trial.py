@@ -41,7 +41,7 @@ class TrialRun(NamedTuple):
 
     @property
     def noticed(self) -> bool:
-        """Whether the solution loses the test's points. An inconclusive run is neither a pass nor this."""
+        """Whether the solution loses the test's points. This is false for an inconclusive run."""
         return self.status in ("failed", "error")
 
 
@@ -59,7 +59,7 @@ class Trial:
         self._worker = SimWorker()
 
     def run(self, item: GradedItem, seeds: Sequence[int], **job: Any) -> Iterator[TrialRun]:
-        """Run a test with each seed. `job` has fields of `SimJob`. Raises `NoVerdict`."""
+        """Run a test with each seed. In the simulation, `job` sets fields of the `SimJob`. Raises `NoVerdict`."""
         began = time.monotonic()
         runs = self._simulate(item, seeds, job) if self._options.world == "sim" else self._in_processes(item, seeds)
         for run, cause in runs:
@@ -75,8 +75,10 @@ class Trial:
     def _in_processes(self, item: GradedItem, seeds: Sequence[int]) -> Iterator[tuple[TrialRun, Cause]]:
         for seed in seeds:
             report = self._runner.run(item, "process", [seed], self._folder / "runs" / f"{item.key}.{seed}")
-            message, cause = (report.failure.message, report.failure.cause) if report.failure else ("", "")
-            yield TrialRun(seed, report.status, message, 0.0), cause
+            if report.failure:
+                yield TrialRun(seed, report.status, report.failure.message, 0.0), report.failure.cause
+            else:
+                yield TrialRun(seed, report.status, "", 0.0), ""
 
     def close(self) -> None:
         """Stop all processes."""
@@ -93,8 +95,8 @@ def trial(
 ) -> AbstractContextManager[Trial]:
     """Put a mistake into a temporary copy of this package. Without a mistake, the tests run on the reference.
 
-    `options` has the world and the patience. The copy is made `inside` a folder. Raises `ValueError` if an edit does
-    not fit.
+    `options` has the world and the patience. The copy is made in the folder `inside`, or else in the system's folder
+    for temporary files. Raises `ValueError` if an edit does not fit.
     """
     return trial_of(partial(plant, mistake, package) if mistake else None, options, inside, sandbox)
 
@@ -111,8 +113,8 @@ def trial_of(
         if write is not None:
             write(Path(folder))
         options = replace(options, submission=Path(folder) if write else None, record=False, sandbox=bool(sandbox))
-        made = Trial(options, Path(folder), inside or Path(folder), sandbox)
+        new_trial = Trial(options, Path(folder), inside or Path(folder), sandbox)
         try:
-            yield made
+            yield new_trial
         finally:
-            made.close()
+            new_trial.close()
