@@ -30,9 +30,16 @@ PRESSURE_SECONDS: Final = 0.2
 RUNTIMES: Final = {"node": "--version", "go": "version"}
 """Programs for servers in other languages, with the argument that makes each print its version."""
 NEEDED: Final = ("Python", "Memory", "Open files", "Go")
-"""The findings that matter for every lab. The other findings concern the speed, the sandbox, or other languages."""
+"""The checks that matter for every lab. The other checks concern the speed, the sandbox, or other languages."""
 ENOUGH_FILES: Final = 4096
 """The number of open files that a run with several workers may need."""
+GIB: Final = 2**30
+ENOUGH_MEMORY: Final = 1 * GIB
+"""The check of the memory passes if more than this many bytes are free."""
+SLEEPS: Final = 100
+"""The check of the timers sleeps this many times, for a millisecond each."""
+MOST_DELAY: Final = 0.02
+"""The check of the timers passes if every sleep ends less than this many seconds late."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +47,9 @@ class MachineFact:
     """One line of the doctor's report."""
 
     what: str
+    """The name of the check, such as "Memory"."""
     found: str
+    """The result of the check, in words."""
     good: bool
     """False if a part of the harness will not work because of this."""
     follows: str = ""
@@ -65,12 +74,17 @@ def examine(announce: Announce = str) -> list[MachineFact]:
     ]
 
 
-def conclusion(findings: list[MachineFact]) -> str:
+def conclusion(facts: list[MachineFact]) -> str:
     """Say in one sentence whether the labs will work here."""
-    short = [finding for finding in findings if finding.what in NEEDED and not finding.good]
-    if short:
-        return "The labs need more than this machine has: " + ", ".join(finding.what for finding in short)
+    lacking = [fact.what for fact in facts if fact.what in NEEDED and not fact.good]
+    if lacking:
+        return "The labs need more than this machine has: " + ", ".join(lacking)
     return "Everything that you need for the labs is here."
+
+
+def _fact(what: str, found: str, good: bool, if_bad: str) -> MachineFact:
+    """Return a fact that has the consequence `if_bad` unless it is good."""
+    return MachineFact(what, found, good, "" if good else if_bad)
 
 
 def _python() -> MachineFact:
@@ -79,34 +93,28 @@ def _python() -> MachineFact:
 
 
 def _system() -> MachineFact:
-    linux = platforms.LINUX
-    missing = "if the harness is killed with SIGKILL, its servers keep running: look for them and kill them"
-    return MachineFact(
-        "System", f"{platform.system()} {platform.release()}, {platform.machine()}", linux, "" if linux else missing
-    )
+    name = f"{platform.system()} {platform.release()}, {platform.machine()}"
+    advice = "if the harness is killed with SIGKILL, its servers keep running: look for them and kill them"
+    return _fact("System", name, platforms.LINUX, advice)
 
 
 def _cores() -> MachineFact:
     usable = quota.cores()
-    return MachineFact(
-        "Cores", f"{usable:g}", usable > 1, "" if usable > 1 else "use --patience 2 in the process world"
-    )
+    return _fact("Cores", f"{usable:g}", usable > 1, "use --patience 2 in the process world")
 
 
 def _memory() -> MachineFact:
     total = quota.memory()
     free = min(total, psutil.virtual_memory().available)
-    found = f"{free / 2**30:.1f} of {total / 2**30:.1f} GiB free"
-    return MachineFact("Memory", found, free > 2**30, "" if free > 2**30 else "use fewer workers (-n)")
+    found = f"{free / GIB:.1f} of {total / GIB:.1f} GiB free"
+    return _fact("Memory", found, free > ENOUGH_MEMORY, "use fewer workers (-n)")
 
 
 def _files() -> MachineFact:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    best = sys.maxsize if hard == resource.RLIM_INFINITY else hard
-    found = f"{soft} ({'no limit' if best == sys.maxsize else best} at most)"
-    return MachineFact(
-        "Open files", found, best >= ENOUGH_FILES, "" if best >= ENOUGH_FILES else "use fewer workers (-n)"
-    )
+    most = sys.maxsize if hard == resource.RLIM_INFINITY else hard
+    most_in_words = "no limit" if most == sys.maxsize else str(most)
+    return _fact("Open files", f"{soft} ({most_in_words} at most)", most >= ENOUGH_FILES, "use fewer workers (-n)")
 
 
 def _uvloop() -> MachineFact:
@@ -119,20 +127,21 @@ def _uvloop() -> MachineFact:
 
 
 def _runtimes() -> MachineFact:
-    found = [said for program, question in RUNTIMES.items() if (said := _version(program, question))]
+    versions = [_version(program, argument) for program, argument in RUNTIMES.items()]
+    installed = ", ".join(version for version in versions if version)
     missing = [program for program in RUNTIMES if shutil.which(program) is None]
-    follows = f"submissions whose lab.toml needs {' or '.join(missing)} cannot be run" if missing else ""
-    return MachineFact("Other languages", ", ".join(found) or "none", not missing, follows)
+    consequence = f"submissions whose lab.toml needs {' or '.join(missing)} cannot be run"
+    return _fact("Other languages", installed or "none", not missing, consequence)
 
 
 def _go() -> list[MachineFact]:
     """Check the compiler, if the student's code is in Go."""
-    if (mine := own_code()) is None or not go.is_root(mine):
+    mine = own_code()
+    if mine is None or not go.is_root(mine):
         return []
     missing = go.missing_compiler(mine)
-    return [
-        MachineFact("Go", _version("go", "version") or "not installed", not missing, missing and f"install {missing}")
-    ]
+    version = _version("go", "version") or "not installed"
+    return [_fact("Go", version, not missing, f"install {missing}")]
 
 
 def _go_simulation(announce: Announce) -> list[MachineFact]:
@@ -142,55 +151,55 @@ def _go_simulation(announce: Announce) -> list[MachineFact]:
         return []
     try:
         with TemporaryDirectory() as builds:
-            return [
-                MachineFact("Go in the simulation", f"works with {toolchain(Path(builds), announce).version}", True)
-            ]
+            version = toolchain(Path(builds), announce).version
+            return [MachineFact("Go in the simulation", f"works with {version}", True)]
     except NotBuilt as error:
         return [MachineFact("Go in the simulation", "does not work", False, str(error))]
 
 
-def _version(program: str, question: str) -> str:
+def _version(program: str, argument: str) -> str:
     """Return the program's name and version, or an empty string if it is not installed."""
     if shutil.which(program) is None:
         return ""
     try:
-        done = subprocess.run([program, question], capture_output=True, text=True, timeout=10, check=True)
+        process = subprocess.run([program, argument], capture_output=True, text=True, timeout=10, check=True)
     except (OSError, subprocess.SubprocessError):
         return f"{program}, which does not run"
-    number = re.search(r"\d+(\.\d+)+", done.stdout)
+    number = re.search(r"\d+(\.\d+)+", process.stdout)
     return f"{program} {number[0]}" if number else program
 
 
 def _sandbox() -> list[MachineFact]:
     """Test the layers of the sandbox."""
     try:
-        found = layers.probe(Path())
+        probed = layers.probe(Path())
     except layers.NoSandbox as error:
         return [
             MachineFact("Sandbox", error.why, False, "lab grade needs --no-sandbox: grade only code that you trust")
         ]
-    missing = {layer.name for layer in found.layers if not layer.works}
+    missing = {layer.name for layer in probed.layers if not layer.works}
 
     def consequence(name: layers.Name) -> str:
-        together = missing & layers.KEEP_FILES_APART if name in layers.KEEP_FILES_APART else {name}
-        return layers.consequence(together, found.exposed)
+        if name in layers.KEEP_FILES_APART:  # for these layers, the consequence depends on which others are missing
+            return layers.consequence(missing & layers.KEEP_FILES_APART, probed.exposed)
+        return layers.consequence({name}, probed.exposed)
 
     return [
         MachineFact(f"Sandbox: {layer.name}", layer.found, layer.works, "" if layer.works else consequence(layer.name))
-        for layer in found.layers
+        for layer in probed.layers
     ]
 
 
 def _timers() -> MachineFact:
-    late = []
-    for _ in range(100):
-        asked = time.perf_counter()
-        time.sleep(0.001)
-        late.append(time.perf_counter() - asked - 0.001)
-    typical, worst = statistics.median(late), max(late)
-    good = worst < 0.02
+    millisecond = 0.001
+    delays = []
+    for _ in range(SLEEPS):
+        started = time.perf_counter()
+        time.sleep(millisecond)
+        delays.append(time.perf_counter() - started - millisecond)
+    typical, worst = statistics.median(delays), max(delays)
     found = f"a sleep of 1 ms ends {typical * 1000:.2f} ms late, {worst * 1000:.2f} ms at worst"
-    return MachineFact("Timers", found, good, "" if good else "this machine is busy or slow: use --patience 2")
+    return _fact("Timers", found, worst < MOST_DELAY, "this machine is busy or slow: use --patience 2")
 
 
 def _pressure() -> MachineFact:
@@ -203,10 +212,6 @@ def _pressure() -> MachineFact:
     stolen = (after.stolen - before.stolen) / seconds / (os.cpu_count() or 1)
     pressed = min(1.0, (after.pressed - before.pressed) / seconds)
     waiting = f"tasks wait {pressed:.0%} of the time" if Path("/proc/pressure/cpu").exists() else "waiting is unknown"
-    good = stolen <= busyness.MOST_STEAL
-    return MachineFact(
-        "Load",
-        f"{stolen:.0%} stolen by other virtual machines, {waiting}",
-        good,
-        "" if good else "tests that fail here are repeated, and may be inconclusive",
-    )
+    found = f"{stolen:.0%} stolen by other virtual machines, {waiting}"
+    consequence = "tests that fail here are repeated, and may be inconclusive"
+    return _fact("Load", found, stolen <= busyness.MOST_STEAL, consequence)

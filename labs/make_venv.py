@@ -38,7 +38,7 @@ def main(root: Path, stamp: str) -> int:
 
 
 def _is_free_or_ours(root: Path, folder: Path) -> bool:
-    """Whether `_make` would delete nothing in this folder."""
+    """Whether the folder is empty, or a working .venv of this checkout. Then `_make` deletes nothing in it."""
     is_empty = folder.is_dir() and all(entry.name == "lock" for entry in folder.iterdir())
     return is_empty or (_read(folder / "stamp").startswith(f"{root} ") and _works(folder))
 
@@ -64,10 +64,11 @@ def _works(folder: Path) -> bool:
 def _make(root: Path, folder: Path) -> None:
     started = time.monotonic()
     python = folder / "bin" / "python"
-    usable = (folder / "stamp").exists() and _read(folder / "stamp").startswith(f"{root} ")
+    can_be_updated = (folder / "stamp").exists() and _read(folder / "stamp").startswith(f"{root} ")
     (folder / "stamp").unlink(missing_ok=True)
-    if usable:
-        _say("this repository has changed; updating .venv")  # often only the version, for example after `lab update`
+    if can_be_updated:
+        # Often only the version has changed, for example after `lab update`.
+        _say("this repository has changed; updating .venv")
     else:
         _say(f"creating .venv with Python {sys.version.split()[0]} (only once; takes about a minute)")
         for entry in folder.iterdir():
@@ -75,7 +76,7 @@ def _make(root: Path, folder: Path) -> None:
                 shutil.rmtree(entry)
             elif entry.name != "lock":
                 entry.unlink()
-        venv.create(folder, with_pip=True, symlinks=True)  # a copy of some Pythons cannot find their library
+        venv.create(folder, with_pip=True, symlinks=True)  # some Pythons cannot find their library if copied
     pip = [str(python), "-I", "-m", "pip", "-qq", "--disable-pip-version-check", "install"]
     # The packages for staff are large, and most of their modules are never imported. Compiling them takes long.
     for name, options in (("requirements.txt", []), ("requirements-staff.txt", ["--no-compile"])):

@@ -36,14 +36,15 @@ class Store:
         """Connect to the store. Raises `FileNotFoundError` if it is not running."""
         self.timeout = timeout
         path = Path(folder)
-        found = read_description(path)
-        if found is None or not (path / NET).exists():
+        description = read_description(path)
+        if description is None or not (path / NET).exists():
             raise FileNotFoundError(f"no store is running in {path}. Start it with `lab up LAB --data {path}`")
-        clerk = importlib.import_module(f"{found.package}.roles").ROLES["clerk"]
+        clerk = importlib.import_module(f"{description.package}.roles").ROLES["clerk"]
         self._loop = asyncio.new_event_loop()
         self._thread = Thread(target=self._loop.run_forever, name="store", daemon=True)
         self._thread.start()
-        self._host = self._wait(_start(clerk, found.clerk, path.resolve()))  # the program may call chdir
+        # The path is resolved now, because the program may change its working folder later.
+        self._host = self._wait(_start(clerk, description.clerk, path.resolve()))
 
     def get(self, key: str) -> str:
         """Return the value of `key`, or the empty string if it was never written."""
@@ -74,7 +75,8 @@ class Store:
         self.close()
 
     def _ask(self, request: Get | Put | Append) -> Any:
-        return self._wait(self._host.handlers[type(request)](request))
+        handler = self._host.handlers[type(request)]
+        return self._wait(handler(request))
 
     def _wait(self, work: Coroutine[Any, Any, R]) -> R:
         """Run a coroutine in the client's thread, and return its result."""
