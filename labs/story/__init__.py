@@ -8,7 +8,7 @@ Every line repeats recorded events. Nothing here guesses the cause, or the fault
 * `exchanges`: Finds what became of each request. `setbacks` finds old records that come again.
 * `slicing`: Cuts the run down to the cluster and the time of the failure, and sorts its messages by topic.
 * `rules`: The rules that choose the events of a story. `variety` puts different kinds of message first.
-* `lines`: A line of a story. `narrator` words those about messages, with `shortening` for long ones.
+* `lines`: A line of a story. `narrator` writes the lines about messages, and `shortening` shortens long messages.
 * `faults`: The lines about deaths, pauses, disks and links.
 * `remarks`: The other lines: roles, logs, what did not happen, and the failure itself.
 * `telling`: Applies the rules until the story is full.

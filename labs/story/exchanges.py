@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal
 
@@ -15,6 +15,8 @@ LATE: Final = 0.05
 """A request or a reply that takes more seconds than this is late."""
 PAUSE: Final = 0.3
 """An answered request that comes again after more seconds than this gets its own line, unless it comes often."""
+RARE: Final = 3
+"""A request comes often if it is answered more than this many times."""
 TOGETHER: Final = 0.003
 """Events within this many seconds may share a line, such as equal requests to several servers."""
 
@@ -27,9 +29,9 @@ class Call:
     lives: tuple[int, int]
     """How often the caller and the called server were started before the request."""
     indexes: dict[Kind, int]
-    """Where the events of the call are in the trace. Of several of a kind, this has the first."""
+    """Where the events of the call are in the trace. For each kind of event, only the first one is kept."""
     is_held: bool
-    """Whether its link has held requests back when it was sent."""
+    """Whether the link was holding requests back when this one was sent."""
     arrived: list[float] = field(default_factory=list)
     last_arrival: int = -1
     """The index of the event at which the last copy of the request has arrived."""
@@ -50,7 +52,7 @@ class Call:
     stopped: Kind | None = None
     """If an episode of a sweep begins at this call: "request" or "reply"."""
     copies: int = 1
-    """How often the caller has sent this very request to this server in the whole run, with whatever result."""
+    """How often the caller has sent the same request to this server in the whole run, with any result."""
     repeats: list[float] = field(default_factory=list)
     """When the same request was sent to the same server again, with the same result."""
 
@@ -87,8 +89,8 @@ class Call:
 
     @property
     def outcome(self) -> tuple[object, ...]:
-        """All that a line says about a call that is not late."""
-        reply = self.reply and (self.reply.body, self.reply.text)
+        """Everything that a line says about the result of a call that is not late."""
+        reply = (self.reply.body, self.reply.text) if self.reply else None
         failure = None if self.lost or self.failure is None else self.failure.text
         return self.lost, failure, bool(self.arrived), bool(self.returned), self.is_overdue, reply
 
@@ -121,7 +123,7 @@ class Exchange:
 
     @property
     def is_a_change(self) -> bool:
-        """Whether the test has asked for something, such as Join or Start, and not for a state."""
+        """Whether the test has asked for a change, such as Join or Start, and not for a state."""
         replies = [content(reply) for reply in self.replies]
         is_done = all(isinstance(reply, NamedMessage) and reply.name == Done.__name__ for reply in replies)
         return self.request.src == HARNESS and is_done
@@ -135,7 +137,7 @@ class Exchange:
 
     @property
     def times(self) -> int:
-        """The most times that one server was sent the request."""
+        """How often the request was sent to the server that got it most often."""
         return 1 + max(len(call.repeats) for call in self.calls)
 
     @property
@@ -145,13 +147,13 @@ class Exchange:
 
     @property
     def last_event(self) -> float:
-        """When the request was last sent or delivered, or a reply was."""
+        """The last time at which the request was sent or arrived, or a reply arrived."""
         return max(max(call.until, call.returned, *call.arrived) for call in self.calls)
 
 
 def exchanges_of(calls: Sequence[Call]) -> list[Exchange]:
     """Return the exchanges of these calls, in the order in which they began."""
-    found: list[Exchange] = []
+    exchanges: list[Exchange] = []
     latest: dict[tuple[str, ...], Exchange] = {}
     for call in _without_repeats(calls):
         request = call.request
@@ -161,8 +163,8 @@ def exchanges_of(calls: Sequence[Call]) -> list[Exchange]:
             latest[sender].calls.append(call)
         else:
             latest[sender] = Exchange([call])
-            found.append(latest[sender])
-    return found
+            exchanges.append(latest[sender])
+    return exchanges
 
 
 def _belongs_to(exchange: Exchange, request: Event) -> bool:
@@ -172,9 +174,12 @@ def _belongs_to(exchange: Exchange, request: Event) -> bool:
 
 
 def calls_of(events: Iterable[Event], shows_timeouts: bool) -> list[Call]:
-    """Return the calls of a run. Only the simulation `shows_timeouts` of servers."""
+    """Return the calls of a run.
+
+    `shows_timeouts` is true if the trace shows when a server gives up a call. Only the simulation records that.
+    """
     calls: dict[int, Call] = {}
-    newest: dict[tuple[str, str, str], int] = {}
+    highest_id: dict[tuple[str, str, str], int] = {}
     lives: Counter[str] = Counter()
     holds: dict[tuple[str, str], bool] = {}
     last_sent: Event | None = None
@@ -191,26 +196,33 @@ def calls_of(events: Iterable[Event], shows_timeouts: bool) -> list[Call]:
             is_held = holds.get((event.src, event.dst), False)
             calls[event.id] = Call(event, (lives[event.src], lives[event.dst]), {"request": index}, is_held)
         elif event.id in calls and event.dst:
-            way = event.kind, event.src, event.dst
-            newest[way] = max(event.id, newest.get(way, 0))
-            _follow(calls[event.id], event, index, event.id < newest[way] and event.src != HARNESS)
-    sent = Counter(_way(call.request) for call in calls.values())
-    for call in calls.values():
-        call.copies = sent[_way(call.request)] if _is_whole(call.request) and call.request.src != HARNESS else 1
+            key = event.kind, event.src, event.dst
+            highest_id[key] = max(event.id, highest_id.get(key, 0))
+            is_overtaken = event.id < highest_id[key] and event.src != HARNESS
+            _add_event(calls[event.id], event, index, is_overtaken)
+    _count_copies(calls.values())
     if not shows_timeouts:
         _note_retries(calls.values())
     return list(calls.values())
 
 
-def _way(request: Event) -> tuple[str, str, str, str]:
+def _count_copies(calls: Collection[Call]) -> None:
+    times_sent = Counter(_identity(call.request) for call in calls)
+    for call in calls:
+        if _is_whole(call.request) and call.request.src != HARNESS:
+            call.copies = times_sent[_identity(call.request)]
+
+
+def _identity(request: Event) -> tuple[str, str, str, str]:
     return request.src, request.dst, request.method, repr(request.body)
 
 
-def _follow(call: Call, event: Event, index: int, is_overtaken: bool) -> None:
+def _add_event(call: Call, event: Event, index: int, is_overtaken: bool) -> None:
     call.indexes.setdefault(event.kind, index)
     match event.kind:
         case "arrive":
-            call.overtaken |= is_overtaken and not call.arrived
+            if is_overtaken and not call.arrived:
+                call.overtaken = True
             call.last_arrival = index
             call.arrived.append(event.t)
         case "reply":
@@ -243,29 +255,33 @@ def _note_retries(calls: Iterable[Call]) -> None:
 def _without_repeats(calls: Sequence[Call]) -> list[Call]:
     """Count a call as a repeat of an earlier one if everything that a line says is true of both.
 
-    An answered request that comes again after another one of its kind is no repeat, because their order may matter.
-    Only the questions of the test may take turns, and the requests of different servers that the test plays.
+    If an answered request comes again after another request with the same method, it is no repeat, because their order
+    may matter. The order does not matter if the test has sent the requests, and their replies contain data: the test
+    may alternate between several questions, or between several servers that it plays.
     """
-    found: list[Call] = []
-    firsts: dict[tuple[object, ...], Call] = {}
-    sent = Counter((call.request.src, call.request.dst, repr(call.request.body)) for call in calls if call.reply)
+    kept: list[Call] = []
+    first_of_series: dict[tuple[object, ...], Call] = {}
+    answered = Counter((call.request.src, call.request.dst, repr(call.request.body)) for call in calls if call.reply)
     for call in calls:
         request, reply = call.request, call.reply
-        is_ordered = reply is not None and (request.src != HARNESS or not parts_of(content(reply)))
-        way = request.src, request.dst, request.method, call.lives, "" if is_ordered else repr(request.body)
-        pause = PAUSE if reply and sent[request.src, request.dst, repr(request.body)] <= 3 else math.inf
-        first = firsts.get(way)
-        if is_ordered:  # this ends a series of tries without a reply
-            firsts.pop((*way[:-1], repr(request.body)), None)
+        body = repr(request.body)
+        route = request.src, request.dst, request.method, call.lives
+        order_matters = reply is not None and (request.src != HARNESS or not parts_of(content(reply)))
+        series = (route, "") if order_matters else (route, body)
+        is_rare = reply is not None and answered[request.src, request.dst, body] <= RARE
+        longest_pause = PAUSE if is_rare else math.inf
+        first = first_of_series.get(series)
+        if order_matters:  # this ends a series of tries without a reply
+            first_of_series.pop((route, body), None)
         if call.is_late or call.is_stopped or call.is_overdue:
-            found.append(call)
-            firsts.pop(way, None)
-        elif first and _is_repeat(call, first) and request.t <= first.until + pause:
+            kept.append(call)
+            first_of_series.pop(series, None)
+        elif first and _is_repeat(call, first) and request.t <= first.until + longest_pause:
             first.repeats.append(request.t)
         else:
-            firsts[way] = call
-            found.append(call)
-    return found
+            first_of_series[series] = call
+            kept.append(call)
+    return kept
 
 
 def _is_repeat(call: Call, first: Call) -> bool:

@@ -21,4 +21,5 @@ def explain(failure: Failure, course: Course | None, width: int) -> Failure:
     trace = named_run(trace, course)
     story = story_of(header, trace, course)
     table = table_text.at_the_failure(header, trace, story.end, course, width, story.subject, story.servers)
-    return replace(failure, story=[f"{story.heading}:", *story.rows] if story.lines else [], table=table)
+    rows = [f"{story.heading}:", *story.rows] if story.lines else []
+    return replace(failure, story=rows, table=table)

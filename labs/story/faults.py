@@ -4,7 +4,7 @@ import math
 import re
 from bisect import bisect_right
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from itertools import pairwise
+from itertools import pairwise, product
 from typing import Final, NamedTuple
 
 from labs.story.exchanges import TOGETHER
@@ -15,19 +15,21 @@ from labs.traces.events import Event
 SHORT: Final = 0.1
 """A pause of fewer seconds than this is left out."""
 FEW_LATE_LOCKS: Final = 3
-"""A run of servers in Go has hundreds of late Locks. They are only told if shrinking has left at most this many."""
+"""A run of servers in Go has hundreds of late Locks. A story shows them only if there are at most this many."""
 MOST_CUTS: Final = 3
-"""Only this many of the last states of the links are told. Earlier messages still say that they found no link."""
+"""A story shows only this many of the last states of the links. Earlier messages still say that they found no link."""
+MOST_LISTED: Final = 2
+"""A list of links is shortened if it has more parts than this. Semicolons separate the parts."""
 NO_FAULTS: Final = "no faults"
 """The text of a tap that only watches, and of a disk that is sound again."""
-_REPLIES: Final = re.compile(r"(the replies of (\S+) to \S+) are (held back|released)")
+_REPLIES: Final = re.compile(r"(?P<replies>the replies of (?P<server>\S+) to \S+) are (?P<state>held back|released)")
 """The note of `Cluster.hold_replies`."""
 
 Link = tuple[str, str]
 
 
 class Fault(NamedTuple):
-    """A fault of servers, with the line at which it ends, if it does."""
+    """A fault of servers. It has a line for its beginning, and may have a second one for its end."""
 
     lines: list[Line]
     is_in_force: bool
@@ -36,18 +38,24 @@ class Fault(NamedTuple):
 def server_faults(events: Sequence[Event], servers: Collection[str]) -> list[Fault]:
     """Return the deaths, pauses, disk faults and held replies of these servers, oldest first.
 
-    Simultaneous ones share their lines.
+    Equal faults at the same time share their lines.
     """
-    found = [*_deaths(events, servers), *_pauses(events, servers), *_disks(events, servers), *_late_locks(events)]
-    found += _held_replies(events, servers)
+    faults = [
+        *_deaths(events, servers),
+        *_pauses(events, servers),
+        *_disks(events, servers),
+        *_late_locks(events),
+        *_held_replies(events, servers),
+    ]
     merged: list[Fault] = []
-    for fault in sorted(found, key=lambda fault: fault.lines[0].event):
-        together = next((at for at, other in enumerate(merged) if _are_together(other, fault)), None)
-        if together is None:
-            merged.append(fault)
+    for fault in sorted(faults, key=lambda fault: fault.lines[0].event):
+        for index, earlier in enumerate(merged):
+            if _are_together(earlier, fault):
+                lines = [_joined(one, other) for one, other in zip(earlier.lines, fault.lines, strict=True)]
+                merged[index] = fault._replace(lines=lines)
+                break
         else:
-            lines = [_joined(*pair) for pair in zip(merged[together].lines, fault.lines, strict=True)]
-            merged[together] = fault._replace(lines=lines)
+            merged.append(fault)
     return merged
 
 
@@ -100,8 +108,8 @@ def _pauses(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault
 
 
 def _disks(events: Sequence[Event], servers: Collection[str]) -> list[Fault]:
-    """The end of a disk's faults is told only together with the last of them."""
-    found: list[Fault] = []
+    """Return the faults of disks. If a disk becomes sound again, its last fault gets a second line that says so."""
+    faults: list[Fault] = []
     latest: dict[str, Fault] = {}
     for index, event in enumerate(events):
         if event.kind != "disk fault" or event.src not in servers:
@@ -109,29 +117,31 @@ def _disks(events: Sequence[Event], servers: Collection[str]) -> list[Fault]:
         line = _line(events, index, f"disk: {event.text}")
         if event.text != NO_FAULTS:
             latest[event.src] = Fault([line], is_in_force=False)
-            found.append(latest[event.src])
+            faults.append(latest[event.src])
         elif event.src in latest:
             latest.pop(event.src).lines.append(line)
-    return found
+    return faults
 
 
 def _held_replies(events: Sequence[Event], servers: Collection[str]) -> Iterator[Fault]:
     held: dict[str, Line] = {}
     for index, event in enumerate(events):
         note = _REPLIES.fullmatch(event.text) if event.kind == "note" else None
-        if note and note[2] in servers:
+        if note and note["server"] in servers:
             line = Line(event.t, event.text, kind="fault", event=index)
-            if note[3] == "held back":
-                held[note[1]] = line
-            elif note[1] in held:
-                yield Fault([held.pop(note[1]), line], is_in_force=False)
+            if note["state"] == "held back":
+                held[note["replies"]] = line
+            elif note["replies"] in held:
+                yield Fault([held.pop(note["replies"]), line], is_in_force=False)
     for line in held.values():
         yield Fault([line], is_in_force=True)
 
 
 def _late_locks(events: Sequence[Event]) -> Iterator[Fault]:
     notes = [(index, event) for index, event in enumerate(events) if event.kind == "note" and event.src]
-    for index, event in notes if len(notes) <= FEW_LATE_LOCKS else ():
+    if len(notes) > FEW_LATE_LOCKS:
+        return
+    for index, event in notes:
         yield Fault([Line(event.t, event.text, kind="fault", event=index, dst=(event.src,))], is_in_force=False)
 
 
@@ -147,62 +157,80 @@ class _FaultsInForce(NamedTuple):
 class LinkFaults:
     """The faults of some links through the time of a run.
 
-    Each line names the links that have a fault from then on, and not the change. So it needs no earlier line.
+    Each line names all links that have a fault from then on, so it can be understood without the earlier lines.
     """
 
     def __init__(self, events: Sequence[Event], servers: frozenset[str], client: str, asked: int | None) -> None:
-        """Cuts between `servers` count, and those of the `client` from the event `asked` on."""
+        """Follow the cuts between `servers`. Cuts of the `client` count only from the event with index `asked` on."""
         used = {(event.src, event.dst) for event in events if event.kind == "request" and event.dst in servers}
         self._events = events
-        self._cuts = _states(events, {(src, dst) for src in (*servers, client) for dst in servers}, ("cut", "join"))
+        possible = {(src, dst) for src in (*servers, client) for dst in servers}
+        self._cuts = _states(events, possible, ("cut", "join"))
         self._holds = _states(events, used, ("hold", "release"))
         self._taps = _states(events, used, ("tap",))
         for state, following in pairwise(self._cuts):
             if asked is not None and following.event < asked:
-                for link in [link for link in state.faults if link[0] not in servers]:
+                of_client = [(src, dst) for src, dst in state.faults if src not in servers]
+                for link in of_client:
                     del state.faults[link]
 
     def lines(self, moments: Sequence[int], cast: frozenset[str]) -> Iterator[Line]:
         """Yield the faults that are in force at these events. Only the links from or to the `cast` count."""
-        cuts, holds, taps = (_seen_by(cast, states) for states in (self._cuts, self._holds, self._taps))
-        first, *later = _in_force(cuts, moments)
-        for before, at in pairwise([first, *later[-MOST_CUTS:]]):
-            if cuts[at].faults or cuts[before].faults:
-                skipped = ", after other changes" if before and at > before + 1 else ""
-                yield self._line(cuts[at], (_cuts(cuts[at]) or "these cuts are healed") + skipped)
-        for before, at in pairwise([0, *_in_force(holds, moments)[1:][-MOST_CUTS:]]):
-            if holds[at].faults:
-                yield self._line(holds[at], f"requests are held back now: {_pairs([*holds[at].faults])}")
-            elif holds[before].faults:
-                yield self._line(holds[at], "requests are no longer held back")
-        for before, at in pairwise(_in_force(taps, moments)):
-            if {*taps[at].faults.values()} != {*taps[before].faults.values()}:  # and not only for a new clerk
-                yield self._line(taps[at], _random_faults(taps[at].faults) or "the links are reliable again")
+        yield from self._cut_lines(_seen_by(cast, self._cuts), moments)
+        yield from self._hold_lines(_seen_by(cast, self._holds), moments)
+        yield from self._tap_lines(_seen_by(cast, self._taps), moments)
+
+    def _cut_lines(self, states: Sequence[_FaultsInForce], moments: Sequence[int]) -> Iterator[Line]:
+        first, *later = _in_force(states, moments)
+        for before, now in pairwise([first, *later[-MOST_CUTS:]]):
+            if states[now].faults or states[before].faults:
+                text = _cuts(states[now]) or "these cuts are healed"
+                if before > 0 and now > before + 1:
+                    text += ", after other changes"
+                yield self._line(states[now], text)
+
+    def _hold_lines(self, states: Sequence[_FaultsInForce], moments: Sequence[int]) -> Iterator[Line]:
+        later = _in_force(states, moments)[1:]
+        for before, now in pairwise([0, *later[-MOST_CUTS:]]):
+            if states[now].faults:
+                yield self._line(states[now], f"requests are held back now: {_pairs(list(states[now].faults))}")
+            elif states[before].faults:
+                yield self._line(states[now], "requests are no longer held back")
+
+    def _tap_lines(self, states: Sequence[_FaultsInForce], moments: Sequence[int]) -> Iterator[Line]:
+        for before, now in pairwise(_in_force(states, moments)):
+            # Compare only the kinds of faults, so that the same faults on the links of a new clerk get no line.
+            if set(states[now].faults.values()) != set(states[before].faults.values()):
+                yield self._line(states[now], _random_faults(states[now].faults) or "the links are reliable again")
 
     def _line(self, state: _FaultsInForce, text: str) -> Line:
         return Line(self._events[state.event].t, text, kind="fault", event=state.event)
 
 
 def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[str]) -> list[_FaultsInForce]:
-    """Return the states of the links. Real links change one after the other, so such changes count as one.
+    """Return the states through which the links go.
 
-    They do not if a link is used between them.
+    Real links change one after the other. So changes in quick succession count as one, unless a changed link is used
+    between them.
     """
     states = [_FaultsInForce(-1, {}, set())]
-    is_open, latest = False, -math.inf
+    may_merge = False
+    changed_at = -math.inf
     for index, event in enumerate(events):
         link = event.src, event.dst
         if event.kind == "request":
             states[-1].tried.add(link)
-            is_open = is_open and states[-1].faults.get(link) == states[-2].faults.get(link)
+            if may_merge and states[-1].faults.get(link) != states[-2].faults.get(link):
+                may_merge = False
         if event.kind not in kinds or link not in links:
             continue
         fault = event.kind if event.kind in ("cut", "hold") else event.text.removeprefix(NO_FAULTS)
         if fault == states[-1].faults.get(link, ""):
             continue
-        if not is_open or event.t > latest + TOGETHER:
+        if not may_merge or event.t > changed_at + TOGETHER:
             states.append(_FaultsInForce(index, dict(states[-1].faults), set()))
-        is_open, latest = True, event.t
+        may_merge = True
+        changed_at = event.t
         if fault:
             states[-1].faults[link] = fault
         else:
@@ -212,58 +240,62 @@ def _states(events: Sequence[Event], links: Collection[Link], kinds: Collection[
 
 
 def _seen_by(cast: frozenset[str], states: Sequence[_FaultsInForce]) -> list[_FaultsInForce]:
-    """Keep only the links from or to the `cast`, if there is one. A state then lasts until one of these changes."""
-    found: list[_FaultsInForce] = []
+    """Keep only the links from or to the `cast`, unless it is empty. Merge successive states that are then equal."""
+    merged: list[_FaultsInForce] = []
     for state in states:
         faults = {link: fault for link, fault in state.faults.items() if not cast or not cast.isdisjoint(link)}
-        if found and found[-1].faults == faults:
-            found[-1].tried.update(state.tried)
+        if merged and merged[-1].faults == faults:
+            merged[-1].tried.update(state.tried)
         else:
-            found.append(_FaultsInForce(state.event, faults, set(state.tried)))
-    return found
+            merged.append(_FaultsInForce(state.event, faults, set(state.tried)))
+    return merged
 
 
 def _in_force(states: Sequence[_FaultsInForce], moments: Iterable[int]) -> list[int]:
-    """Return the positions of the first state, and of those at these events."""
+    """Return the indexes of the first state, and of the states that are in force at these events."""
     beginnings = [state.event for state in states]
     return sorted({0, *(bisect_right(beginnings, moment) - 1 for moment in moments)})
 
 
 def _cuts(state: _FaultsInForce) -> str:
     """List the cut links. If that takes many words, list only those that somebody has tried."""
-    text = _pairs([*state.faults])
+    text = _pairs(list(state.faults))
     tried = [link for link in state.faults if link in state.tried]
-    if text.count(";") > 1 and 0 < len(tried) < len(state.faults):
+    if text.count(";") >= MOST_LISTED and 0 < len(tried) < len(state.faults):
         text = f"{_pairs(tried)}; and unused links"
-    return text and f"cut now: {text}"
+    return f"cut now: {text}" if text else ""
 
 
 def _random_faults(faults: dict[Link, str]) -> str:
-    links: dict[str, list[Link]] = {}
+    links_by_fault: dict[str, list[Link]] = {}
     for link, fault in sorted(faults.items()):
-        links.setdefault(fault, []).append(link)
-    return "; ".join(f"faults now on {_ends(these)}: {fault}" for fault, these in links.items())
+        links_by_fault.setdefault(fault, []).append(link)
+    return "; ".join(f"faults now on {_ends(affected)}: {fault}" for fault, affected in links_by_fault.items())
 
 
 def _ends(links: Sequence[Link]) -> str:
     """List links with random faults. If that would be a long list, name only their receivers."""
     text = _pairs(links)
-    return text if text.count(";") < 2 else f"some links to {listed(sorted({dst for _, dst in links}))}"
+    if text.count(";") < MOST_LISTED:
+        return text
+    receivers = sorted({dst for _, dst in links})
+    return f"some links to {listed(receivers)}"
 
 
 def _pairs(links: Sequence[Link]) -> str:
-    """List links, and those with the same ends together. A link in both directions is listed once."""
-    both = {link for link in links if link[::-1] in links and link[0] != link[1]}
+    """List links, and put those with the same ends together. A link in both directions is listed once."""
+    two_way = {(src, dst) for src, dst in links if (dst, src) in links and src != dst}
+    one_way = set(links) - two_way
     parts = []
-    while both:
-        one, other = _largest_block(both)
-        both -= {pair for src in one for dst in other for pair in ((src, dst), (dst, src))}
-        parts.append(f"{listed(one)} ↔ {listed(other)}")
-    one_way = {link for link in links if link[::-1] not in links or link[0] == link[1]}
+    while two_way:
+        sources, targets = _largest_block(two_way)
+        two_way -= set(product(sources, targets))
+        two_way -= set(product(targets, sources))
+        parts.append(f"{listed(sources)} ↔ {listed(targets)}")
     while one_way:
-        one, other = _largest_block(one_way)
-        one_way -= {(src, dst) for src in one for dst in other}
-        parts.append(f"{listed(one)} → {listed(other)}")
+        sources, targets = _largest_block(one_way)
+        one_way -= set(product(sources, targets))
+        parts.append(f"{listed(sources)} → {listed(targets)}")
     return "; ".join(parts)
 
 
@@ -272,5 +304,8 @@ def _largest_block(links: set[Link]) -> tuple[list[str], list[str]]:
     targets: dict[str, set[str]] = {}
     for src, dst in sorted(links):
         targets.setdefault(src, set()).add(dst)
-    blocks = [([src for src in targets if targets[src] >= wanted], sorted(wanted)) for wanted in targets.values()]
+    blocks = []
+    for wanted in targets.values():
+        sources = [src for src in targets if targets[src].issuperset(wanted)]
+        blocks.append((sources, sorted(wanted)))
     return max(blocks, key=lambda block: len(block[0]) * len(block[1]))

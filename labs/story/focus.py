@@ -17,6 +17,8 @@ from labs.traces.wording import content, is_below
 
 ROUNDING: Final = 1e-6
 """A trace has times in whole microseconds."""
+RESULT_PREFIX: Final = 40
+"""A reply has the result of an operation if it has this many characters from the beginning of the result."""
 
 
 class Focus(NamedTuple):
@@ -38,10 +40,11 @@ def focus_of(events: Sequence[Event]) -> Focus:
     last = len(events) - 1
     verdict = _verdict(events[last])
     subject = replace(verdict.subject, rules=())
-    if subject == Subject(values=subject.values):
+    if subject == Subject(values=subject.values):  # the test has stated nothing, or only values
         subject = subject_in(events[last], events)
         subject = replace(subject, values=verdict.subject.values or subject.values)
-    if verdict.symptom in ("stop", "") and (crash := _crash(events, subject)) is not None:
+    crash = _crash(events, subject) if verdict.symptom in ("stop", "") else None
+    if crash is not None:
         return Focus(Subject(servers=(events[crash].src,)), crash, turning=verdict.turning)
     asked = _operation(events, verdict, subject)
     answer = None if asked is None else _answers(events).get((events[asked].kind, events[asked].id))
@@ -57,7 +60,7 @@ def focus_of(events: Sequence[Event]) -> Focus:
 
 
 def _is_an_old_change(events: Sequence[Event], subject: Subject, asked: int | None) -> bool:
-    """Whether the failure is about an earlier Join or the like. Its reply is right, but what came of it is not."""
+    """Whether the failure is about an earlier change, such as a Join, with a right reply but a wrong effect."""
     if subject.sent is None or asked is None:
         return False
     replies = (each for each in events[asked:] if (each.kind, each.id) == ("reply", events[asked].id))
@@ -77,7 +80,7 @@ def _crash(events: Sequence[Event], subject: Subject) -> int | None:
 
 
 def _operation(events: Sequence[Event], verdict: RunVerdict, subject: Subject) -> int | None:
-    """Return the beginning of the failing operation. If a test runs out of time, that is the one that waits longest."""
+    """Return the index at which the failing operation begins. A hang without a subject is about the oldest open one."""
     calls = {event.id: at for at, event in enumerate(events) if event.kind == "call"}
     if verdict.proof and verdict.proof[0] in calls:
         return calls[verdict.proof[0]]
@@ -90,15 +93,20 @@ def _operation(events: Sequence[Event], verdict: RunVerdict, subject: Subject) -
 
 def _asked(events: Sequence[Event], subject: Subject, symptom: Symptom) -> int | None:
     """Return the operation that a subject names: the one that was answered last, or in a hang the one that waits."""
-    found = [at for at, event in enumerate(events) if _is_asked(event, subject)]
+    candidates = [at for at, event in enumerate(events) if _is_asked(event, subject)]
     if subject.sent is not None:
-        return next((at for at in found if events[at].t >= subject.sent - ROUNDING), None)
-    found = [at for at in found if subject.request and carried(events[at], subject)] or found
-    waiting = [at for at in sorted({*_open(events)} & {*found}) if events[at].t < events[-1].t - LATE]
+        since_sent = [at for at in candidates if events[at].t >= subject.sent - ROUNDING]
+        return since_sent[0] if since_sent else None
+    if subject.request:
+        with_disputed_value = [at for at in candidates if carried(events[at], subject)]
+        candidates = with_disputed_value or candidates
+    unanswered = set(_open(events))
+    waiting = [at for at in candidates if at in unanswered and events[at].t < events[-1].t - LATE]
     if waiting and symptom != "wrong":
         return waiting[-1]
     answers = _answers(events)
-    return max(found, key=lambda at: (answers.get((events[at].kind, events[at].id), -1), at), default=None)
+    answered_at = {at: answers.get((events[at].kind, events[at].id), -1) for at in candidates}
+    return max(candidates, key=lambda at: (answered_at[at], at), default=None)
 
 
 def _is_asked(event: Event, subject: Subject) -> bool:
@@ -123,12 +131,15 @@ def _open(events: Sequence[Event]) -> Iterator[int]:
     killed = {event.src: at for at, event in enumerate(events) if event.kind == "kill"}
     for at, event in enumerate(events):
         is_of_test = event.kind == "call" or (event.kind == "request" and event.src == HARNESS)
-        if is_of_test and (event.kind, event.id) not in ended and killed.get(event.dst or event.src, -1) < at:
+        if not is_of_test or (event.kind, event.id) in ended:
+            continue
+        asked = event.dst or event.src  # the server of a request, or the clerk of an operation
+        if killed.get(asked, -1) < at:
             yield at
 
 
 def _with_operation(subject: Subject, asked: Event) -> Subject:
-    """Add what the failing operation itself names."""
+    """Complete the subject with the server, key, numbers and values of the failing operation."""
     if asked.kind == "call":
         return replace(subject, asked=asked.src, key=subject.key or asked.body["key"])
     subject = replace(subject, asked=asked.dst, request=asked.method)
@@ -137,7 +148,8 @@ def _with_operation(subject: Subject, asked: Event) -> Subject:
         subject = replace(subject, key=fields["key"])
     for name in ("instance", "shard"):
         if getattr(subject, name) is None:
-            subject = replace(subject, **{name: min(numbers_named(content(asked), name), default=None)})
+            number = min(numbers_named(content(asked), name), default=None)
+            subject = replace(subject, **{name: number})
     texts = tuple(value for value in fields.values() if isinstance(value, str) and value)
     return replace(subject, values=texts) if len(fields) == 1 and not subject.values else subject
 
@@ -146,18 +158,25 @@ def _disputed(events: Sequence[Event], subject: Subject, asked: int | None, is_h
     """Return the values in dispute, among those that were written to the key.
 
     If the failure names none, or only the old value that a Get has returned, the last write before it counts, too.
-    In a hang, only the value of the waiting operation does.
+    In a hang, the value of the waiting operation counts instead of that last write.
     """
-    writes = [(at, value) for at, each in enumerate(events) if (value := written_by(each, subject.key)) is not None]
-    written = list(dict.fromkeys(value for _, value in writes))
-    found = [value for value in written if value in subject.values]
-    if len(subject.values) == 2:
-        found = found if len(found) == 2 else _differences(*subject.values, written) or found
+    writes: dict[int, str] = {}
+    for at, event in enumerate(events):
+        value = written_by(event, subject.key)
+        if value is not None:
+            writes[at] = value
+    written = list(dict.fromkeys(writes.values()))
+    disputed = [value for value in written if value in subject.values]
+    if len(subject.values) == 2 and len(disputed) != 2:  # the two texts may consist of several appended values
+        one, other = subject.values
+        disputed = _differences(one, other, written) or disputed
     if is_hang:
-        found += [value for at, value in writes if at == asked]
-    elif not found or (events[-1].kind == "answer" and found == [events[-1].body]):
-        found += [value for at, value in writes if asked is None or at <= asked][-1:]
-    return tuple(dict.fromkeys(found))
+        if asked in writes:
+            disputed.append(writes[asked])
+    elif not disputed or (events[-1].kind == "answer" and disputed == [events[-1].body]):
+        earlier = [value for at, value in writes.items() if asked is None or at <= asked]
+        disputed += earlier[-1:]
+    return tuple(dict.fromkeys(disputed))
 
 
 def written_by(event: Event, key: str) -> str | None:
@@ -172,8 +191,10 @@ def written_by(event: Event, key: str) -> str | None:
 def _differences(one: str, other: str, written: Sequence[str]) -> list[str]:
     """Return the written values at the first place where two texts differ. Prefer one that is extra or missing."""
     place = first_difference(one, other)
-    found = [value for text in (one, other) if (value := _value_at(text, place, written))]
-    return [value for value in found if one.count(value) != other.count(value)] or found
+    at_place = _value_at(one, place, written), _value_at(other, place, written)
+    values = [value for value in at_place if value]
+    extra_or_missing = [value for value in values if one.count(value) != other.count(value)]
+    return extra_or_missing or values
 
 
 def _value_at(text: str, place: int, written: Sequence[str]) -> str:
@@ -181,14 +202,14 @@ def _value_at(text: str, place: int, written: Sequence[str]) -> str:
     if text in written:
         return text if place < len(text) else ""
     for start in range(place, -1, -1):
-        found = [value for value in written if text.startswith(value, start) and start + len(value) > place]
-        if found:
-            return min(found, key=len)
+        covering = [value for value in written if text.startswith(value, start) and start + len(value) > place]
+        if covering:
+            return min(covering, key=len)
     return ""
 
 
 def _shard(events: Sequence[Event], key: str) -> int | None:
-    """Return the shard of a key, if the test has been told a configuration."""
+    """Return the shard of a key, if the test has received a configuration."""
     for event in events:
         if event.kind == "reply" and event.src == HARNESS:
             for _, owners in configurations(content(event)):
@@ -212,6 +233,8 @@ def answering_server(events: Sequence[Event], focus: Focus) -> str:
             continue
         if focus.subject.key and not has_text(bodies["request", event.id], focus.subject.key):
             continue
-        has_result = not (isinstance(result, str) and result) or has_text(bodies.get(("reply", event.id)), result[:40])
-        return event.dst if has_result else ""
+        reply = bodies.get(("reply", event.id))
+        if isinstance(result, str) and result and not has_text(reply, result[:RESULT_PREFIX]):
+            return ""
+        return event.dst
     return ""

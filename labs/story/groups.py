@@ -9,7 +9,7 @@ from labs.traces.wording import is_below
 
 
 class Groups:
-    """The servers of a run. Those with one role whose names differ only in the last number are a group."""
+    """The servers of a run. A group has servers with the same role, whose names differ only in the last number."""
 
     def __init__(self, events: Sequence[Event]) -> None:
         self._roles = {event.src: event.text for event in events if event.kind == "start"}
@@ -24,29 +24,40 @@ class Groups:
         """Return the group of a server. A clerk is alone."""
         if name not in self.servers:
             return frozenset([name])
-        same = self._roles[name], stem(name)
-        return frozenset(other for other in self.servers if (self._roles[other], stem(other)) == same)
+        role_and_stem = self._roles[name], stem(name)
+        return frozenset(other for other in self.servers if (self._roles[other], stem(other)) == role_and_stem)
 
     def with_their_groups(self, names: Iterable[str]) -> frozenset[str]:
         """Return these servers and all other members of their groups."""
         return frozenset(member for name in names for member in self.group(name))
 
     def party(self, name: str) -> str:
-        """Return one name for all members of a group that agrees in the layer below, and so acts as one server."""
+        """Return the name of a server's group if its members are replicas that act as one. Otherwise return `name`."""
         return stem(name) if name in self._replicas else name
 
     def cluster(self, names: Iterable[str]) -> frozenset[str]:
-        """Return everybody who is connected with these servers or clerks, by messages or groups.
+        """Return all clerks, and the servers that are connected with these names by messages or groups.
 
-        Return all if that connects no server, because the trace may lack their messages.
+        If no server is connected, return everybody, because the trace may lack the messages.
         """
-        found, more = frozenset[str](), self.with_their_groups(names)
-        while more - found:
-            found = more
-            more = self.with_their_groups({*found, *(end for link in self._links if found & {*link} for end in link)})
-        if found & self.servers:
-            return found | (self._roles.keys() - self.servers)
-        return frozenset({*self._roles, *(end for link in self._links for end in link)})
+        connected: frozenset[str] = frozenset()
+        reached = self.with_their_groups(names)
+        while reached - connected:
+            connected = reached
+            reached = self.with_their_groups(connected | self._neighbours(connected))
+        if connected & self.servers:
+            clerks = self._roles.keys() - self.servers
+            return connected | clerks
+        linked = {name for link in self._links for name in link}
+        return frozenset(self._roles) | linked
+
+    def _neighbours(self, names: frozenset[str]) -> set[str]:
+        """Return both ends of each link from or to one of these names."""
+        neighbours: set[str] = set()
+        for src, dst in self._links:
+            if src in names or dst in names:
+                neighbours.update((src, dst))
+        return neighbours
 
 
 def stem(name: str) -> str:
@@ -62,4 +73,5 @@ def listed(names: Sequence[str]) -> str:
             groups[-1] += f",{name.removeprefix(stem(name))}"
         else:
             groups.append(name)
-    return " and ".join(filter(None, [", ".join(groups[:-1]), *groups[-1:]]))
+    halves = ", ".join(groups[:-1]), "".join(groups[-1:])
+    return " and ".join(half for half in halves if half)

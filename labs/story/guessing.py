@@ -1,6 +1,6 @@
 """Read the subject of a failure from its message.
 
-This is the last resort, for a plain `assert` and for the traces of earlier releases. All else states its subject.
+This is the last resort, for a plain `assert` and for the traces of earlier releases. Other failures state a subject.
 """
 
 import re
@@ -12,6 +12,7 @@ from labs.traces.events import Event, Subject
 LAST_MOMENT: Final = 1.0
 """An answer at most this many seconds before the end of the run may be the one on which the test failed."""
 
+# A value in double quotes, in single quotes (group 1), or in backticks or typographic quotes (group 2).
 _QUOTED: Final = re.compile(
     r""""[^"\n]*"|(?<!\w)'([^'\n]*)'(?!\w)|[`\u201c\u2018]([^`\u201d\u2019\n]*)[`\u201d\u2019]"""
 )
@@ -20,14 +21,17 @@ _SHARD: Final = re.compile(r"\bshard (\d+)")
 
 
 def subject_in(verdict: Event, events: Sequence[Event]) -> Subject:
-    """Return what the first line of a failure's message names."""
-    message = _in_double_quotes(verdict.text.partition("\n")[0] + "".join(re.findall(r"\nassert .*", verdict.text)))
+    """Return the subject that a failure's message names in its first line, or in a line that begins with `assert`."""
+    first_line = verdict.text.partition("\n")[0]
+    assertions = re.findall(r"\nassert .*", verdict.text)
+    message = _in_double_quotes(first_line + "".join(assertions))
     names = dict.fromkeys(event.src for event in events if event.kind == "start")
     servers = tuple(word for word in dict.fromkeys(_words(message)) if word in names)
     has_crashed = any(event.kind == "crash" and event.src in servers for event in events)
     if not has_crashed and (operation := _operation(message, events, verdict.t)):
         key = operation.body["key"]
-        return Subject(operation.src, key=key, values=_quoted(message.replace(f'("{key}"', "", 1)))
+        without_key = message.replace(f'("{key}"', "", 1)
+        return Subject(operation.src, key=key, values=_quoted(without_key))
     values = tuple(value for value in _quoted(message) if value and value not in names)
     return Subject(shard=_number(_SHARD, message), instance=_number(_INSTANCE, message), servers=servers, values=values)
 
@@ -37,13 +41,19 @@ def _words(text: str) -> list[str]:
 
 
 def _number(pattern: re.Pattern[str], message: str) -> int | None:
-    found = pattern.search(message)
-    return int(found[1]) if found else None
+    match = pattern.search(message)
+    return int(match[1]) if match else None
 
 
 def _in_double_quotes(message: str) -> str:
     """Replace all other quotes around values, such as those of `repr`. An apostrophe in a word is no quote."""
-    return _QUOTED.sub(lambda found: found[0] if found.lastindex is None else f'"{found[found.lastindex]}"', message)
+
+    def requoted(match: re.Match[str]) -> str:
+        if match.lastindex is None:  # the value already has double quotes
+            return match[0]
+        return f'"{match[match.lastindex]}"'
+
+    return _QUOTED.sub(requoted, message)
 
 
 def _quoted(message: str) -> tuple[str, ...]:
@@ -64,10 +74,14 @@ def _operation(message: str, events: Sequence[Event], end: float) -> Event | Non
     answered = {event.id: event.t for event in events if event.kind == "answer"}
     words = set(_words(message))
     named = [call for call in calls if f'{call.method.capitalize()}("{call.body["key"]}"' in message]
-    named = [call for call in named if call.src in words] or named
-    named = named or [call for call in calls if call.id not in answered and call.method.capitalize() in words]
-    quoted = _quoted(message)
-    results = {event.id for event in events if event.kind == "answer" and event.body in quoted}
-    named = named or [call for call in calls if call.id in results]
+    of_named_clerks = [call for call in named if call.src in words]
+    if of_named_clerks:
+        named = of_named_clerks
+    if not named:
+        named = [call for call in calls if call.id not in answered and call.method.capitalize() in words]
+    if not named:
+        quoted = _quoted(message)
+        with_quoted_result = {event.id for event in events if event.kind == "answer" and event.body in quoted}
+        named = [call for call in calls if call.id in with_quoted_result]
     late = [call for call in named if answered.get(call.id, end) >= end - LAST_MOMENT]
     return max(late, key=lambda call: (call.id in answered, answered.get(call.id, 0.0)), default=None)

@@ -10,6 +10,8 @@ from labs.support.text import visible
 WIDTH: Final = 86
 """The text of a line is wrapped at this width. With the time, it fits into the panel of a terminal with 100 columns."""
 MOST_ROWS: Final = 4
+"""A line that describes calls has at most this many rows."""
+MOST_ROWS_WITHOUT_CALLS: Final = 2
 
 LineKind = Literal["message", "operation", "fault", "death", "note", "failure"]
 """A `message` has an arrow, and so has an `operation` or the `failure` if the trace shows who answered."""
@@ -37,13 +39,13 @@ class Line(NamedTuple):
 
     def wrapped(self) -> list[str]:
         """Return the rows of the text."""
-        return _wrapped(self.text, MOST_ROWS if self.calls else 2)
+        return _wrapped(self.text, MOST_ROWS if self.calls else MOST_ROWS_WITHOUT_CALLS)
 
 
 @lru_cache(maxsize=1024)  # a story is worded again for each line that it tries to add
-def _wrapped(text: str, most: int) -> list[str]:
+def _wrapped(text: str, most_rows: int) -> list[str]:
     wrapper = textwrap.TextWrapper(WIDTH, subsequent_indent="    ", break_on_hyphens=False, placeholder=" …")
-    wrapper.max_lines = most
+    wrapper.max_lines = most_rows
     return wrapper.wrap(visible(text))
 
 

@@ -28,8 +28,12 @@ ROOMY: Final = (Size(170, 90), Size(108, 56), Size(90, 50), Size(68, 44), Size(6
 TIGHT: Final = (*ROOMY, Size(56, 30), Size(48, 24))
 """A line has the first of these sizes with which it needs the fewest rows."""
 MOST_BARE_FIELDS: Final = 3
+CLEARLY_MORE: Final = 1.5
+"""A line says how often a request was sent in all, if that is more than this many times as often as the story shows."""
+FEWEST_CARRIERS: Final = 3
+"""A field is a rider if at least this many classes of messages have it. See `_riders`."""
 NO_REASONS: Final = (LOST, "the request or its reply was lost", "the connection was closed")
-"""All that a caller learns if the test makes it give up. The trace shows what has really become of the message."""
+"""The errors of a call that the test has made fail. A story leaves them out, and shows what became of the message."""
 
 
 class _Delivery(NamedTuple):
@@ -49,11 +53,14 @@ class Narrator:
         self._subject = subject
         self._exchanges = exchanges
         riders = _riders([message for each in exchanges for message in (each.request, *each.replies)])
-        self._omitted = {field for field, uses in riders.items() if subject.key or uses.count(uses[0]) == len(uses)}
+        self._omitted = {field for field, values in riders.items() if subject.key or _are_all_equal(values)}
+        """The riders that are left out even if there is room."""
         self._riders = set(riders)
         self._end_time = max(line.time for line in others)
         self._others = others
-        self._late = {each: [one for call in each.calls for one in _late_deliveries(call)] for each in exchanges}
+        self._late: dict[Exchange, list[_Delivery]] = {}
+        for exchange in exchanges:
+            self._late[exchange] = [delivery for call in exchange.calls for delivery in _late_deliveries(call)]
 
     def lines(self, exchange: Exchange, setback: Setback | None, sizes: Sequence[Size]) -> Iterator[Line]:
         """Yield the line of an exchange. A late message gets a second one, if other lines come before it arrives."""
@@ -71,46 +78,60 @@ class Narrator:
         """Return the late deliveries that need a line of their own, because other lines come before them."""
         if not self._late[exchange]:
             return []
-        told = [line.event for line in self._others]
-        for other in (each for each in self._exchanges if each is not exchange):
-            told += [other.index, *(delivery.event for delivery in self._late[other])]
-        return [each for each in self._late[exchange] if any(exchange.index < event < each.event for event in told)]
+        other_events = [line.event for line in self._others]
+        for other in self._exchanges:
+            if other is not exchange:
+                other_events.append(other.index)
+                other_events += [delivery.event for delivery in self._late[other]]
+
+        def comes_after_another_line(delivery: _Delivery) -> bool:
+            return any(exchange.index < event < delivery.event for event in other_events)
+
+        return [delivery for delivery in self._late[exchange] if comes_after_another_line(delivery)]
 
     def _are_alike(self, exchange: Exchange, one: _Delivery, first: _Delivery) -> bool:
         labels = {self._arriving(exchange, [each], ROOMY[0]).label for each in (one, first)}
         return len(labels) == 1 and one.what != "reply" and one.time <= first.time + TOGETHER
 
     def _sending(self, exchange: Exchange, setback: Setback | None, size: Size) -> Line:
+        """Return the line at which the request is sent."""
         request = exchange.request
-        is_even = all(len(call.repeats) + 1 == exchange.times for call in exchange.calls)
-        ends: dict[str, list[Call]] = {}
+        equally_often = all(len(call.repeats) + 1 == exchange.times for call in exchange.calls)
+        calls_by_outcome: dict[str, list[Call]] = {}
         for call in sorted(exchange.calls, key=lambda call: (call.reply is None, call.request.dst)):
-            count = "" if is_even else f" ({_how_often(call)})"
-            ends.setdefault(self._end(exchange, call, size) + count, []).append(call)
-        what = self._brief(exchange, request, size, setback)
+            count = "" if equally_often else f" ({_how_often(call)})"
+            calls_by_outcome.setdefault(self._outcome(exchange, call, size) + count, []).append(call)
+        sent = self._brief(exchange, request, size, setback)
         if setback:
-            what += f", after one with {setback.field}={setback.before}"
+            sent += f", after one with {setback.field}={setback.before}"
         if exchange.times > 1:
-            what += f", {f'{exchange.times} times' if is_even else 'repeated'} until {exchange.until:.4f} s"
+            how_often = f"{exchange.times} times" if equally_often else "repeated"
+            sent += f", {how_often} until {exchange.until:.4f} s"
         copies = self._copies(exchange)
         among = f"; {exchange.times} of {copies} such requests" if copies else ""
-        if len(ends) == 1:
-            label = f"{what} → {next(iter(ends))}{among}"
+        if len(calls_by_outcome) == 1:
+            (outcome,) = calls_by_outcome
+            label = f"{sent} → {outcome}{among}"
             text = f"{name_of(request.src)} → {_callees(exchange.calls)}: {label}"
         else:
-            label = f"{what} → {'; '.join(f'{_callees(calls)}: {end}' for end, calls in ends.items())}"
+            outcomes = "; ".join(f"{_callees(calls)}: {outcome}" for outcome, calls in calls_by_outcome.items())
+            label = f"{sent} → {outcomes}"
             text = f"{name_of(request.src)}: {label}"
         index, fate = exchange.index, self._fate(exchange)
         return Line(request.t, text, _ids(exchange.calls), "message", index, request.src, exchange.callees, label, fate)
 
     def _copies(self, exchange: Exchange) -> int | None:
         """Return how often a request was sent to its one server, if the story shows clearly fewer."""
-        call, request = exchange.calls[0], exchange.request
-        same = (
-            each for each in self._exchanges if (each.request.src, each.request.body) == (request.src, request.body)
-        )
-        shown = sum(each.times for each in same if request.dst in each.callees)
-        return call.copies if len(exchange.calls) == 1 and call.copies > max(shown + 1, 1.5 * shown) else None
+        if len(exchange.calls) != 1:
+            return None
+        request = exchange.request
+        shown = 0
+        for other in self._exchanges:
+            is_equal = (other.request.src, other.request.body) == (request.src, request.body)
+            if is_equal and request.dst in other.callees:
+                shown += other.times
+        copies = exchange.calls[0].copies
+        return copies if copies > max(shown + 1, CLEARLY_MORE * shown) else None
 
     def _fate(self, exchange: Exchange) -> Fate:
         """Return what has become of all calls of an exchange, if that is the same for all."""
@@ -120,35 +141,39 @@ class Narrator:
             return "held"
         return "reply lost" if all(call.lost == "reply" for call in exchange.calls) else ""
 
-    def _end(self, exchange: Exchange, call: Call, size: Size) -> str:
-        """Say what has become of a call, as far as its first line does so."""
+    def _outcome(self, exchange: Exchange, call: Call, size: Size) -> str:
+        """Say what has become of a call. Leave out the late deliveries that get a line of their own."""
         apart = {each.what for each in self._apart(exchange) if each.call is call}
         if "request" in apart:
             held = "held back by the episode" if call.stopped == "request" else "delayed"
             return f"{held}, and {name_of(call.request.src)} gives up" if _gave_up_first(call) else held
         if "reply" in apart:
             return _late_reply(call)
-        end = ", ".join([self._result(exchange, call, size), *_timing(call)])
+        outcome = ", ".join([self._result(exchange, call, size), *_timing(call)])
         if len(call.arrived) > 1 and "copy" not in apart:
-            end += f", arrives again at {call.arrived[-1]:.4f} s{self._second_reply(exchange, call, size)}"
-        return end
+            outcome += f", arrives again at {call.arrived[-1]:.4f} s{self._second_reply(exchange, call, size)}"
+        return outcome
 
     def _arriving(self, exchange: Exchange, deliveries: Sequence[_Delivery], size: Size) -> Line:
         """Return the line at which late requests or their copies arrive, or a late reply does."""
-        call, what, time, index = deliveries[0]
-        calls, request = [each.call for each in deliveries], exchange.request
-        caller, which = name_of(request.src), f"{request.method} of {request.t:.4f} s"
+        call, arrived, time, index = deliveries[0]
+        calls = [each.call for each in deliveries]
+        request = exchange.request
+        caller = name_of(request.src)
+        request_name = f"{request.method} of {request.t:.4f} s"
         result = self._result(exchange, call, size)
-        if what == "reply":
-            text = f"{caller} gets {result} from {_callees(calls)} for its {which}"
-            label = f"the reply to the {which} arrives: {result}"
+        if arrived == "reply":
+            text = f"{caller} gets {result} from {_callees(calls)} for its {request_name}"
+            label = f"the reply to the {request_name} arrives: {result}"
             return Line(time, text, _ids(calls), "message", index, call.request.dst, (request.src,), label, "late")
-        if what == "copy":
-            end = f" again{self._second_reply(exchange, call, size)}"
+        if arrived == "copy":
+            ending = f" again{self._second_reply(exchange, call, size)}"
         else:
-            end = f" → {result}" if call.reply else ""
-            end += f", back at {call.returned:.4f} s" if _returns_slowly(call) else ""
-        text, label = f"{caller}'s {which} arrives at {_callees(calls)}{end}", f"the {which} arrives{end}"
+            ending = f" → {result}" if call.reply else ""
+            if _returns_slowly(call):
+                ending += f", back at {call.returned:.4f} s"
+        text = f"{caller}'s {request_name} arrives at {_callees(calls)}{ending}"
+        label = f"the {request_name} arrives{ending}"
         callees = tuple(each.request.dst for each in calls)
         return Line(time, text, _ids(calls), "message", index, request.src, callees, label, "late")
 
@@ -159,7 +184,8 @@ class Narrator:
         if call.reply is None:
             return _without_reply(call, self._is_recent(call.request))
         answer = f"refused: {call.reply.text}" if call.reply.text else self._brief(exchange, call.reply, size)
-        if not (call.returned or call.is_overdue) and call.reply.t > min(call.arrived, default=math.inf) + LATE:
+        server_was_slow = call.reply.t > min(call.arrived, default=math.inf) + LATE
+        if server_was_slow and not call.returned and not call.is_overdue:
             answer += f" at {call.reply.t:.4f} s"
         if call.lost == "reply":
             return f"{answer}, but the reply is lost"
@@ -178,31 +204,36 @@ class Narrator:
         return message.t > self._end_time - LATE
 
     def _brief(self, exchange: Exchange, message: Event, size: Size, setback: Setback | None = None) -> str:
-        """Write a request or a reply. Keep what is in dispute, and what tells it from similar messages."""
-        value, is_request = self._without_riders(message, size), message.kind == "request"
+        """Write a request or a reply. Keep the values in dispute, and the parts in which similar messages differ."""
+        value = self._without_riders(message, size)
+        is_request = message.kind == "request"
         most = size.request if is_request else size.reply
         if size.is_bare and _is_small(value) and self._is_known(exchange, message):
-            return shortened(value._replace(fields=dict(enumerate(value.fields.values()))), most)
-        values = carried(message, self._subject)
-        wanted = [f"{setback.field}={setback.value}", said(setback.field)] if setback else []
-        wanted += [said(text) for text in (*values[-2:], self._subject.key) if text]
-        if (shard := self._subject.shard) is not None:
-            wanted += [
-                f"shard={shard}",
-                f'"shard" {shard}',
-                f'"Shard":{shard}',
-                f'"Shard" {shard}',
-            ]  # inside, or on top
+            unnamed_fields = dict(enumerate(value.fields.values()))
+            return shortened(value._replace(fields=unnamed_fields), most)
+        disputed = carried(message, self._subject)
         others = [self._without_riders(each, size) for each in self._similar(exchange, message)]
-        text = shortened(value, most, wanted, others, message.src if is_request else None)
+        text = shortened(value, most, self._wanted(disputed, setback), others, message.src if is_request else None)
         if is_request and not isinstance(value, NamedMessage):
             text = f"{message.method}({text})"
-        hidden = [each for each in values if said(each)[1:-1][: LONGEST_TEXT // 2 - 1] not in text]
+        hidden = [each for each in disputed if _beginning(each) not in text]
         return f"{text} with {shortened(hidden[0], most)}" if len(hidden) == 1 else text
 
+    def _wanted(self, disputed: Sequence[str], setback: Setback | None) -> list[str]:
+        """Return the texts that a shortened message should keep, the most important first."""
+        wanted = [f"{setback.field}={setback.value}", said(setback.field)] if setback else []
+        wanted += [said(text) for text in (*disputed[-2:], self._subject.key) if text]
+        shard = self._subject.shard
+        if shard is not None:
+            # The forms with a space match a field of the message itself. The others match a field of a nested record.
+            wanted += [f"shard={shard}", f'"shard" {shard}', f'"Shard":{shard}', f'"Shard" {shard}']
+        return wanted
+
     def _without_riders(self, message: Event, size: Size) -> Any:
-        """Leave out the fields that only ride along, if there is little room or they say nothing about the subject."""
-        value, omitted = _value(message), self._omitted if size in ROOMY[:-1] else self._riders
+        """Leave out the riders (see `_riders`), if there is little room or they say nothing about the subject."""
+        value = _value(message)
+        has_room = size in ROOMY[:-1]
+        omitted = self._omitted if has_room else self._riders
         if not isinstance(value, NamedMessage):
             return value
         fields = {field: OMITTED if field in omitted else each for field, each in value.fields.items()}
@@ -213,25 +244,35 @@ class Narrator:
         same_method = [each for each in self._exchanges if each.request.method == message.method]
         if message.kind == "request":
             return [each.request for each in same_method]
-        return [reply for each in same_method if each.request.body == exchange.request.body for reply in each.replies]
+        same_request = [each for each in same_method if each.request.body == exchange.request.body]
+        return [reply for each in same_request for reply in each.replies]
 
     def _is_known(self, exchange: Exchange, message: Event) -> bool:
         """Whether an earlier line has a message of this class."""
         name = getattr(_value(message), "name", None)
         earlier = self._exchanges[: self._exchanges.index(exchange)]
-        return any(
-            name == getattr(_value(one), "name", "") for each in earlier for one in (each.request, *each.replies)
-        )
+        earlier_messages = [other for each in earlier for other in (each.request, *each.replies)]
+        return any(name == getattr(_value(other), "name", "") for other in earlier_messages)
+
+
+def _beginning(value: str) -> str:
+    """Return the beginning of a value without its quotes, as far as even a shortened message shows it."""
+    unquoted = said(value)[1:-1]
+    return unquoted[: LONGEST_TEXT // 2 - 1]
+
+
+def _are_all_equal(values: list[Any]) -> bool:
+    return values.count(values[0]) == len(values)
 
 
 def _shortest(versions: Iterable[Line]) -> Line:
     """Return the first version of a line that has the fewest rows."""
-    found = []
+    too_wide = []
     for line in versions:
         if len(line.text) <= WIDTH:
             return line
-        found.append(line)
-    return min(found, key=lambda line: len(line.wrapped()))
+        too_wide.append(line)
+    return min(too_wide, key=lambda line: len(line.wrapped()))
 
 
 def _riders(messages: Sequence[Event]) -> dict[str, list[Any]]:
@@ -239,12 +280,17 @@ def _riders(messages: Sequence[Event]) -> dict[str, list[Any]]:
 
     They ride along with the real content, as the Done() values of Paxos do.
     """
-    found: dict[str, list[tuple[str, Any]]] = {}
-    for record in (value for value in map(_value, messages) if isinstance(value, NamedMessage)):
+    values: dict[str, list[Any]] = {}
+    classes: dict[str, set[str]] = {}
+    for message in messages:
+        record = _value(message)
+        if not isinstance(record, NamedMessage):
+            continue
         for field, value in record.fields.items():
             if isinstance(field, str) and isinstance(value, list) and len(value) > 1 and all(map(is_count, value)):
-                found.setdefault(field, []).append((record.name, value))
-    return {field: [value for _, value in uses] for field, uses in found.items() if len(dict(uses)) > 2}
+                values.setdefault(field, []).append(value)
+                classes.setdefault(field, set()).add(record.name)
+    return {field: values[field] for field in values if len(classes[field]) >= FEWEST_CARRIERS}
 
 
 def _is_small(value: Any) -> bool:
@@ -255,11 +301,17 @@ def _is_small(value: Any) -> bool:
 
 
 def _value(message: Event) -> Any:
+    """Return the content of a message. If a request is only a list of parameters, name it after its method."""
     value = content(message)
     if message.kind != "request" or not isinstance(value, list):
         return value
-    is_struct_of_go = len(value) == 1 and isinstance(value[0], dict) and all(map(str.isidentifier, map(str, value[0])))
-    return NamedMessage(message.method, value[0] if is_struct_of_go else dict(enumerate(value)))
+    if len(value) == 1 and _is_struct_of_go(value[0]):
+        return NamedMessage(message.method, value[0])
+    return NamedMessage(message.method, dict(enumerate(value)))
+
+
+def _is_struct_of_go(value: Any) -> bool:
+    return isinstance(value, dict) and all(str(key).isidentifier() for key in value)
 
 
 def _without_reply(call: Call, is_recent: bool) -> str:

@@ -18,6 +18,8 @@ from labs.traces.wording import NamedMessage, content, is_below, said, scalars
 
 SILENCE: Final = 5.0
 """If the servers send nothing for this many seconds before the end, the story says so."""
+SAME_SILENCE: Final = 1
+"""Methods that have stopped more than this many seconds before the last one have stopped for other reasons."""
 LONGEST_RESULT: Final = 60
 
 
@@ -30,29 +32,29 @@ def last_line(events: Sequence[Event], focus: Focus, server: str) -> Line:
     if focus.asked is None:
         return line
     asked = events[focus.asked]
-    what = operation_text(asked)
+    operation = operation_text(asked)
     if end.kind == "verdict":
         calls = (asked.id,) if asked.kind == "request" else ()
-        return line._replace(text=_waiting(events, focus.asked, what), calls=calls, dst=(client,))
+        return line._replace(text=_waiting(events, focus.asked, operation), calls=calls, dst=(client,))
     result = _result(events, focus.asked, focus.end, focus.subject.key)
     if asked.kind == "call" and server:
-        text = f"{client} gets {result} from {server} for {what}"
-        return line._replace(text=text, src=server, dst=(client,), label=f"{what} gives {result}")
+        text = f"{client} gets {result} from {server} for {operation}"
+        return line._replace(text=text, src=server, dst=(client,), label=f"{operation} gives {result}")
     if asked.kind == "call":
-        return line._replace(text=f"{client} gets {result} for {what}", dst=(client,))
-    text = f"{client} answers the test's {what} with {result}"
-    return line._replace(text=text, calls=(asked.id,), src=client, dst=(HARNESS,), label=f"{what} gives {result}")
+        return line._replace(text=f"{client} gets {result} for {operation}", dst=(client,))
+    text = f"{client} answers the test's {operation} with {result}"
+    return line._replace(text=text, calls=(asked.id,), src=client, dst=(HARNESS,), label=f"{operation} gives {result}")
 
 
-def _waiting(events: Sequence[Event], index: int, what: str) -> str:
+def _waiting(events: Sequence[Event], index: int, operation: str) -> str:
     asked = events[index]
     if asked.kind == "call":
         if any((each.kind, each.id) == ("answer", asked.id) for each in events[index:]):
-            return f"the test fails; the last operation of {asked.src} was {what}"
-        return f"the test fails; {asked.src} has waited for {what} since {asked.t:.4f} s"
+            return f"the test fails; the last operation of {asked.src} was {operation}"
+        return f"the test fails; {asked.src} has waited for {operation} since {asked.t:.4f} s"
     if any((each.kind, each.id) == ("reply", asked.id) for each in events[index:]):
-        return f"the test fails; {asked.dst} had answered {what} with {_result(events, index, len(events) - 1)}"
-    return f"the test fails; {asked.dst} has not answered its {what} of {asked.t:.4f} s"
+        return f"the test fails; {asked.dst} had answered {operation} with {_result(events, index, len(events) - 1)}"
+    return f"the test fails; {asked.dst} has not answered its {operation} of {asked.t:.4f} s"
 
 
 def _result(events: Sequence[Event], asked: int, end: int, key: str = "") -> str:
@@ -95,7 +97,7 @@ def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:
         if lines and lines[-1].label == role.text and time <= lines[-1].time + TOGETHER:
             names = (*lines.pop().dst, role.server)
         elif lines and lines[-1].dst == names and time == lines[-1].time:
-            lines.pop()  # this label has held for no time
+            lines.pop()  # the server has lost that label in the instant in which it got it
         lines.append(Line(time, f"{listed(names)}: {role.text}", event=role.event, dst=names, label=role.text))
     return lines
 
@@ -103,55 +105,67 @@ def roles(events: Sequence[Event], taken: Iterable[Role]) -> list[Line]:
 def owners(events: Sequence[Event], shard: int, servers: Collection[str]) -> list[Line]:
     """Return a line for each configuration that gives this shard to another group, where a message first shows it.
 
-    If these servers are stuck in an old configuration, the later ones have not concerned them. Only the last is told.
+    If these servers are stuck in an old configuration, the later changes have not concerned them. Of these changes,
+    only the last one gets a line.
     """
-    first: dict[int, tuple[int, int]] = {}
+    first_seen: dict[int, tuple[int, int]] = {}
     in_body: dict[int, list[tuple[int, list[int]]]] = {}
-    seen = 0
+    newest_at_servers = 0
     for index, event in enumerate(events):
-        if event.kind in ("request", "reply"):
-            body = content(event)
-            if id(body) not in in_body:  # equal bodies are one object
-                in_body[id(body)] = [(number, groups) for number, groups in configurations(body) if shard < len(groups)]
-            for number, groups in in_body[id(body)]:
-                first.setdefault(number, (index, groups[shard]))
-                seen = max(seen, number) if event.src in servers or event.dst in servers else seen
-    lines = _changes_of_owner(events, shard, first)
-    return [line for number, line in lines if number <= seen or not seen or line is lines[-1][1]]
+        if event.kind not in ("request", "reply"):
+            continue
+        body = content(event)
+        if id(body) not in in_body:  # equal bodies are one object
+            in_body[id(body)] = [(number, groups) for number, groups in configurations(body) if shard < len(groups)]
+        for number, groups in in_body[id(body)]:
+            first_seen.setdefault(number, (index, groups[shard]))
+            if event.src in servers or event.dst in servers:
+                newest_at_servers = max(newest_at_servers, number)
+    changes = _changes_of_owner(events, shard, first_seen)
+    if not newest_at_servers:
+        return list(changes.values())
+    return [line for number, line in changes.items() if number <= newest_at_servers or number == max(changes)]
 
 
-def _changes_of_owner(events: Sequence[Event], shard: int, first: dict[int, tuple[int, int]]) -> list[tuple[int, Line]]:
-    """Return the lines with their configurations. `first` has the first event and the owner of each."""
-    lines = []
-    owner = earlier_owner = shown = 0
-    for number, (index, group) in sorted(first.items()):
+def _changes_of_owner(events: Sequence[Event], shard: int, first_seen: dict[int, tuple[int, int]]) -> dict[int, Line]:
+    """Return a line for each change of the shard's owner, by the number of the configuration.
+
+    For each configuration, `first_seen` has the index of the first event that shows it, and the owner of the shard.
+    """
+    lines = {}
+    owner = earlier_owner = shown_owner = 0
+    for number, (index, group) in sorted(first_seen.items()):
         if group != owner:
             earlier_owner, owner = owner, group
-        is_outdated = any(later > number and at < index for later, (at, _) in first.items())
-        if owner != shown and not is_outdated:
-            text = f"configuration {number} gives shard {shard} to {f'group {owner}' if owner else 'no group'}"
-            text += f"; {earlier_owner} had it" if earlier_owner else ""
-            lines.append((number, Line(events[index].t, text, event=index)))
-            shown = owner
+        is_outdated = any(later > number and at < index for later, (at, _) in first_seen.items())
+        if owner != shown_owner and not is_outdated:
+            receiver = f"group {owner}" if owner else "no group"
+            text = f"configuration {number} gives shard {shard} to {receiver}"
+            if earlier_owner:
+                text += f"; {earlier_owner} had it"
+            lines[number] = Line(events[index].t, text, event=index)
+            shown_owner = owner
     return lines
 
 
 def logs(events: Sequence[Event], servers: Collection[str]) -> Iterator[Line]:
     """Yield what these servers wrote. The failure's message already has the error of a server that has crashed."""
     crashes = {event.src: event.t for event in events if event.kind == "crash"}
-    errors = {
-        each.src: each.t for each in events if each.kind == "log" and each.src in crashes and ERROR.match(each.text)
-    }
+    error_begins = dict(crashes)
+    for event in events:
+        if event.kind == "log" and event.src in crashes and ERROR.match(event.text):
+            error_begins[event.src] = event.t
     for index, event in enumerate(events):
-        is_last_word = event.src in crashes and event.t >= errors.get(event.src, crashes[event.src])
-        if event.kind == "log" and event.src in servers and event.text.strip() and not is_last_word:
+        is_part_of_error = event.src in error_begins and event.t >= error_begins[event.src]
+        if event.kind == "log" and event.src in servers and event.text.strip() and not is_part_of_error:
             yield Line(event.t, f"{event.src} writes: {event.text}", event=index, dst=(event.src,))
 
 
 def topic_of_log(text: str, subject: Subject) -> Topic:
     """Return what a line of a log is about."""
-    if any(f"{quote}{value}{quote}" in text for value in (subject.key, *subject.values) if value for quote in "\"'"):
-        return "value"
+    for value in (subject.key, *subject.values):
+        if value and (f'"{value}"' in text or f"'{value}'" in text):
+            return "value"
     for words, wanted in (("shard", subject.shard), ("instance|seq|slot", subject.instance)):
         numbers = re.findall(rf"\b(?:{words})[ =:]+(\d+)", text, re.IGNORECASE)
         if numbers and wanted is not None:
@@ -176,19 +190,25 @@ def silence(events: Sequence[Event], servers: Collection[str]) -> Iterator[Line]
 
     The trace must have all messages.
     """
-    end, last = events[-1].t, {}
+    end = events[-1].t
+    last_sent: dict[str, int] = {}
     for index, event in enumerate(events):
         if event.kind == "request" and event.src in servers and event.dst in servers:
-            last[event.method] = index
-    stopped = {method: index for method, index in last.items() if events[index].t <= end - SILENCE}
-    own = [method for method, index in stopped.items() if not is_below(events[index])]
-    newest = max((events[stopped[method]].t for method in own), default=0.0)
-    own = [method for method in own if events[stopped[method]].t >= newest - 1]  # others have ended for other reasons
-    if own or (stopped and stopped == last):
-        index = max(stopped.values()) if stopped == last else max(stopped[method] for method in own)
-        what = "nothing" if stopped == last else f"no {' and no '.join(own)}"
-        text = f"from here to {end:.1f} s, {listed(sorted(servers))} send each other {what}"
-        yield Line(events[index].t, text, event=index)
+            last_sent[event.method] = index
+    stopped = {method: index for method, index in last_sent.items() if events[index].t <= end - SILENCE}
+    of_the_lab = {method: index for method, index in stopped.items() if not is_below(events[index])}
+    if stopped and stopped == last_sent:
+        index = max(stopped.values())
+        not_sent = "nothing"
+    elif of_the_lab:
+        newest = max(events[index].t for index in of_the_lab.values())
+        recent = {method: index for method, index in of_the_lab.items() if events[index].t >= newest - SAME_SILENCE}
+        index = max(recent.values())
+        not_sent = "no " + " and no ".join(recent)
+    else:
+        return
+    text = f"from here to {end:.1f} s, {listed(sorted(servers))} send each other {not_sent}"
+    yield Line(events[index].t, text, event=index)
 
 
 def missing(events: Sequence[Event], focus: Focus, server: str) -> Iterator[Line]:
@@ -215,8 +235,9 @@ def _may_have(body: Any, value: str, key: str, names: set[str]) -> bool:
     texts = [(field, text) for field, text in scalars(body) if isinstance(text, str)]
     if any(value.encode().hex() in text for field, text in texts if field == "hex"):
         return True
-    if any(value == field != key for field, _ in scalars(body)):
+    if value != key and any(field == value for field, _ in scalars(body)):
         return True
-    found = [field for field, text in texts if text == value or (value in text and text not in (*names, key))]
-    needed = 2 if value == key else 1
-    return len(found) + found.count(key) >= needed
+    fields = [field for field, text in texts if text == value or (value in text and text not in (*names, key))]
+    if value == key:  # the text must then occur twice, or be stored under the key
+        return len(fields) >= 2 or key in fields
+    return bool(fields)

@@ -8,7 +8,6 @@ until the story is full.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import groupby, islice
 from typing import Final, NamedTuple
 
 from labs.story import faults, remarks
@@ -22,12 +21,13 @@ from labs.traces.events import HARNESS, Event
 from labs.traces.wording import content, is_below, said, scalars
 
 HASTE: Final = 100
-"""A server that repeats a request this often in a second should pause."""
+"""A server that repeats a request this often in a second is hasty: it should pause between its tries."""
 STILL: Final = 2.5
 """A request that is repeated until this many seconds before the end of a hang is still being tried."""
 MOST_OTHERS: Final = 6
 """A story has at most this many messages that do not name its subject."""
 MOST_OTHER_LOGS: Final = 3
+"""If the trace has all messages, a story has at most this many lines of logs that do not name its subject."""
 
 Part = Exchange | list[Line]
 """Something that a story tells as a whole, or not at all."""
@@ -35,12 +35,19 @@ Part = Exchange | list[Line]
 
 def the_episode(run: Slice) -> Sequence[Part]:
     """The message that a sweep has stopped, and the one whose delay or loss decides whether the run fails."""
-    calls = [(each, call) for each in run.exchanges for call in each.calls]
-    stopped = [(each, call) for each, call in calls if call.is_stopped]
-    turning = [each for each, call in calls if call.request.id == run.focus.turning]
-    shows_its_end = any(call.is_late for _, call in stopped)
-    notes = [[line] for line in remarks.notes(run.events) if line.kind == "note" or not shows_its_end]
-    return [*(each for each, _ in stopped), *turning, *notes]
+    stopped: list[Exchange] = []
+    turning: list[Exchange] = []
+    shows_end_of_fault = False
+    for exchange in run.exchanges:
+        for call in exchange.calls:
+            if call.is_stopped:
+                stopped.append(exchange)
+            if call.is_stopped and call.is_late:
+                shows_end_of_fault = True
+            if call.request.id == run.focus.turning:
+                turning.append(exchange)
+    notes = [[line] for line in remarks.notes(run.events) if line.kind == "note" or not shows_end_of_fault]
+    return [*stopped, *turning, *notes]
 
 
 def faults_in_force(run: Slice) -> Sequence[Part]:
@@ -54,7 +61,7 @@ def earlier_faults(run: Slice) -> Sequence[Part]:
 
 
 def _faults(run: Slice) -> list[faults.Fault]:
-    """Return the newest first. In a hang, any server of the cluster may be the one that is missed."""
+    """Return the faults of servers, newest first. In a hang, the others may wait for any server of the cluster."""
     servers = run.servers if run.focus.is_hang else run.cast
     return faults.server_faults(run.events, servers | run.named)[::-1]
 
@@ -62,7 +69,9 @@ def _faults(run: Slice) -> list[faults.Fault]:
 def roles(run: Slice) -> Sequence[Part]:
     """The owners of the shard. Or else the last role of the server that answered, and the changes of view or leader."""
     if run.owners:
-        return [[line] for line in reversed(run.owners[1:] or run.owners)]  # each names the owner before it
+        # Each line also names the previous owner, so the first line is only needed if there is no other.
+        owners = run.owners[1:] or run.owners
+        return [[line] for line in reversed(owners)]
     if run.has_all_messages and not run.groups.talk:  # the replies to the test show the roles
         return []
     labels = [role for role in run.roles if role.text and role.server in run.servers]
@@ -70,7 +79,9 @@ def roles(run: Slice) -> Sequence[Part]:
     own = [role for role in labels if role.server == run.answerer][-1:]
     of_arbiters = [role for role in labels if len(run.groups.group(role.server)) == 1]  # such as a view service
     of_leaders = [role for role in labels if role.kind == "leads"]
-    return [[line] for line in reversed(remarks.roles(run.events, sorted({*(of_arbiters or of_leaders), *own})))]
+    changes = of_arbiters or of_leaders
+    lines = remarks.roles(run.events, sorted(set(changes + own)))
+    return [[line] for line in reversed(lines)]
 
 
 def the_failing_operation(run: Slice) -> Sequence[Part]:
@@ -81,33 +92,38 @@ def the_failing_operation(run: Slice) -> Sequence[Part]:
     if run.focus.is_hang:
         return [*hasty, *_overdue(run), *_tries(run)[:1], *_going_on(run)[:1]]
     last = [each for each in run.attempts[-1:] if each in run.related]
-    return [*hasty, *_for_the_answer(run), *last, *varied(run, filter(run.is_unusual, run.attempts))]
+    unusual = [each for each in run.attempts if run.is_unusual(each)]
+    return [*hasty, *_for_the_answer(run), *last, *varied(run, unusual)]
 
 
 def _last_heard(run: Slice, server: str) -> list[Exchange]:
-    heard: dict[Exchange, float] = {}
+    """Return the last exchange in which a request or a reply has reached this server."""
+    heard_at: dict[Exchange, float] = {}
     for exchange in run.exchanges:
         for call in exchange.calls:
             if call.request.src == server and call.returned:
-                heard[exchange] = max(call.returned, call.until)
+                heard_at[exchange] = max(call.returned, call.until)
             elif call.request.dst == server and call.arrived:
-                heard[exchange] = max(call.until, *call.arrived)
-    return sorted(heard, key=heard.__getitem__)[-1:]
+                heard_at[exchange] = max(call.until, *call.arrived)
+    return sorted(heard_at, key=lambda exchange: heard_at[exchange])[-1:]
 
 
 def _is_hasty(exchange: Exchange) -> bool:
-    return exchange.request.src != HARNESS and exchange.times >= HASTE * max(exchange.until - exchange.request.t, 1.0)
+    seconds = max(exchange.until - exchange.request.t, 1.0)
+    return exchange.request.src != HARNESS and exchange.times >= HASTE * seconds
 
 
 def _overdue(run: Slice) -> list[Exchange]:
     """Return the last reply that came after its clerk had given up. Prefer one for the failing operation."""
-    found = [each for each in run.exchanges if run.is_of_a_clerk(each) and any(call.is_overdue for call in each.calls)]
+    of_clerks = [each for each in run.exchanges if run.is_of_a_clerk(each)]
+    overdue = [each for each in of_clerks if any(call.is_overdue for call in each.calls)]
     attempts = set(run.attempts)
-    return ([each for each in found if each in attempts] or found)[-1:]
+    overdue_attempts = [each for each in overdue if each in attempts]
+    return (overdue_attempts or overdue)[-1:]
 
 
 def _tries(run: Slice) -> list[Exchange]:
-    """Return the kinds of the client's requests: first those with the key, and the most frequent of them first."""
+    """Return one request of each kind that the client has sent. Those with a topic come first, then frequent ones."""
     return sorted(kinds(run, run.attempts), key=lambda each: (run.topics[each] == "neither", -each.times))
 
 
@@ -116,63 +132,80 @@ def _going_on(run: Slice) -> list[Exchange]:
 
     A poll that gets its replies counts only if the failing client waits for that server.
     """
-    waited_for = {name for each in run.attempts if each.replies for name in each.callees} | run.named
-    found = []
-    for each in (each for each in run.related if each.request.src in run.cast):
-        is_repeated = each.times > 1 and each.until >= run.events[-1].t - STILL
-        if run.topics[each] == "neither" and each.replies:
-            goes_on = is_repeated and each.request.src in waited_for and not is_below(each.request)
+    waited_for = set(run.named)
+    for attempt in run.attempts:
+        if attempt.replies:
+            waited_for.update(attempt.callees)
+    ongoing = []
+    for exchange in run.related:
+        if exchange.request.src not in run.cast:
+            continue
+        is_repeated = exchange.times > 1 and exchange.until >= run.events[-1].t - STILL
+        if run.topics[exchange] == "neither" and exchange.replies:
+            goes_on = is_repeated and exchange.request.src in waited_for and not is_below(exchange.request)
         else:
-            goes_on = is_repeated or any(not (call.reply or call.failure or call.lost) for call in each.calls)
+            goes_on = is_repeated or any(not (call.reply or call.failure or call.lost) for call in exchange.calls)
         if goes_on:
-            found.append(each)
-    return kinds(run, found)
+            ongoing.append(exchange)
+    return kinds(run, ongoing)
 
 
 def _for_the_answer(run: Slice) -> list[Exchange]:
     """Return the last request that the answering server has sent while it prepared the wrong answer.
 
-    A poll counts only if it was sent at once. Otherwise it has just fallen into that time.
+    A poll counts only if it was sent at once. Otherwise it falls into that time only by chance.
     """
     if run.answered_call is None:
         return []
-    asked = run.answered_call.arrived[0]
-    sent = [each for each in run.related if each.request.src == run.answerer and each.until >= asked]
-    sent = [each for each in sent if each.request.method not in run.polls or each.until <= asked + TOGETHER]
+    asked_at = run.answered_call.arrived[0]
+    sent = [each for each in run.related if each.request.src == run.answerer and each.until >= asked_at]
+    sent = [each for each in sent if each.request.method not in run.polls or each.until <= asked_at + TOGETHER]
     return run.worth_a_line(sent)[-1:]
 
 
 def disputed_values(run: Slice) -> Iterable[Part]:
     """The proposals or the clients' requests with a value in dispute, and then all other messages with these values."""
-    found = varied(run, run.about("value"))
+    with_value = varied(run, run.about("value"))
     if run.focus.is_hang and run.attempts:  # the tries have shown the request, but not whether it was agreed on
         tried = {each.request.method for each in run.attempts}
-        yield from [each for each in found if each.request.method not in tried][:2]
+        with_other_method = [each for each in with_value if each.request.method not in tried]
+        yield from with_other_method[:2]
         return
     for proposal in _proposals(run):
-        yield from [proposal, *_earlier_round(run, proposal)]
-    of_clients = [each for each in found if each.request.src not in run.groups.servers]
+        yield proposal
+        yield from _earlier_round(run, proposal)
+    of_clients = [each for each in with_value if each.request.src not in run.groups.servers]
     writers = {each.request.src for each in of_clients}
-    yield from [[line] for line in remarks.writes(run.events, run.subject) if writers.isdisjoint(line.dst)][-2:]
-    yield from [each for each in of_clients if run.is_unusual(each)][:1]
+    writes_without_messages = [line for line in remarks.writes(run.events, run.subject) if writers.isdisjoint(line.dst)]
+    for line in writes_without_messages[-2:]:
+        yield [line]
+    unusual = [each for each in of_clients if run.is_unusual(each)]
+    yield from unusual[:1]
     yield from one_each(of_clients, run.values_in)
     yield from _between_retries(run, of_clients)
-    for exchange in found:
-        yield from [exchange, *_earlier_round(run, exchange)]
+    for exchange in with_value:
+        yield exchange
+        yield from _earlier_round(run, exchange)
 
 
 def _proposals(run: Slice) -> Iterator[Exchange]:
-    """For each value of an instance, yield the last request with it before one of another kind has announced it.
+    """For each disputed value of an instance, yield the last answered request that proposes it. Prefer a late one.
 
-    Prefer one that has arrived late.
+    The first requests with a value propose it. The proposals end when a request with another method has the value.
     """
+    if run.subject.instance is None:
+        return
     requests = [each for each in run.about("value") if each.request.src in run.groups.servers]
-    for value in run.subject.values if run.subject.instance is not None else ():
+    for value in run.subject.values:
         sent = [each for each in requests if value in carried(each.request, run.subject)]
-        for _, proposals in islice(groupby(sent, key=lambda each: each.request.method), 1):
-            answered = [each for each in proposals if each.replies]
-            late = [each for each in answered if any(call.arrives_late for call in each.calls)]
-            yield from (late or answered)[-1:]
+        answered = []
+        for exchange in sent:
+            if exchange.request.method != sent[0].request.method:
+                break
+            if exchange.replies:
+                answered.append(exchange)
+        late = [each for each in answered if any(call.arrives_late for call in each.calls)]
+        yield from (late or answered)[-1:]
 
 
 def _between_retries(run: Slice, requests: Sequence[Exchange]) -> list[Exchange]:
@@ -180,14 +213,19 @@ def _between_retries(run: Slice, requests: Sequence[Exchange]) -> list[Exchange]
 
     Such a message carries a table of executed requests, which decides what becomes of the retry.
     """
-    retried = next((each for each in requests if any(call.lost == "reply" for call in each.calls)), None)
-    if retried is None:
+    with_lost_reply = [each for each in requests if any(call.lost == "reply" for call in each.calls)]
+    if not with_lost_reply:
         return []
+    retried = with_lost_reply[0]
     last_try = max(each.until for each in requests if each.request.src == retried.request.src)
     ids = [str(value) for _, value in scalars(content(retried.request)) if is_id(value)]
     moves = [each for each in run.about("other") if each.replies and retried.request.t < each.request.t < last_try]
     moves = [each for each in run.worth_a_line(moves) if numbers_named(content(each.request), "shard")]
-    return [each for each in moves if any(one in said(content(each.request)) for one in ids)][-1:]
+    for move in reversed(moves):
+        text = said(content(move.request))
+        if any(client_id in text for client_id in ids):
+            return [move]
+    return []
 
 
 def _earlier_round(run: Slice, exchange: Exchange) -> list[Exchange]:
@@ -195,15 +233,16 @@ def _earlier_round(run: Slice, exchange: Exchange) -> list[Exchange]:
     request = exchange.request
     if request.src not in run.groups.servers or is_below(request) or run.subject.key:
         return []
-    for each in reversed(run.related):
-        other = each.request
+    for earlier in reversed(run.related):
+        other = earlier.request
         if other.src == request.src and other.t < request.t and other.method != request.method:
             is_same_round = _numbers(other) & _numbers(request) and other.method not in run.polls
-            return [each] if is_same_round and each.replies else []
+            return [earlier] if is_same_round and earlier.replies else []
     return []
 
 
 def _numbers(message: Event) -> set[tuple[str, int]]:
+    """Return the positive numbers of a message, each with the name of its field."""
     body = content(message)
     fields = parts_of(body[0] if isinstance(body, list) and len(body) == 1 else body)
     return {(str(name).lower(), value) for name, value in fields.items() if is_count(value) and value > 0}
@@ -211,10 +250,10 @@ def _numbers(message: Event) -> set[tuple[str, int]]:
 
 def copies_of_the_data(run: Slice) -> Sequence[Part]:
     """The messages between servers that move the key's data without a value in dispute, or to another group."""
-    found = [each for each in run.worth_a_line(run.about("data")) if each.request.src in run.groups.servers]
+    copies = [each for each in run.worth_a_line(run.about("data")) if each.request.src in run.groups.servers]
     if run.subject.shard is not None:
-        found += [each for each in run.worth_a_line(run.about("value")) if _is_a_handover(run, each)]
-    return varied(run, (each for each in found if each.replies))
+        copies += [each for each in run.worth_a_line(run.about("value")) if _is_a_handover(run, each)]
+    return varied(run, (each for each in copies if each.replies))
 
 
 def the_subject(run: Slice) -> Sequence[Part]:
@@ -222,16 +261,20 @@ def the_subject(run: Slice) -> Sequence[Part]:
 
     Those without a reply come last. For a shard, so do a Move and the messages inside a group.
     """
-    numbered = varied(run, run.worth_a_line(run.about("number")))
-    numbered.sort(
-        key=lambda each: not each.replies or (run.subject.shard is not None and not _is_a_handover(run, each))
-    )
+
+    def comes_last(exchange: Exchange) -> bool:
+        if not exchange.replies:
+            return True
+        return run.subject.shard is not None and not _is_a_handover(run, exchange)
+
+    numbered = sorted(varied(run, run.worth_a_line(run.about("number"))), key=comes_last)
     keyed = [] if run.focus.is_hang else varied(run, run.worth_a_line(run.about("key")))
     unusual = [each for each in keyed if run.is_unusual(each)]
     return [*unusual[:1], *numbered, *keyed[:1]]
 
 
 def _is_a_handover(run: Slice, exchange: Exchange) -> bool:
+    """Whether a server has sent the request to another group."""
     sender = exchange.request.src
     return sender in run.groups.servers and run.groups.group(sender).isdisjoint(exchange.callees)
 
@@ -242,7 +285,9 @@ def what_did_not_happen(run: Slice) -> Sequence[Part]:
         return []
     if run.focus.is_hang:
         return [[line] for line in remarks.silence(run.events, run.cast)]
-    return [[line] for line in remarks.missing(run.events, run.focus, run.answerer)] if run.answerer else []
+    if not run.answerer:
+        return []
+    return [[line] for line in remarks.missing(run.events, run.focus, run.answerer)]
 
 
 def more_tries(run: Slice) -> Sequence[Part]:
@@ -256,31 +301,39 @@ def other_messages(run: Slice) -> Sequence[Part]:
     Routine ones count only if they are unusual, or the first of a server that has restarted. If no server calls another
     one, the test's own requests are all there is.
     """
-    found = run.worth_a_line(run.about("neither"))
+    candidates = run.worth_a_line(run.about("neither"))
     if not run.groups.talk:
-        return varied(run, found)
-    changes = [] if run.owners else [each for each in found if each.is_a_change]
-    found = [each for each in found if each.request.src in run.cast and not run.cast.isdisjoint(each.callees)]
+        return varied(run, candidates)
+    changes = [] if run.owners else [each for each in candidates if each.is_a_change]
+    candidates = [each for each in candidates if each.request.src in run.cast and not run.cast.isdisjoint(each.callees)]
     if run.subject.key:  # then requests to a whole group are agreements on other operations
         agreements = {each.request.method for each in run.exchanges if len(each.calls) > 1}
-        found = [each for each in found if each.request.method not in agreements]
-    unusual = varied(run, filter(run.is_unusual, found))[:2]
-    restarted = [each for each in found if each.calls[0].lives[0] > 1 and each.replies]
-    first_words = one_each(restarted, lambda each: (each.request.src, each.calls[0].lives[0]))[-1:]
-    others = [each for each in found if each.request.method not in run.routine]
+        candidates = [each for each in candidates if each.request.method not in agreements]
+    unusual = varied(run, [each for each in candidates if run.is_unusual(each)])
+    of_restarted = [each for each in candidates if _starts_of_sender(each) > 1 and each.replies]
+    first_after_restart = one_each(of_restarted, lambda each: (each.request.src, _starts_of_sender(each)))
+    others = [each for each in candidates if each.request.method not in run.routine]
     slow = [] if run.subject.key else _slow_change(run)
-    return [*slow, *unusual, *first_words, *varied(run, [*others, *changes])][:MOST_OTHERS]
+    parts = slow + unusual[:2] + first_after_restart[-1:] + varied(run, others + changes)
+    return parts[:MOST_OTHERS]
+
+
+def _starts_of_sender(exchange: Exchange) -> int:
+    starts, _ = exchange.calls[0].lives
+    return starts
 
 
 def _slow_change(run: Slice) -> list[Exchange]:
     """Return the last change of the test that took long, such as a Join, and what its clerk has tried for it."""
     slow = [each for each in run.related if each.is_a_change and each.calls[0].returns_late]
-    for change in [each for each in slow if each.request.dst not in run.groups.servers][-1:]:
-        call = change.calls[0]
-        sent = [each for each in run.exchanges if each.request.src == call.request.dst and run.is_of_a_clerk(each)]
-        if tries := [each for each in sent if call.request.t <= each.request.t <= call.returned]:
-            return [change, *varied(run, tries)[:3]]
-    return []
+    through_a_clerk = [each for each in slow if each.request.dst not in run.groups.servers]
+    if not through_a_clerk:
+        return []
+    change = through_a_clerk[-1]
+    call = change.calls[0]
+    sent = [each for each in run.exchanges if each.request.src == call.request.dst and run.is_of_a_clerk(each)]
+    tries = [each for each in sent if call.request.t <= each.request.t <= call.returned]
+    return [change, *varied(run, tries)[:3]] if tries else []
 
 
 def logs(run: Slice) -> Sequence[Part]:
@@ -289,16 +342,21 @@ def logs(run: Slice) -> Sequence[Part]:
     If the trace lacks messages, the logs of all servers stand in for them.
     """
     roles_at = {(role.server, run.events[role.event].t) for role in run.roles}
-    servers = run.cast | run.named if run.has_all_messages else run.servers | run.named
-    lines = {line.text.partition(" ")[2]: line for line in remarks.logs(run.before_the_answer, servers)}
-    newest_first = sorted(lines.values(), key=lambda line: -line.event)
+    servers = run.cast if run.has_all_messages else run.servers
+    last_by_text: dict[str, Line] = {}
+    for line in remarks.logs(run.before_the_answer, servers | run.named):
+        _server, _, text = line.text.partition(" ")
+        last_by_text[text] = line
+    newest_first = sorted(last_by_text.values(), key=lambda line: -line.event)
     topics = [(remarks.topic_of_log(line.text, run.subject), line) for line in newest_first]
     named = [line for topic, line in topics if topic in ("value", "number")]
     others = [line for topic, line in topics if topic == "neither"]
     if run.has_all_messages:
-        others = [line for line in others if line.dst[0] in (run.named & run.servers or run.cast)][:MOST_OTHER_LOGS]
-    last_words = {line.dst: line for line in reversed(others)}.values()
-    return [[line] for line in (*named, *last_words, *others) if (line.dst[0], line.time) not in roles_at]
+        writers = (run.named & run.servers) or run.cast
+        others = [line for line in others if line.dst[0] in writers][:MOST_OTHER_LOGS]
+    last_of_each_server = {line.dst: line for line in reversed(others)}
+    lines = [*named, *last_of_each_server.values(), *others]
+    return [[line] for line in lines if (line.dst[0], line.time) not in roles_at]
 
 
 class Rule(NamedTuple):

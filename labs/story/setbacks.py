@@ -28,58 +28,81 @@ class _SeenRecord(NamedTuple):
 
 
 def setbacks(exchanges: Sequence[Exchange]) -> dict[Exchange, Setback]:
-    """Return the exchanges that bring an old record again. The first number of a record stands for its age.
+    """Return the exchanges that bring an old record again. The first number of a record stands for its age."""
+    rare_falls: list[tuple[Exchange, Setback]] = []
+    for arrivals in _series(exchanges):
+        falls = list(_falls(sorted(arrivals, key=lambda arrival: arrival.time)))
+        if len(falls) <= MOST_FALLS:
+            rare_falls += falls
+    rare_falls.sort(key=lambda fall: fall[0].until)
+    last = {setback: exchange for exchange, setback in rare_falls}  # several phases may carry the same record
+    return {exchange: setback for setback, exchange in last.items()}
+
+
+def _series(exchanges: Sequence[Exchange]) -> list[list[_SeenRecord]]:
+    """Group the records that have arrived by their receiver, their method, and their place in the request.
 
     In the layer below, only the payload of new instances counts, because old ones are repeated for slow servers.
     """
     series: dict[tuple[object, ...], list[_SeenRecord]] = {}
     newest: dict[tuple[str, str], list[int]] = {}
-    for each in (each for each in exchanges if each.request.src != HARNESS):
-        inside = [*_numbered(content(each.request), ())]
-        instance = [*filter(is_count, parts_of(content(each.request)).values())][:2]
-        for call in (call for call in each.calls if call.arrived):
-            way = call.request.dst, each.request.method
-            newest[way] = max(instance, newest.get(way, instance))
-            for path, field, record in inside:
-                if (
-                    (len(path) > 1 and instance == newest[way])
-                    if is_below(each.request)
-                    else (len(path) > 1 or len(instance) == 1)
-                ):
-                    sender = each.request.src if len(path) == 1 else ""
-                    arrival = _SeenRecord(call.arrived[0], field, record, each)
-                    series.setdefault((sender, way, path, field), []).append(arrival)
-    falls = ([*_falls(sorted(found, key=lambda arrival: arrival.time))] for found in series.values())
-    rare = sorted(
-        (fall for found in falls if len(found) <= MOST_FALLS for fall in found), key=lambda fall: fall[0].until
-    )
-    last = {setback: exchange for exchange, setback in rare}  # several phases may carry the same record
-    return {exchange: setback for setback, exchange in last.items()}
+    for exchange in exchanges:
+        request = exchange.request
+        if request.src == HARNESS:
+            continue
+        records = list(_numbered(content(request), ()))
+        numbers = [value for value in parts_of(content(request)).values() if is_count(value)]
+        instance = numbers[:2]
+        for call in exchange.calls:
+            if not call.arrived:
+                continue
+            receiver = call.request.dst, request.method
+            newest[receiver] = max(instance, newest.get(receiver, instance))
+            for path, field, record in records:
+                is_nested = len(path) > 1
+                if is_below(request):
+                    is_compared = is_nested and instance == newest[receiver]
+                else:
+                    is_compared = is_nested or len(numbers) == 1
+                if is_compared:
+                    sender = "" if is_nested else request.src
+                    arrival = _SeenRecord(call.arrived[0], field, record, exchange)
+                    series.setdefault((sender, receiver, path, field), []).append(arrival)
+    return list(series.values())
 
 
 def _falls(arrivals: Sequence[_SeenRecord]) -> Iterator[tuple[Exchange, Setback]]:
-    """Yield each fall to a record that came before. One that was still current a moment ago is no surprise."""
+    """Yield each exchange whose number falls back to that of an earlier, equal record.
+
+    A record that was last seen only a moment ago is no surprise, and does not count.
+    """
     seen: dict[int, _SeenRecord] = {}
     before = 0
-    for each in arrivals:
-        number = each.record[each.field]
+    for arrival in arrivals:
+        number = arrival.record[arrival.field]
         old = seen.get(number)
-        if number < before and old and old.record == each.record and each.time > old.time + LATE:
-            yield each.exchange, Setback(each.field, number, before)
-        seen[number], before = each, number
+        if number < before and old and old.record == arrival.record and arrival.time > old.time + LATE:
+            yield arrival.exchange, Setback(arrival.field, number, before)
+        seen[number] = arrival
+        before = number
 
 
 def _numbered(value: Any, path: tuple[object, ...]) -> Iterator[tuple[tuple[object, ...], str, dict[Any, Any]]]:
-    """Yield each record that carries data, with its first number. The path has its ids: each client counts alone."""
+    """Yield each record that has a number and a list or table: its path, the field of its first number, and its parts.
+
+    The path includes the ids in the records, so that each client has a series of its own.
+    """
     parts = parts_of(value)
-    if parts and not isinstance(value, list):
-        path = (*path, (value.name if isinstance(value, NamedMessage) else "", *filter(is_id, parts.values())))
-    for each in [*parts.values()][-1 if isinstance(value, list) else 0 :]:  # the newest item of a list is its last
-        yield from _numbered(each, path)
-    field = next((key for key, each in parts.items() if is_count(each)), None)
-    if (
-        isinstance(field, str)
-        and field.isidentifier()
-        and any(isinstance(each, list | dict) for each in parts.values())
-    ):
+    children = list(parts.values())
+    if isinstance(value, list):
+        children = children[-1:]  # the newest item of a list is its last
+    elif parts:
+        name = value.name if isinstance(value, NamedMessage) else ""
+        ids = [child for child in children if is_id(child)]
+        path = (*path, (name, *ids))
+    for child in children:
+        yield from _numbered(child, path)
+    field = next((key for key, part in parts.items() if is_count(part)), None)
+    has_data = any(isinstance(part, list | dict) for part in parts.values())
+    if isinstance(field, str) and field.isidentifier() and has_data:
         yield path, field, parts

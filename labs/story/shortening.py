@@ -3,10 +3,9 @@
 import re
 from collections.abc import Sequence
 from functools import lru_cache
-from itertools import takewhile
-from operator import eq
 from typing import Any, Final
 
+from labs.support.text import first_difference
 from labs.traces.wording import NamedMessage, said
 
 LONGEST_TEXT: Final = 44
@@ -16,6 +15,15 @@ OMITTED: Final = {"hex": ""}
 """A value that is written as "…", like all encoded data."""
 FEW: Final = 2
 """If two messages differ in at most this many fields, all of them are kept. Otherwise at least one is."""
+SMALLEST_ID: Final = 10**11
+
+_ENCODED_DATA: Final = re.compile(r'\{"hex":"[^"]*"\}')
+_STRING_OR_TIGHT_COMMA: Final = re.compile(r'("(?:[^"\\]|\\.)*")|,(?! )')
+"""A string in quotes (group 1), or a comma that no space follows."""
+_LONG_NUMBER: Final = re.compile(r'(?<![\w".])(?=\d{12})\d+?(\d{3}(?:000)*)(?![\d.])')
+"""A number with 12 digits or more. Group 1 is its end: three digits, and any groups of `000` after them."""
+_REPEATED_NUMBER: Final = re.compile(r"(?<=[\[ ])(-?\d+)(?:, \1(?![\w.])){4,}")
+"""The same number (group 1) five times or more in a list."""
 
 
 def parts_of(value: Any) -> dict[Any, Any]:
@@ -35,8 +43,8 @@ def shortened(
 ) -> str:
     """Write a value in about `most` characters.
 
-    Parts with a `wanted` text are always kept, and so are parts that tell the value from the `others`. The rest follows
-    as far as it fits, single values first. A field whose value is `known`, such as the sender's name, comes last.
+    Parts with a `wanted` text are always kept, and so are parts in which the `others` differ. The rest follows as far
+    as it fits, single values first. A field whose value is `known`, such as the sender's name, comes last.
     """
     text, parts = _compact(value), parts_of(value)
     if len(text) <= most:
@@ -48,45 +56,77 @@ def shortened(
     rest = [key for key in parts if key not in needed]
     if not isinstance(value, list):
         rest.sort(key=lambda key: (parts[key] == known, bool(parts_of(parts[key]))))
-    if isinstance(value, NamedMessage) and isinstance(first := next(iter(parts)), str) and is_count(parts[first]):
+    first = next(iter(parts))
+    if isinstance(value, NamedMessage) and isinstance(first, str) and is_count(parts[first]):
         needed.setdefault(first, [])  # often a term or an instance
     room = most - len(opening)
     kept: dict[Any, str] = {}
     for key in dict.fromkeys([*needed, *rest]):
-        label = f"{said(key)}:" if isinstance(value, dict) else f"{key}=" * isinstance(key, str)
+        label = _label(value, key)
         part = label + shortened(parts[key], room - len(label), wanted, needed.get(key, ()), known)
         if key not in needed and len(part) > room:
             break
         kept[key] = part
         room -= len(part) + len(", ")
+    return opening + ", ".join(_with_gaps(parts, kept)) + closing
+
+
+def _label(value: Any, key: Any) -> str:
+    """Return the text before a part: `"key":` in a table, `name=` for a named field, and otherwise nothing."""
+    if isinstance(value, dict):
+        return f"{said(key)}:"
+    return f"{key}=" if isinstance(key, str) else ""
+
+
+def _with_gaps(parts: dict[Any, Any], kept: dict[Any, str]) -> list[str]:
+    """Return the kept parts in their order. Numbered parts get a "…" for each gap, and named ones get it at the end."""
     if all(isinstance(key, int) for key in parts):
-        shown = [kept.get(at, "…") for at in parts if at in kept or at == 0 or at - 1 in kept]
-    else:
-        shown = [kept[key] for key in parts if key in kept] + ["…"] * (len(kept) < len(parts))
-    return opening + ", ".join(shown) + closing
+        return [kept.get(at, "…") for at in parts if at in kept or at == 0 or at - 1 in kept]
+    shown = [kept[key] for key in parts if key in kept]
+    if len(kept) < len(parts):
+        shown.append("…")
+    return shown
 
 
 def _needed(value: Any, wanted: Sequence[str], others: Sequence[Any]) -> dict[Any, list[Any]]:
-    """Return the parts that must be shown, each with the values from which it must be told."""
+    """Return the parts that must be shown. Each comes with the different values that the `others` have there."""
     parts = parts_of(value)
     is_record = isinstance(value, NamedMessage)
-    has_fields = is_record or all(str(key)[:1].isupper() and len(str(key)) > 1 for key in parts)  # as in a struct of Go
-    needed: dict[Any, list[Any]] = {key: [] for key, each in parts.items() if has_fields and is_telling(each)}
-    texts = {key: f"{said(key)} {said(each)}" for key, each in parts.items()} if wanted else {}
-    having = [key for text in wanted for key in [key for key in parts if text in texts[key]][:1]]
-    needed.update((key, []) for key in having[:FEW])
+    needed: dict[Any, list[Any]] = {}
+    if is_record or all(_is_field_of_go(str(key)) for key in parts):
+        needed = {key: [] for key, part in parts.items() if is_telling(part)}
+    for key in _keys_with(wanted, parts)[:FEW]:
+        needed[key] = []
+    first = next(iter(parts))
     for other in others:
         if type(other) is not type(value) or (is_record and other.name != value.name):
             continue
         theirs = parts_of(other)
         different = [key for key in parts if key not in theirs or theirs[key] != parts[key]]
-        if any(is_count(parts[key]) and key == next(iter(parts)) for key in different) and is_record:
-            different = different[:1]  # in another term or instance, it is no surprise that more differs
+        if is_record and first in different and is_count(parts[first]):
+            different = [first]  # in another term or instance, it is no surprise that more differs
         if len(different) > FEW or isinstance(value, list):
-            different = [key for key in different if key in needed][:1] or different[:1]
+            already_needed = [key for key in different if key in needed]
+            different = (already_needed or different)[:1]
         for key in different:
             needed.setdefault(key, []).append(theirs.get(key))
     return needed
+
+
+def _is_field_of_go(name: str) -> bool:
+    return len(name) > 1 and name[0].isupper()
+
+
+def _keys_with(wanted: Sequence[str], parts: dict[Any, Any]) -> list[Any]:
+    """For each wanted text, return the key of the first part that has it, if there is one."""
+    if not wanted:
+        return []
+    texts = {key: f"{said(key)} {said(part)}" for key, part in parts.items()}
+    keys = []
+    for text in wanted:
+        matching = [key for key in parts if text in texts[key]]
+        keys += matching[:1]
+    return keys
 
 
 def _excerpt(text: str, others: Sequence[str]) -> str:
@@ -94,9 +134,10 @@ def _excerpt(text: str, others: Sequence[str]) -> str:
     if len(text) <= LONGEST_TEXT:
         return text
     half = LONGEST_TEXT // 2
-    common = max((len([*takewhile(bool, map(eq, text, other))]) for other in others if other != text), default=0)
-    start = min(common if common >= half else len(text), len(text) - half)
-    return f"{text[:half]}…{text[start : start + half]}{'…' * (start + half < len(text))}"
+    common = max((first_difference(text, other) for other in others if other != text), default=0)
+    if half <= common < len(text) - half:
+        return f"{text[:half]}…{text[common : common + half]}…"
+    return f"{text[:half]}…{text[-half:]}"
 
 
 def is_count(value: Any) -> bool:
@@ -106,7 +147,7 @@ def is_count(value: Any) -> bool:
 
 def is_id(value: Any) -> bool:
     """Whether a number is so large that it is probably random, such as the id of a client."""
-    return type(value) is int and abs(value) >= 10**11
+    return type(value) is int and abs(value) >= SMALLEST_ID
 
 
 def _compact(value: Any) -> str:
@@ -116,15 +157,18 @@ def _compact(value: Any) -> str:
 
 @lru_cache(maxsize=1024)  # a story is worded again for each line that it tries to add
 def _compact_text(text: str) -> str:
-    text = re.sub(r'\{"hex":"[^"]*"\}', "…", text)
-    text = re.sub(r'("(?:[^"\\]|\\.)*")|,(?! )', lambda found: found[1] or ", ", text)  # so that rows can break there
-    text = re.sub(r'(?<![\w".])(?=\d{12})\d+?(\d{3}(?:000)*)(?![\d.])', r"…\1", text)
-    return re.sub(
-        r"(?<=[\[ ])(-?\d+)(?:, \1(?![\w.])){4,}", lambda run: f"{run[1]} ({run[0].count(',') + 1} times)", text
-    )
+    text = _ENCODED_DATA.sub("…", text)
+    text = _STRING_OR_TIGHT_COMMA.sub(lambda match: match[1] or ", ", text)  # so that rows can break after a comma
+    text = _LONG_NUMBER.sub(r"…\1", text)
+    return _REPEATED_NUMBER.sub(_with_count, text)
+
+
+def _with_count(repeated: re.Match[str]) -> str:
+    times = repeated[0].count(",") + 1
+    return f"{repeated[1]} ({times} times)"
 
 
 def is_telling(value: Any) -> bool:
-    """Whether a field may mean yes or no, such as `false` or "ErrWrongGroup", or is a table that came empty."""
+    """Whether a field may mean yes or no, such as `false` or "ErrWrongGroup", or is an empty table."""
     is_word = isinstance(value, str) and value.replace("_", "").isalpha() and 1 < len(value) <= LONGEST_WORD
     return is_word or isinstance(value, bool) or value == {}

@@ -26,7 +26,9 @@ class Slice:
 
     def __init__(self, header: Header, trace: Sequence[Event], focus: Focus, roles: Sequence[Role]) -> None:
         """`roles` are the labels that the lab's table has given to servers."""
-        self.focus, self.subject, self.roles = focus, focus.subject, roles
+        self.focus = focus
+        self.subject = focus.subject
+        self.roles = roles
         self.events = trace[: focus.end + 1]
         self.groups = Groups(trace)
         self.has_all_messages = header.complete and not remarks.is_cut(trace)
@@ -44,26 +46,31 @@ class Slice:
         self._links = faults.LinkFaults(self.events, self.servers, self.subject.asked, focus.asked)
 
     def _cluster(self) -> frozenset[str]:
-        """Servers with similar names that never call each other, such as two view services, are no cluster."""
+        """Return the servers of the failure's cluster.
+
+        Servers with similar names that never call each other, such as two view services, are no cluster.
+        """
         is_alone = self.subject.asked in self.groups.servers and self.has_all_messages and not self.groups.talk
-        return (self.named if is_alone else self.groups.cluster(self.named)) & self.groups.servers
+        members = self.named if is_alone else self.groups.cluster(self.named)
+        return members & self.groups.servers
 
     def _exchanges(self, shows_timeouts: bool) -> list[Exchange]:
         """Leave out other clusters, requests that the end has cut short, and those to a server that is starting."""
-        end, others = self.events[-1], self.groups.servers - self.servers
-        serves = {event.src: event.t for event in reversed(self.events) if event.kind == "serve"}
+        end = self.events[-1]
+        others = self.groups.servers - self.servers
+        serves_since = {event.src: event.t for event in reversed(self.events) if event.kind == "serve"}
 
         def has_happened(exchange: Exchange) -> bool:
             if any(call.reply or call.is_stopped or call.lost for call in exchange.calls):
                 return True
             if exchange.request.t > end.t - LATE and end.kind != "crash":
                 return False
-            is_too_early = exchange.until <= max(serves.get(name, -math.inf) for name in exchange.callees)
+            is_too_early = exchange.until <= max(serves_since.get(name, -math.inf) for name in exchange.callees)
             return any(call.arrived for call in exchange.calls) or not is_too_early
 
         calls = [call for call in calls_of(self.events, shows_timeouts) if call.request.dst not in others]
         calls = [call for call in calls if call.request.id not in self.last_line.calls]
-        return list(filter(has_happened, exchanges_of(calls)))
+        return [exchange for exchange in exchanges_of(calls) if has_happened(exchange)]
 
     def about(self, *topics: Topic) -> list[Exchange]:
         """Return the exchanges with these topics, without the one that the last line describes."""
@@ -76,14 +83,22 @@ class Slice:
 
     @cached_property
     def cast(self) -> frozenset[str]:
-        """The servers that the failure names or that have handled its subject, with their groups. Or else all."""
-        about = [each for each in self.about("value", "key", "data", "number") if not each.is_a_look]
-        names = {name for each in (*about, *self.attempts) for name in (each.request.src, *each.callees)}
-        return self.groups.with_their_groups(names | self.named) & self.groups.servers if about else self.servers
+        """The servers that the failure names or that have handled its subject, with their groups.
+
+        If no message is about the subject, these are all servers of the cluster.
+        """
+        on_subject = [each for each in self.about("value", "key", "data", "number") if not each.is_a_look]
+        if not on_subject:
+            return self.servers
+        names = set(self.named)
+        for exchange in on_subject + self.attempts:
+            names.add(exchange.request.src)
+            names.update(exchange.callees)
+        return self.groups.with_their_groups(names) & self.groups.servers
 
     @cached_property
     def attempts(self) -> list[Exchange]:
-        """What a clerk has sent for the failing operation."""
+        """The requests that a clerk has sent for the failing operation."""
         if self.focus.asked is None or self.subject.asked in self.groups.servers:
             return []
         began = self.events[self.focus.asked].t
@@ -92,12 +107,15 @@ class Slice:
     @cached_property
     def answered_call(self) -> Call | None:
         """The clerk's request that has got the wrong answer."""
-        calls = [call for each in self.attempts for call in each.calls if call.request.dst == self.answerer]
-        return next((call for call in reversed(calls) if call.returned and call.arrived), None)
+        calls = [call for exchange in self.attempts for call in exchange.calls]
+        for call in reversed(calls):
+            if call.request.dst == self.answerer and call.returned and call.arrived:
+                return call
+        return None
 
     @cached_property
     def _in_last_line(self) -> Exchange | None:
-        """The prompt request for the result of a Get. The last line says all about it."""
+        """The exchange that has got the result of a Get without any delay. The last line describes it completely."""
         call, end = self.answered_call, self.events[-1]
         is_a_read = end.kind == "answer" and end.body is not None
         if call is None or not is_a_read or call.is_late or call.is_stopped or call.repeats:
@@ -122,9 +140,11 @@ class Slice:
     def routine(self) -> set[str]:
         """The methods that are sent again and again with the same reply, by one server or by several."""
         repeats: dict[str, Counter[str]] = {}
-        for call in (call for each in self.exchanges for call in each.calls if call.repeats and call.reply):
-            senders = repeats.setdefault(call.request.method, Counter())
-            senders[call.request.src] = max(senders[call.request.src], len(call.repeats))
+        for exchange in self.exchanges:
+            for call in exchange.calls:
+                if call.repeats and call.reply:
+                    senders = repeats.setdefault(call.request.method, Counter())
+                    senders[call.request.src] = max(senders[call.request.src], len(call.repeats))
         return {method for method, senders in repeats.items() if senders.total() + 1 >= ROUTINE}
 
     @cached_property
@@ -149,11 +169,13 @@ class Slice:
 
     def worth_a_line(self, exchanges: Iterable[Exchange]) -> list[Exchange]:
         """Leave out the test's mere questions, and the layer below unless it brings an old record again."""
-        found = [each for each in exchanges if not each.is_a_look]
-        return [each for each in found if not is_below(each.request) or each in self.setbacks]
+        without_looks = [each for each in exchanges if not each.is_a_look]
+        return [each for each in without_looks if not is_below(each.request) or each in self.setbacks]
 
     def link_faults(self, lines: Sequence[Line], exchanges: Iterable[Exchange]) -> Iterator[Line]:
         """Yield the faults of links that are in force at these lines, and that concern their servers or groups."""
-        names = {*self.subject.servers, *(name for line in lines for name in (line.src, *line.dst))} - {""}
+        names = {name for line in lines for name in (line.src, *line.dst)}
+        names.update(self.subject.servers)
+        names.discard("")
         moments = [line.event for line in lines] + [each.calls[-1].indexes["request"] for each in exchanges]
         return self._links.lines(moments, self.groups.with_their_groups(names))

@@ -13,6 +13,9 @@ from labs.traces.tables import Grid, TableFeed, TableHistory, follow
 MOST_NUMBERS: Final = 16
 MOST_ROWS: Final = 12
 LONGEST_NAMES: Final = 27
+"""If the names of a row's servers are longer together, only the first one is shown."""
+WIDEST_NAMES: Final = 40
+"""The column of names is cut at this width."""
 
 
 def at_the_failure(
@@ -28,16 +31,22 @@ def at_the_failure(
 
     The table keeps to the column of the `subject`, and to the `servers` of the story. Without `servers`, it has all.
     """
-    history, when = follow(header, events, course, subject), ""
+    history = follow(header, events, course, subject)
+    when = ""
     if history and _changes_after(time, history, events, servers):
         before = [event for event in events if event.t <= time]
-        history, when = follow(header, before, course, subject), f"at {time:.4f} s, "
+        history = follow(header, before, course, subject)
+        when = f"at {time:.4f} s, "
     return at_the_end(history.feed, width, when, servers) if history else []
 
 
 def _changes_after(time: float, history: TableHistory, events: Sequence[Event], servers: Collection[str]) -> bool:
     """Whether an event after this time has changed a row that is shown."""
-    rows = {each.row for each in history.changes if (cause := events[each.event]).t > time and cause.kind != "verdict"}
+    rows = set()
+    for change in history.changes:
+        cause = events[change.event]
+        if cause.t > time and cause.kind != "verdict":
+            rows.add(change.row)
     return bool(history.feed.involved(rows, servers))
 
 
@@ -69,10 +78,13 @@ def _rows(grid: Grid, feed: TableFeed) -> list[list[str]]:
     alike: dict[tuple[str, object, tuple[str, ...]], list[str]] = {}
     for name, cells in zip(grid.rows, grid.cells, strict=True):
         if any(cells):
-            colours = tuple(cell and cell.colour for cell in cells)  # they tell apart values with the same text
-            alike.setdefault((feed.group(name), colours, tuple(map(_text, cells))), []).append(name)
+            # The colours tell apart values with the same text.
+            colours = tuple(cell.colour if cell else None for cell in cells)
+            texts = tuple(_text(cell) for cell in cells)
+            alike.setdefault((feed.group(name), colours, texts), []).append(name)
     heads = ["", *(_head(column, feed) for column in grid.columns)]
-    return [heads, *([_names(names), *texts] for (_, _, texts), names in alike.items())]
+    rows = [[_names(names), *texts] for (_, _, texts), names in alike.items()]
+    return [heads, *rows]
 
 
 def _head(column: Column, feed: TableFeed) -> str:
@@ -82,7 +94,10 @@ def _head(column: Column, feed: TableFeed) -> str:
 def _aligned(rows: list[list[str]], gap: str) -> list[str]:
     rows, left_out = rows[: MOST_ROWS + 1], rows[MOST_ROWS + 1 :]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    lines = [gap.join(map(str.ljust, row, widths)).rstrip() for row in rows]
+    lines = []
+    for row in rows:
+        padded = [text.ljust(width) for text, width in zip(row, widths, strict=True)]
+        lines.append(gap.join(padded).rstrip())
     if left_out:
         lines.append(f"… and {len(left_out)} more rows")
     return [line for line in lines if line]
@@ -96,4 +111,6 @@ def _text(cell: Cell | None) -> str:
 
 def _names(names: list[str]) -> str:
     text = listed(names)
-    return cut(text if len(text) <= LONGEST_NAMES or len(names) == 1 else f"{names[0]} and {len(names) - 1} more", 40)
+    if len(text) > LONGEST_NAMES and len(names) > 1:
+        text = f"{names[0]} and {len(names) - 1} more"
+    return cut(text, WIDEST_NAMES)

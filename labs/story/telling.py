@@ -9,7 +9,7 @@ from labs.story.exchanges import TOGETHER, Exchange
 from labs.story.focus import focus_of
 from labs.story.lines import Line, rows_of
 from labs.story.narrator import ROOMY, TIGHT, Narrator
-from labs.story.rules import RULES, Part
+from labs.story.rules import RULES, Part, Rule
 from labs.story.slicing import Slice
 from labs.support.text import shown, visible
 from labs.traces.events import HARNESS, Event, Header, Subject
@@ -19,9 +19,11 @@ from labs.traces.tables import follow
 ROWS: Final = 18
 """A story has at most this many rows, so that the whole failure fits a screen."""
 ROWS_OF_A_HANG: Final = 16
-"""The screen of a hang also shows where each server waits."""
+"""The story of a hang is shorter, because its screen also shows where each server waits."""
 MOST_MISFITS: Final = 4
 """A story is full when this many parts have been too long for it."""
+LONGEST_KEY: Final = 40
+"""A heading shows at most this many characters of a key."""
 
 
 class Story(NamedTuple):
@@ -58,10 +60,13 @@ class Story(NamedTuple):
 def name_of_subject(subject: Subject) -> str:
     """Return the key, shard, instance or view of a failure in words. Empty if it has none."""
     if subject.key:
-        key = f"key {visible(shown(subject.key[:40]))}"
+        key = f"key {visible(shown(subject.key[:LONGEST_KEY]))}"
         return key if subject.shard is None else f"{key} of shard {subject.shard}"
     numbers = {"shard": subject.shard, "instance": subject.instance, "view": subject.view}
-    return next((f"{name} {number}" for name, number in numbers.items() if number is not None), "")
+    for name, number in numbers.items():
+        if number is not None:
+            return f"{name} {number}"
+    return ""
 
 
 def story_of(header: Header, events: Sequence[Event], course: Course | None = None) -> Story:
@@ -89,55 +94,71 @@ class _Draft:
 
     def filled(self) -> list[Line]:
         """Add the parts that fit. Use the rows that are left to show more of the messages between servers."""
-        lines, misfits = self._lines(), 0
+        lines = self._lines()
+        misfits = 0
         for part in _in_order(self._run):
             self._parts.append(part)
-            if self._room_beside(longer := self._lines()) >= 0:
+            longer = self._lines()
+            if self._rows_left(longer) >= 0:
                 lines = longer
             else:
                 self._parts.pop()
                 misfits += 1
-            if misfits == MOST_MISFITS or not self._room_beside(lines):
+            if misfits == MOST_MISFITS or self._rows_left(lines) == 0:
                 break
         for part in self._parts:
-            if isinstance(part, Exchange) and self._room_beside(lines):
+            if isinstance(part, Exchange) and self._rows_left(lines) != 0:
                 self._roomy.add(part)
-                if self._room_beside(longer := self._lines()) >= 0:
+                longer = self._lines()
+                if self._rows_left(longer) >= 0:
                     lines = longer
                 else:
                     self._roomy.remove(part)
         return lines
 
-    def _room_beside(self, lines: Sequence[Line]) -> int:
+    def _rows_left(self, lines: Sequence[Line]) -> int:
         return self._room - sum(len(line.wrapped()) for line in lines)
 
     def _lines(self) -> list[Line]:
         run = self._run
-        exchanges = sorted(
-            (part for part in self._parts if isinstance(part, Exchange)), key=lambda each: each.request.id
-        )
-        lines = [line for part in self._parts if not isinstance(part, Exchange) for line in part]
-        narrator = Narrator(run.subject, exchanges, [*lines, run.last_line])
+        exchanges: list[Exchange] = []
+        others: list[Line] = []
+        for part in self._parts:
+            if isinstance(part, Exchange):
+                exchanges.append(part)
+            else:
+                others += part
+        exchanges.sort(key=lambda exchange: exchange.request.id)
+        narrator = Narrator(run.subject, exchanges, [*others, run.last_line])
         messages: list[Line] = []
         for exchange in exchanges:
-            messages += narrator.lines(
-                exchange, run.setbacks.get(exchange), ROOMY if exchange in self._roomy else TIGHT
-            )
-        lines = [*(line for line in messages if not _is_the_answer(line, run.last_line)), *lines]
+            sizes = ROOMY if exchange in self._roomy else TIGHT
+            messages += narrator.lines(exchange, run.setbacks.get(exchange), sizes)
+        lines = [line for line in messages if not _is_the_answer(line, run.last_line)] + others
         lines += run.link_faults([*lines, run.last_line], exchanges)
-        # A role comes before the request that shows it.
-        return [*sorted(lines, key=lambda line: (line.event, line.kind != "note" or not line.label)), run.last_line]
+        lines.sort(key=_position)
+        return [*lines, run.last_line]
+
+
+def _position(line: Line) -> tuple[int, bool]:
+    """Sort lines by their events. A role comes before the request that shows it."""
+    is_role = line.kind == "note" and bool(line.label)
+    return line.event, not is_role
 
 
 def _is_the_answer(line: Line, last: Line) -> bool:
-    """Whether a line only says that the reply arrives which the last line describes."""
+    """Whether a line only announces the arrival of the reply that the last line describes."""
     return line.fate == "late" and (line.src, line.dst) == (last.src, last.dst) and last.time <= line.time + TOGETHER
 
 
 def _in_order(run: Slice) -> Iterator[Part]:
     """Yield the share of each rule, and then one more part of each in turn. No part comes twice."""
     offered: list[Part] = []
-    offers = [(part for part in rule.offer(run) if part not in offered) for rule in RULES]
+
+    def new_parts(rule: Rule) -> Iterator[Part]:
+        return (part for part in rule.offer(run) if part not in offered)
+
+    offers = [new_parts(rule) for rule in RULES]
     shares = [rule.share for rule in RULES]
     while True:
         count = len(offered)

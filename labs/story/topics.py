@@ -30,7 +30,7 @@ _LARGE: Final = re.compile(r"… \(\d{5,} bytes\)")
 
 Numbered = Literal["shard", "instance", "view"]
 Topic = Literal["value", "key", "data", "number", "neither", "other"]
-"""What a message has of the subject.
+"""How a message is related to the subject. The message has:
 
 - value: a value in dispute.
 - key: an operation on the key, with another value.
@@ -43,21 +43,30 @@ Topic = Literal["value", "key", "data", "number", "neither", "other"]
 
 def topic_of(messages: list[Event], subject: Subject) -> Topic:
     """Return the topic of a request with its replies."""
-    number = _by_number(messages, subject)
-    if number == "other" and subject.instance is not None:  # the same value may be proposed in another instance
+    by_number = _by_number(messages, subject)
+    if by_number == "other" and subject.instance is not None:  # the same value may be proposed in another instance
         return "other"
     if any(carried(message, subject) for message in messages):
         return "value"
     if subject.key and any(_keys(content(message)) for message in messages):
         return "key" if any(subject.key in _keys(content(message)) for message in messages) else "other"
-    if subject.shard is not None and not WITHOUT_SHARD.isdisjoint(
-        str(text).lower() for text in _texts(messages[0].body)
-    ):
+    if subject.shard is not None and _is_without_shard(messages[0]):
         return "neither"
-    if number != "other" and subject.key and any(_count([*_texts(each.body)], subject.key, False) for each in messages):
+    if by_number == "other":
+        return "other"
+    if subject.key and any(_has_key(message, subject.key) for message in messages):
         return "data"
-    is_large = any(_LARGE.search(repr(each.body)) for each in messages)
-    return "data" if is_large and subject.shard is not None and number != "other" else number
+    if subject.shard is not None and any(_LARGE.search(repr(message.body)) for message in messages):
+        return "data"
+    return by_number
+
+
+def _is_without_shard(request: Event) -> bool:
+    return any(str(text).lower() in WITHOUT_SHARD for text in _texts(request.body))
+
+
+def _has_key(message: Event, key: str) -> bool:
+    return _count(list(_texts(message.body)), key, may_be_part=False) > 0
 
 
 def _by_number(messages: list[Event], subject: Subject) -> Topic:
@@ -65,10 +74,11 @@ def _by_number(messages: list[Event], subject: Subject) -> Topic:
     for name, number in wanted.items():
         if number is None:
             continue
-        found = {each for message in messages for each in numbers_named(content(message), name)}
-        if number in found or (messages[0].method == DoneUpTo.__name__ and number < max(found, default=0)):
+        named = {each for message in messages for each in numbers_named(content(message), name)}
+        is_declared_done = messages[0].method == DoneUpTo.__name__ and number < max(named, default=0)
+        if number in named or is_declared_done:
             return "number"
-        if found and name != "view":  # earlier views lead to a later one
+        if named and name != "view":  # earlier views lead to a later one
             return "other"
     return "neither"
 
@@ -82,16 +92,17 @@ def numbers_named(body: Any, name: str) -> set[int]:
         return set()
     if isinstance(body, list) and len(body) == 1:  # Go sends one struct as its only parameter
         body = body[0]
-    found: set[int] = set()
-    is_configuration = any(True for _ in _configuration(body))
+    numbers: set[int] = set()
+    is_configuration = _configuration(body) is not None
     for field, value in parts_of(body).items():
         if FIELDS[name].fullmatch(str(field).lower()) and not is_configuration:
-            if name == "instance" and is_count(value):  # news of other instances only rides along
+            if name == "instance" and is_count(value):  # other instances in the message are not its topic
                 return {value}
-            found.update(_numbers(value))
+            numbers.update(_numbers(value))
+        # A field whose name begins with "v" is taken to hold a value.
         if name != "instance" or (isinstance(value, NamedMessage) and not str(field).lower().startswith("v")):
-            found |= numbers_named(value, name)
-    return found
+            numbers |= numbers_named(value, name)
+    return numbers
 
 
 def _numbers(value: Any) -> Iterator[int]:
@@ -99,67 +110,74 @@ def _numbers(value: Any) -> Iterator[int]:
     if isinstance(value, dict):
         yield from (int(key) for key in value if str(key).isdecimal())
         return
-    for each in value if isinstance(value, list) else [value]:
-        first = each[0] if isinstance(each, list) and each else each
+    items = value if isinstance(value, list) else [value]
+    for item in items:
+        first = item[0] if isinstance(item, list) and item else item
         if is_count(first):
             yield first
 
 
 def configurations(body: Any) -> Iterator[tuple[int, list[int]]]:
     """Yield the number of each configuration in a message, and the owners of its shards."""
-    yield from _configuration(body)
+    if configuration := _configuration(body):
+        yield configuration
     for part in parts_of(body).values():
         yield from configurations(part)
 
 
-def _configuration(record: Any) -> Iterator[tuple[int, list[int]]]:
-    if isinstance(record, list) or len(parts_of(record)) < 3:  # this saves much time in a long trace
-        return
-    match {str(field).lower(): value for field, value in parts_of(record).items()}:
+def _configuration(record: Any) -> tuple[int, list[int]] | None:
+    """If a record is a configuration, return its number and the owners of its shards."""
+    # A configuration has at least three fields. This check saves much time in a long trace.
+    if isinstance(record, list) or len(parts_of(record)) < 3:
+        return None
+    fields = {str(field).lower(): value for field, value in parts_of(record).items()}
+    match fields:
         case {"num": int(number), "shards": [_, *_] as owners, "groups": _} if all(map(is_count, owners)):
-            yield number, list(owners)
+            return number, list(owners)
+    return None
 
 
 def _keys(body: Any) -> set[str]:
     """Return the values of all fields that are called `key` or `keys`."""
-    found = set()
+    keys = set()
     for field, value in parts_of(body).items():
         if str(field).lower() == "key" and isinstance(value, str) and value:
-            found.add(value)
+            keys.add(value)
         elif str(field).lower() == "keys" and isinstance(value, list):
-            found.update(each for each in value if isinstance(each, str))
-        found |= _keys(value)
-    return found
+            keys.update(each for each in value if isinstance(each, str))
+        keys |= _keys(value)
+    return keys
 
 
 def carried(message: Event, subject: Subject) -> list[str]:
     """Return the values in dispute that are in this request or reply. If the subject has a key, so must the message."""
     if not subject.values:
         return []
-    texts = [*_texts(message.body)]
+    texts = list(_texts(message.body))
     if not subject.key:
         return [value for value in subject.values if _count(texts, value, may_be_part=False)]
     if not _count(texts, subject.key, may_be_part=False):
         return []
-    found = []
+    values = []
     is_a_get = any(str(text).lower().endswith("get") for text in (message.method, *texts))
     for value in subject.values:
         if not value and is_a_get:  # many a Get has an empty value, too
             continue
-        needed = 2 if value == subject.key else 1
+        needed = 2 if value == subject.key else 1  # one occurrence is the key itself
         if _count(texts, value, may_be_part=len(value) >= DISTINCT) >= needed:
-            found.append(value)
-    return found
+            values.append(value)
+    return values
 
 
 def has_text(body: Any, text: str) -> bool:
     """Whether the body of a message has this text, or a longer one that contains it."""
-    return _count([*_texts(body)], text, may_be_part=True) > 0
+    return _count(list(_texts(body)), text, may_be_part=True) > 0
 
 
 def _count(texts: list[str | bytes], value: str, may_be_part: bool) -> int:
     """Return how often a message has this value, as a text of its own or in encoded data."""
-    encoded, count = msgspec.msgpack.encode(value), 0
+    encoded = msgspec.msgpack.encode(value)
+    count = 0
     for text in texts:
         if isinstance(text, bytes):
             count += text.count(encoded)

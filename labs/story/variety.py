@@ -13,10 +13,12 @@ from labs.traces.wording import NamedMessage, content, is_below
 
 def varied(run: Slice, exchanges: Iterable[Exchange]) -> list[Exchange]:
     """Return the newest exchange of each kind, and then the others, newest first. Leave out mere repetitions."""
-    first_answer_or_last_try = sorted(exchanges, key=lambda each: each.request.t if each.replies else -each.until)
-    distinct = one_each(first_answer_or_last_try, partial(_news, run))
+    # Of several exchanges that say the same, keep the first one if they were answered, and the last one if not.
+    preferred_first = sorted(exchanges, key=lambda each: each.request.t if each.replies else -each.until)
+    distinct = one_each(preferred_first, partial(_news, run))
     newest_first = sorted(distinct, key=lambda each: -each.last_event)
-    return list(dict.fromkeys([*one_each(newest_first, partial(_kind, run)), *newest_first]))
+    newest_of_each_kind = one_each(newest_first, partial(_kind, run))
+    return list(dict.fromkeys(newest_of_each_kind + newest_first))
 
 
 def kinds(run: Slice, exchanges: Iterable[Exchange]) -> list[Exchange]:
@@ -42,7 +44,8 @@ def _kind(run: Slice, exchange: Exchange) -> Hashable:
         return run.groups.party(request.src), values
     sender = "" if run.is_of_a_clerk(exchange) else run.groups.party(request.src)
     if request.src == HARNESS and not run.groups.talk:
-        sender = repr(list(parts_of(content(request)).values())[:1])
+        fields = list(parts_of(content(request)).values())
+        sender = repr(fields[:1])
     return sender, request.method, values, _answers(exchange), run.is_unusual(exchange)
 
 
@@ -61,9 +64,10 @@ def _news(run: Slice, exchange: Exchange) -> Hashable:
 
 def _answers(exchange: Exchange) -> frozenset[str]:
     """Return the parts of the replies that say yes or no."""
-    found = set()
+    answers = set()
     for reply in exchange.replies:
         value = content(reply)
         name = value.name if isinstance(value, NamedMessage) else reply.text
-        found.add(repr([name, *filter(is_telling, parts_of(value).values())]))
-    return frozenset(found)
+        yes_or_no = [part for part in parts_of(value).values() if is_telling(part)]
+        answers.add(repr([name, *yes_or_no]))
+    return frozenset(answers)
