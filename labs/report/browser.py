@@ -28,7 +28,12 @@ LOOK_EVERY: Final = 0.05
 
 def program() -> str:
     """Return the browser's program, or an empty string if there is none."""
-    return os.environ.get("LAB_BROWSER") or next(filter(None, map(shutil.which, PROGRAMS)), "")
+    if chosen := os.environ.get("LAB_BROWSER"):
+        return chosen
+    for name in PROGRAMS:
+        if path := shutil.which(name):
+            return path
+    return ""
 
 
 @contextmanager

@@ -18,29 +18,29 @@ class _DistinctValues:
 
     def __init__(self) -> None:
         self.values: list[Any] = []
-        self._places: dict[Hashable, int] = {}
+        self._indexes: dict[Hashable, int] = {}
 
-    def place(self, value: Any, name: Hashable) -> int:
-        """Return the index of a value, and add it if it is new. Two values with the same `name` count as equal."""
-        place = self._places.setdefault(name, len(self.values))
-        if place == len(self.values):
+    def add(self, value: Any, key: Hashable) -> int:
+        """Add a value if it is new, and return its index. Two values with the same `key` count as equal."""
+        index = self._indexes.setdefault(key, len(self.values))
+        if index == len(self.values):
             self.values.append(value)
-        return place
+        return index
 
 
 def meanings(events: Sequence[Event]) -> dict[str, Any]:
     """Return more columns, for events that have names: each message in words, and its layer."""
     words = _DistinctValues()
-    words.place("", "")
+    words.add("", "")
 
-    def place(event: Event) -> int:
+    def index_of_words(event: Event) -> int:
         if not isinstance(event, NamedEvent) or event.body is None:
             return 0
         text = said(content(event), event.method if event.kind == "request" else "")
-        return words.place(text, text)
+        return words.add(text, text)
 
     return {
-        "said": [*map(place, events)],
+        "said": [index_of_words(event) for event in events],
         "words": words.values,
         "below": [int(is_below(event)) for event in events],
     }
@@ -50,27 +50,27 @@ def columns(events: Iterable[Event]) -> dict[str, Any]:
     """Return the events as columns. `Trace.append` in static/model.js reads them."""
     names, methods, bodies, texts = _DistinctValues(), _DistinctValues(), _DistinctValues(), _DistinctValues()
     kinds = {kind: code for code, kind in enumerate(KINDS)}
-    t: list[int] = []
+    time_steps: list[int] = []
     rows: list[tuple[int, ...]] = []
     encode = msgspec.json.Encoder().encode
     before = 0
     for event in events:
         now = round(event.t * SCALE)
-        t.append(now - before)
+        time_steps.append(now - before)
         before = now
         rows.append(
             (
                 kinds[event.kind],
-                names.place(event.src, event.src),
-                names.place(event.dst, event.dst),
+                names.add(event.src, event.src),
+                names.add(event.dst, event.dst),
                 event.id,
-                methods.place(event.method, event.method),
-                bodies.place(event.body, encode(event.body)),
-                texts.place(event.text, event.text),
+                methods.add(event.method, event.method),
+                bodies.add(event.body, encode(event.body)),
+                texts.add(event.text, event.text),
             )
         )
     fields = "kind", "src", "dst", "id", "method", "body", "text"
-    columned = zip(*rows, strict=True) if rows else ((),) * len(fields)
+    transposed = zip(*rows, strict=True) if rows else [() for _ in fields]
     return {
         "scale": SCALE,
         "kinds": KINDS,
@@ -78,6 +78,6 @@ def columns(events: Iterable[Event]) -> dict[str, Any]:
         "methods": methods.values,
         "bodies": bodies.values,
         "texts": texts.values,
-        "t": t,
-        **dict(zip(fields, columned, strict=True)),
+        "t": time_steps,
+        **dict(zip(fields, transposed, strict=True)),
     }

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Final
 
 import msgspec
 
@@ -22,6 +23,9 @@ from labs.scoring.results import (
 from labs.support.usage import BadUsage
 from labs.traces import events
 from labs.traces.events import Unreadable
+
+DEEPEST: Final = 5
+"""If a run's folder was moved, the files of a failure are searched for at most this many levels below it."""
 
 
 @dataclass(slots=True)
@@ -67,11 +71,16 @@ def gather(place: Path) -> ReportedRun:
 def run_of(folder: Path, result: RunResult | None, attempts: list[Attempt]) -> ReportedRun:
     """Collect the report of a run. Traces in `folder` that belong to no failure are added at the end."""
     tests = result.tests if result else [summarise(each) for each in by_test(attempts)]
-    scenes = [_of_failure(each, folder) for each in attempts if each.failure] or list(_of_results(tests, folder))
+    scenes = [_of_failure(each, folder) for each in attempts if each.failure]
+    if not scenes:
+        scenes = list(_of_results(tests, folder))
     # If a test was run again, to record all messages or to find a simpler run, the files of the new run are in a
     # subfolder. Then leave out the first trace.
-    shown = {place for scene in scenes if scene.trace for place in scene.trace.parents}
-    files = (file for file in sorted(folder.rglob(events.FILE)) if file.parent not in shown)
+    shown_folders: set[Path] = set()
+    for scene in scenes:
+        if scene.trace:
+            shown_folders.update(scene.trace.parents)
+    files = (file for file in sorted(folder.rglob(events.FILE)) if file.parent not in shown_folders)
     return ReportedRun(folder.name, result, tests, scenes + [_of_trace(file, folder) for file in files])
 
 
@@ -94,11 +103,12 @@ def _read_attempts(file: Path) -> list[Attempt]:
 def _of_failure(attempt: Attempt, folder: Path) -> FailedTest:
     failure = attempt.failure
     assert failure, "this attempt must have failed"
-    there = _folder_of(failure, folder)
-    trace = there / events.FILE if there else None
-    scene = FailedTest(attempt.title, attempt.suite, attempt.world, attempt.status, failure)
-    scene.trace = trace if trace and trace.is_file() else None
-    scene.stuck = (_read_text(there / stuck.FILE) if there else "") or failure.stuck
+    scene = FailedTest(attempt.title, attempt.suite, attempt.world, attempt.status, failure, stuck=failure.stuck)
+    failure_folder = _folder_of(failure, folder)
+    if failure_folder:
+        trace = failure_folder / events.FILE
+        scene.trace = trace if trace.is_file() else None
+        scene.stuck = _read_text(failure_folder / stuck.FILE) or failure.stuck
     return scene
 
 
@@ -107,18 +117,19 @@ def _of_results(tests: Iterable[TestResult], folder: Path) -> Iterator[FailedTes
     for test in tests:
         if test.message:
             seed = test.failed_seeds[0] if test.failed_seeds else 0
-            yield FailedTest(
-                test.title, test.suite, "", test.status, Failure(test.message, seed, test.replay, str(folder))
-            )
+            failure = Failure(test.message, seed, test.replay, str(folder))
+            yield FailedTest(test.title, test.suite, "", test.status, failure)
 
 
 def _folder_of(failure: Failure, folder: Path) -> Path | None:
     """Find the failure's files, even if the run's folder was moved."""
-    parts = Path(failure.folder).parts
-    places = (folder.joinpath(*parts[-length:]) for length in range(min(5, len(parts)), 0, -1))
-    return next(
-        (place for place in (Path(failure.folder), *places) if place.is_dir() and folder in place.parents), None
-    )
+    recorded = Path(failure.folder)
+    last_parts = recorded.parts[-DEEPEST:]
+    moved = [folder.joinpath(*last_parts[start:]) for start in range(len(last_parts))]
+    for candidate in [recorded, *moved]:
+        if candidate.is_dir() and folder in candidate.parents:
+            return candidate
+    return None
 
 
 def _read_text(file: Path) -> str:
@@ -136,14 +147,17 @@ def _of_trace(file: Path, folder: Path) -> FailedTest:
     except (Unreadable, OSError) as error:
         scene.unreadable = str(error)
         return scene
-    scene.title, scene.suite, scene.world = header.title or scene.title, header.suite, header.world
+    scene.title = header.title or scene.title
+    scene.suite = header.suite
+    scene.world = header.world
     if last is not None and last.kind == "verdict":
         body = last.body if isinstance(last.body, dict) else {}
         scene.status = str(body.get("status", ""))
         if scene.status != "passed":
             where = str(body.get("where", ""))
             scene.failure = Failure(last.text, header.seed, header.replay, str(file.parent), where=where)
-            of_earlier_releases = "" if NO_START in last.text else header.catches
-            scene.failure.catches = str(body.get("catches", of_earlier_releases))
+            # The traces of earlier releases have `catches` only in their header.
+            from_header = "" if NO_START in last.text else header.catches
+            scene.failure.catches = str(body.get("catches", from_header))
             scene.stuck = _read_text(file.parent / stuck.FILE)
     return scene

@@ -43,7 +43,7 @@ MODULES: Final = (
 MOST: Final = 48 * 1024**2
 """The maximum size of all traces in one page, in bytes on disk. Failures are added first."""
 MOST_PASSED: Final = 8 * 1024**2
-"""The maximum size of all traces of runs that passed, in bytes on disk."""
+"""The trace of a run that passed is added only if all traces then have at most this size, in bytes on disk."""
 COMPRESSION: Final = 6
 SIGNS: Final = {"passed": "✓", "failed": "✗", "error": "✗", "inconclusive": "?", "skipped": "·"}
 WORLDS: Final = {"process": "real processes", "sim": "the simulation", "both": "both worlds"}
@@ -74,13 +74,16 @@ def page(run: ReportedRun, course: Course | None = None) -> str:
     name = f"{run.result.lab}: {run.name}" if run.result else run.name
     sections = list(_sections(run.scenes, course))
     counts = Counter[str](test.status for test in run.tests)
+    first_sections: dict[tuple[str, str], int] = {}
+    for section in sections:
+        first_sections.setdefault((section.scene.suite, section.scene.title), section.number)
     return render(
         "report/page.html",
         title=f"Report of {name}",
         name=name,
         run=run,
         sections=sections,
-        numbers={(each.scene.suite, each.scene.title): each.number for each in reversed(sections)},
+        numbers=first_sections,
         counts=", ".join(f"{SIGNS[status]} {counts[status]} {status}" for status in SIGNS if counts[status]),
         world=WORLDS.get(run.result.world, run.result.world) if run.result else "",
         signs=SIGNS,
@@ -91,16 +94,17 @@ def page(run: ReportedRun, course: Course | None = None) -> str:
 
 def _sections(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[Section]:
     """Make the sections of the page, with as many traces as fit."""
-    room = MOST
+    used = 0
     for number, scene in enumerate(scenes):
         section = Section(number, _name(scene), scene)
         size = scene.trace.stat().st_size if scene.trace else 0
+        limit = MOST if scene.failure else MOST_PASSED
         if scene.trace is None:
             section.problem = "There is no picture, because this run left no trace."
-        elif size > (room if scene.failure else min(room, room - MOST + MOST_PASSED)):
+        elif used + size > limit:
             section.command = f"{command()} show {shlex.quote(short(scene.trace))}"
         else:
-            room -= size
+            used += size
             try:
                 _fill(section, scene.trace, course)
             except (events.Unreadable, OSError) as error:
@@ -110,19 +114,20 @@ def _sections(scenes: Iterable[FailedTest], course: Course | None) -> Iterator[S
 
 def _fill(section: Section, trace: Path, course: Course | None) -> None:
     """Add a trace and its story to a section. Raises `Unreadable` and `OSError`."""
-    header, found = events.read(trace)
-    found = named_run(found, course)
-    story = story_of(header, found, course)
-    section.data = pack(header, found, story, course)
+    header, recorded = events.read(trace)
+    recorded = named_run(recorded, course)
+    story = story_of(header, recorded, course)
+    section.data = pack(header, recorded, story, course)
     if story.lines:
         section.heading = story.heading
-        section.figure = figure_of(story.lines, found)
-        section.parting = found[-1].body.get("parting", "")
+        section.figure = figure_of(story.lines, recorded)
+        section.parting = recorded[-1].body.get("parting", "")
 
 
 def _name(scene: FailedTest) -> str:
-    place = ", ".join(filter(None, (scene.suite, scene.world, f"seed {scene.failure.seed}" if scene.failure else "")))
-    return f"{scene.title} ({place})" if place else scene.title
+    seed = f"seed {scene.failure.seed}" if scene.failure else ""
+    details = ", ".join(part for part in (scene.suite, scene.world, seed) if part)
+    return f"{scene.title} ({details})" if details else scene.title
 
 
 def _script() -> str:
@@ -133,13 +138,18 @@ def _script() -> str:
         exported = ", ".join(_EXPORT.findall(source))
         inside = _EXPORT.sub("", _IMPORT.sub(r"const \1 = \2_js;", source))
         parts.append(f"const {name}_js = (() => {{\n{inside}\nreturn {{{exported}}};\n}})();\n")
-    return f'"use strict";\n{{\n{"".join(parts)}}}\n'
+    return '"use strict";\n{\n' + "".join(parts) + "}\n"
 
 
-def pack(header: Header, found: list[Event], story: Story, course: Course | None) -> str:
+def pack(header: Header, recorded: list[Event], story: Story, course: Course | None) -> str:
     """Return a trace as base64 text, which is safe inside HTML."""
-    history = tables.follow(header, found, course, story.subject)
+    history = tables.follow(header, recorded, course, story.subject)
     lines = [{"t": line.time, **line._asdict()} for line in story.lines]
-    data = {"header": header, "columns": columns(found) | meanings(found), "story": {"end": story.end, "lines": lines}}
-    whole = msgspec.json.encode(data | {"table": history and history.for_page(story.servers)})
-    return b64encode(gzip.compress(whole, COMPRESSION, mtime=0)).decode()
+    data = {
+        "header": header,
+        "columns": columns(recorded) | meanings(recorded),
+        "story": {"end": story.end, "lines": lines},
+        "table": history.for_page(story.servers) if history else None,
+    }
+    compressed = gzip.compress(msgspec.json.encode(data), COMPRESSION, mtime=0)
+    return b64encode(compressed).decode()

@@ -17,7 +17,7 @@ NARROWEST: Final = 46
 WIDEST: Final = 76
 """The limits of a lane's width. A name that needs more room is wrapped."""
 ROOM: Final = 300
-"""Few lanes spread out over this width."""
+"""If there are only a few lanes, they are made wider to fill this width."""
 CHARACTER: Final = 6.7
 """The width of a character of a lane's name."""
 PADDING: Final = 12
@@ -111,9 +111,11 @@ def _is_client(name: str, roles: Mapping[str, str]) -> bool:
 def _in_order(names: Iterable[str], roles: Mapping[str, str]) -> list[str]:
     """Sort the lanes: the test, the clerks, and then the servers, each in the order in which they were started."""
     started = {name: place for place, name in enumerate(roles)}
-    return sorted(
-        names, key=lambda name: (name != HARNESS, not _is_client(name, roles), started.get(name, len(started)), name)
-    )
+
+    def position(name: str) -> tuple[bool, bool, int, str]:
+        return name != HARNESS, not _is_client(name, roles), started.get(name, len(started)), name
+
+    return sorted(names, key=position)
 
 
 def _groups(lines: Sequence[Line], roles: Mapping[str, str]) -> list[list[str]]:
@@ -139,18 +141,20 @@ def _mergeable(names: Iterable[str], lines: Sequence[Line], roles: Mapping[str, 
         groups.setdefault((roles.get(name, ""), stem(name)), []).append(name)
     arrows = [line for line in lines if line.src]
 
-    def hidden(group: list[str]) -> int:
+    def arrows_inside(group: list[str]) -> int:
         return sum(line.src in group and not set(line.dst).isdisjoint(group) for line in arrows)
 
-    allowed = [group for group in groups.values() if 2 * hidden(group) <= len(arrows)]
-    return sorted(allowed, key=lambda group: (_is_client(group[0], roles), hidden(group)))
+    allowed = [group for group in groups.values() if 2 * arrows_inside(group) <= len(arrows)]
+    return sorted(allowed, key=lambda group: (_is_client(group[0], roles), arrows_inside(group)))
 
 
 def _lanes(groups: Sequence[list[str]], roles: Mapping[str, str]) -> list[Lane]:
-    lanes, left = [], 0
+    lanes = []
+    left = 0
     for group in groups:
         name = _title(group)
-        width = min(WIDEST, max(NARROWEST, ROOM // len(groups), round(len(name) * CHARACTER) + PADDING))
+        name_width = round(len(name) * CHARACTER) + PADDING
+        width = min(WIDEST, max(NARROWEST, ROOM // len(groups), name_width))
         lanes.append(Lane(name, tuple(group), left + width // 2, width, _is_client(group[0], roles)))
         left += width
     return lanes
@@ -177,13 +181,14 @@ def _fates(line: Line, lines: Iterable[Line], journeys: Sequence[Event]) -> dict
     fates = dict.fromkeys(line.dst, line.fate)
     if line.fate or line.kind != "message":
         return fates
-    late = {call for each in lines if each.fate == "late" and each.src == line.src for call in each.calls}
+    late_lines = [other for other in lines if other.fate == "late" and other.src == line.src]
+    late_calls = {call for other in late_lines for call in other.calls}
     for name in line.dst:
         journey = [event for event in journeys if event.id in line.calls and event.dst == name]
         arrivals = [event.id for event in journey if event.kind == "arrive"]
         if journey and all(event.kind in ("lose request", "fail") for event in journey):
             fates[name] = "lost"
-        elif len(arrivals) == 1 and arrivals[0] in late:
+        elif len(arrivals) == 1 and arrivals[0] in late_calls:
             fates[name] = "held"
     return fates
 
@@ -196,7 +201,8 @@ def _arrow(line: Line, lane_of: Mapping[str, Lane], fates: Mapping[str, Fate]) -
         if x not in fate_at or fate_at[x] == "lost":  # a message has reached a group if it has reached one member
             fate_at[x] = fate
     tips = [_tip(start, x, fate) for x, fate in sorted(fate_at.items()) if x != start]
-    return Arrow(start, tips, _tip(start, start, fate_at[start]) if start in fate_at else None)
+    loop = _tip(start, start, fate_at[start]) if start in fate_at else None
+    return Arrow(start, tips, loop)
 
 
 def _tip(start: int, end: int, fate: Fate) -> Tip:

@@ -28,7 +28,7 @@ def show(run: str, opens: bool, course: Course | None = None) -> int:
     if not _is_new(file, place):
         file = write(file, gather(place), course)
     print(f"report  {short(file)}")
-    if opens and not _open(file):
+    if opens and not open_in_browser(file):
         print("There is no screen here. Open the report in a browser.")
     return PASSED
 
@@ -48,12 +48,12 @@ def _is_new(file: Path, place: Path) -> bool:
     """Whether the report exists and is newer than the results that it shows."""
     if not file.is_file():
         return False
-    told = [place] if place.is_file() else [place / RESULT, place / ATTEMPTS]
-    return all(not each.exists() or each.stat().st_mtime <= file.stat().st_mtime for each in told)
+    sources = [place] if place.is_file() else [place / RESULT, place / ATTEMPTS]
+    return all(not each.exists() or each.stat().st_mtime <= file.stat().st_mtime for each in sources)
 
 
-def _open(file: Path) -> bool:
-    """Open the report in a browser. If there is no screen, return False: a text browser cannot draw the pictures."""
+def open_in_browser(file: Path) -> bool:
+    """Open a page in a browser. If there is no screen, return False: a text browser cannot draw the pictures."""
     if platforms.LINUX and not (os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY")):
         return False
     try:
